@@ -38,8 +38,8 @@ down() {
 }
 hosts=$SKEIN_SIM_ROOT/$SKEIN_SIM/hosts
 PROGRAM=failover
-# shellcheck source=deploy/shared.d/process.sh
-. "$repo/deploy/shared.d/process.sh"
+# shellcheck source=deploy/labs/shared.d/process.sh
+. "$repo/deploy/labs/shared.d/process.sh"
 
 # Each "this host plans" of all agents' logs: "MS HOST TERM", in their order.
 reigns() {

@@ -4,8 +4,8 @@
 export SKEIN_SIM=mesh SKEIN_SIM_ROOT=$MESH_DIR/sim
 state=$SKEIN_SIM_ROOT/$SKEIN_SIM
 PROGRAM=mesh
-# shellcheck source=deploy/shared.d/process.sh
-. "$repo/deploy/shared.d/process.sh"
+# shellcheck source=deploy/labs/shared.d/process.sh
+. "$repo/deploy/labs/shared.d/process.sh"
 
 sim() { "$repo/deploy/sim" "$@" >&2; }
 begin() {

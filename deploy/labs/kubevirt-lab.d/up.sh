@@ -52,7 +52,7 @@ up_kubernetes() {
     exec 8<&-
     api_keys "127.$(cat "$STATE/net").255.1" >>"$STATE/log/pki" 2>&1 || die "openssl: $(tail -n 1 "$STATE/log/pki")"
     api_start
-    admin_kubectl apply --validate=false -f "$HERE/kubevirt-lab.d/kinds.yaml" -f "$HERE/kubevirt/skein.yaml" >>"$STATE/log/objects"
+    admin_kubectl apply --validate=false -f "$HERE/kubevirt-lab.d/kinds.yaml" -f "$REPO/deploy/kubevirt/skein.yaml" >>"$STATE/log/objects"
     token_write valid
     for node in "${all[@]}"; do
         node_add "$node"
