@@ -1,6 +1,6 @@
-# End to end, on real libvirt and QEMU in namespaces (deploy/lab), and on simulated hosts without
-# privilege (deploy/sim: 3N-*.sh). One script a test. 5N-*.sh, the whole path, run with the sanitizers'
-# build; in this one too at night, or when asked for.
+# End-to-end tests: one script per test, one directory per subject. README.md is the index.
+# A script runs on real libvirt and QEMU (deploy/lab), or on simulated hosts (deploy/sim) if it sources lib/sim.sh.
+# The scripts 5N-*.sh run with the sanitizer build, and also with the release build in the nightly run.
 #
 # They hold real processes to seconds: they run when all else has, and beside a script on real hosts
 # there is one on simulated hosts at most.
@@ -14,7 +14,10 @@ foreach(room . unit sim lua fuzz)
     get_property(tests DIRECTORY ${CMAKE_SOURCE_DIR}/tests/${room} PROPERTY TESTS)
     list(APPEND before ${tests})
 endforeach()
-file(GLOB scripts CONFIGURE_DEPENDS [0-9]*.sh)
+file(GLOB scripts CONFIGURE_DEPENDS */[0-9]*.sh)
+list(TRANSFORM scripts REPLACE "^.*/([^/]*)$" "\\1|\\0") # sort by name, so that a script keeps its turn if it moves
+list(SORT scripts)
+list(TRANSFORM scripts REPLACE "^[^|]*[|]" "")
 foreach(script ${scripts})
     get_filename_component(name ${script} NAME_WE)
     add_test(NAME e2e.${name} COMMAND ${script})
@@ -48,21 +51,21 @@ set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # 
 set_tests_properties(e2e.39-pages e2e.40-console e2e.41-passkeys PROPERTIES TIMEOUT 1200) # Lighthouse at night
 
 # Programs that the scripts drive.
-add_executable(hv-driver hv-driver.c)
+add_executable(hv-driver programs/hv-driver.c)
 target_link_libraries(hv-driver PRIVATE skein_agent_io)
 add_dependencies(hv-driver skein-libvirt)
-add_executable(liar liar.c)
+add_executable(liar programs/liar.c)
 target_link_libraries(liar PRIVATE skein_tls skein_planner_core)
-add_executable(hostile hostile.c)
+add_executable(hostile programs/hostile.c)
 target_link_libraries(hostile PRIVATE PkgConfig::gnutls)
-add_executable(insider insider.c)
+add_executable(insider programs/insider.c)
 target_link_libraries(insider PRIVATE skein_tls)
 set_target_properties(hv-driver liar hostile insider PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Preloaded into agents that a script stops at a state of their journal, and into libvirtd.
 foreach(stop journal-stop finish-stop asleep)
-    add_library(${stop} MODULE ${stop}.c)
+    add_library(${stop} MODULE programs/${stop}.c)
     target_link_libraries(${stop} PRIVATE ${CMAKE_DL_LIBS})
     set_target_properties(${stop} PROPERTIES
         PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -1,4 +1,4 @@
-// The console before real agents, as `skein console` serves it. tests/e2e/40-console.sh brings the cluster.
+// The console before real agents, as `skein console` serves it. tests/e2e/console/40-console.sh brings the cluster.
 // APPROVER and OPERATOR are the addresses of two people's consoles; hv2 is hot, DRAINED is another host.
 import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
 

@@ -1,4 +1,4 @@
-// The console at an agent's own address (ADDRESS), with a virtual authenticator. tests/e2e/41-passkeys.sh brings the hosts.
+// The console at an agent's own address (ADDRESS), with a virtual authenticator. tests/e2e/console/41-passkeys.sh brings the hosts.
 // Files go to and come from FOLDER.
 import { generateKeyPairSync } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-// Receivers of notices, for tests/e2e/41-notices.sh: node receivers.mjs FOLDER
+// Receivers of notices, for tests/e2e/cluster/41-notices.sh: node receivers.mjs FOLDER
 // What is posted to /NAME becomes a line of FOLDER/NAME, a mail one of FOLDER/mail. /hangs never answers, /down fails while
 // FOLDER/is-down exists. FOLDER/ports has the two ports, on loopback.
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs'

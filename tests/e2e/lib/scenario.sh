@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# scenario.sh - what the scenarios share (tests/e2e/scenarios): a small simulated cluster, or a lab of real hosts, and
+# scenario.sh - what the scenarios share (tests/e2e/migration/scenarios): a small simulated cluster, or a lab of real hosts, and
 # the few words in which a scenario tells what came of it. What `say` prints is compared with the file `expected`;
 # what goes to stderr is for people.
 set -euo pipefail

@@ -1,5 +1,5 @@
 /* Temperatures: configuration, and a machine without or with whatever sensors; what readings mean
- * is proved on made-up chips by tests/e2e/20-hypervisor.sh. */
+ * is proved on made-up chips by tests/e2e/hosts/20-hypervisor.sh. */
 #include "tests/lib/test.h"
 
 #include <semaphore.h>

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# The console and the survey's page in a real browser, on made-up fleets: odd names, a move under way, a forged plan, a week of
+# history, 1,000 hosts.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/page.sh"
+export FOLDER=$WORK
+
+check "the console" page made_up small large map
+check "the survey's page" page made_up survey

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# The Debian packages as people build them, without a complaint of lintian's. 12-handbook.sh installs and uses them.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+
+check "packages are built, and lintian finds nothing" "$REPO/deploy/package" --out "$WORK/packages"
+check "they have the programs, their unit and the policies" eval 'dpkg -c "$WORK"/packages/skein-agent_*.deb | has "/lib/systemd/system/skein-agent.service" &&
+    dpkg -c "$WORK"/packages/skein-agent_*.deb | has "/usr/sbin/skein-agent" && dpkg -c "$WORK"/packages/skein_*.deb | has "thermal_relief.lua"'
+# A laptop has no agent: what asks libvirt there comes with the commands.
+check "a survey needs the commands' package only" eval 'dpkg -c "$WORK"/packages/skein_*.deb | has "/usr/lib/skein/skein-libvirt.so"'

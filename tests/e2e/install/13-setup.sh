@@ -1,0 +1,123 @@
+#!/usr/bin/env bash
+# `skein setup` on machines as people have them (deploy/machines): from a workstation, one command makes a cluster of three hosts,
+# of which two serve other TLS clients and one has no Skein yet; the second time nothing changes; a further host, installed from
+# sources under a prefix of its own, is one command; and every file can be put back.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/machines.sh"
+
+HOSTS="hv1 hv2 hv3"
+desk() { on desk bash -c "cd /root; $1"; }
+
+check "packages are made" packages_of bookworm
+# shellcheck disable=SC2086 # words
+check "machines start" machines up desk $HOSTS hv4
+installed() {
+    give "$1"
+    if [ "$1" = desk ]; then apt_install desk "--no-install-recommends ./skein_*.deb ansible-core"; else apt_install "$1"; fi
+}
+check "they have the packages" together "desk $HOSTS hv4" installed
+# Machines reach no mirror: what the packages need stays.
+bare() { on "$1" dpkg --purge skein-agent skein; }
+check "but for hv3 and hv4" together "hv3 hv4" bare
+check "a guest runs on hv1" machines guest hv1 web1
+
+# ---- hosts that serve somebody else already, by certificates of another authority: in the usual places, and in their own
+
+# shellcheck disable=SC2016 # the machine's variables
+serves() { # HOST COMMANDS
+    on "$1" bash -ec 'mkdir -p /root/$HOSTNAME; cd /root/$HOSTNAME
+        openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj "/CN=Backup of $HOSTNAME" -keyout ca.key -out cacert.pem
+        for end in server client; do
+            openssl req -newkey rsa:2048 -nodes -subj "/O=Backup/CN=$HOSTNAME" -keyout ${end}key.pem -out $end.csr
+            openssl x509 -req -in $end.csr -CA cacert.pem -CAkey ca.key -CAcreateserial -days 30 -out ${end}cert.pem \
+                -extfile <(echo "subjectAltName=DNS:$HOSTNAME")
+        done
+        eval "$1"
+        systemctl stop libvirtd.service libvirtd.socket; systemctl enable --now libvirtd-tls.socket; systemctl start libvirtd' - "$2"
+    on "$1" tar -C /root -cf - "$1" | on desk tar -C /root -xf -
+}
+check "hv1 serves TLS" serves hv1 'mkdir -p /etc/pki/CA /etc/pki/libvirt/private
+    cp cacert.pem /etc/pki/CA/; cp servercert.pem /etc/pki/libvirt/; cp serverkey.pem /etc/pki/libvirt/private/
+    echo "max_clients = 4000 # ours" >>/etc/libvirt/libvirtd.conf'
+check "hv2 does, from a folder of its own" serves hv2 'mkdir /etc/ssl/virt; cp cacert.pem server*.pem /etc/ssl/virt
+    printf "%s_file = \"/etc/ssl/virt/%s.pem\"\n" ca cacert cert servercert key serverkey >>/etc/libvirt/libvirtd.conf
+    echo "tls_allowed_dn_list = [ \"O=Backup,CN=*\" ]" >>/etc/libvirt/libvirtd.conf
+    echo "default_tls_x509_cert_dir = \"/etc/ssl/virt\"" >>/etc/libvirt/qemu.conf'
+served() { for host in hv1 hv2; do desk "virsh -c 'qemu+tls://$host/system?pkipath=/root/$host' list"; done; }
+check "other clients are served" served
+
+# What stands below /etc, with modes and owners; without what the packages bring.
+files() {
+    # shellcheck disable=SC2016
+    on "$1" sh -c 'cd /etc; find . ! -name mtab ! -path "./skein" ! -path "./skein/hooks" ! -name skein-agent.service -printf "%p %m %u %g %l\n"
+        find . -type f -exec sha256sum {} +; nft list tables; systemctl is-enabled libvirtd-tls.socket virtlockd.socket; :' | sort
+}
+remember() { files "$1" >"$WORK/$1.files"; }
+unchanged() { files "$1" | diff "$WORK/$1.files" -; }
+check "all files are noted" together "$HOSTS" remember
+
+# ---- one command
+
+on hv3 sh -c 'sed -i "1i echo Welcome" /root/.bashrc' # as logins do
+desk 'printf "[hypervisors]\r\nhv[1:4] ansible_user=root\r\n\r\n[web]\r\nweb7\r\n" >hosts.ini'
+setup="skein setup --cluster dc1 --inventory hosts.ini --limit 'hypervisors,!hv4'"
+check "a look says which host lacks the packages" prints "installed on: hv3" desk "$setup --dry-run"
+check "and what others would change" prints '+lock_manager' desk "skein setup hv1 hv2 --dry-run"
+on hv2 systemd-run --quiet --unit nova-compute sleep 60
+check "a host of Nova's is refused" prints "agent-only" desk "! skein setup hv1 hv2 --yes 2>&1"
+on hv2 systemctl stop nova-compute
+check "without consent nothing is done" fails desk "$setup"
+check "no identity is left" desk '[ ! -e skein-identity ]'
+check "no file has changed" together "$HOSTS" unchanged
+check "one command makes a cluster of three" prints "hosts    3 up" desk "$setup --yes"
+check "it is healthy" wait_until 20 healthy hv3
+check "the doctor warns that hv1 lets in whom it did" clean hv1 LIBVIRT_OPEN
+check "and finds nothing on the others" eval 'clean hv2; clean hv3'
+check "the second time nothing changes" prints "nothing to change" desk 'skein setup hv1 hv2 hv3 192.0.2.3'
+check "other clients are served" served
+check "own settings stay" on hv1 grep -q '^max_clients = 4000 # ours' /etc/libvirt/libvirtd.conf
+check "the guest runs on" runs hv1 web1
+
+# ---- a further host, from sources
+
+from_sources() {
+    DESTDIR=$WORK/sources cmake --install "${SKEIN_BUILD:-$REPO/build}" --prefix /opt/skein >/dev/null
+    tar -C "$WORK/sources/opt" -cf - skein | on hv4 tar -C /opt -xf -
+    on hv4 sh -ec 'systemd-sysusers /opt/skein/lib/sysusers.d/skein-agent.conf
+        systemctl link /opt/skein/lib/systemd/system/*
+        systemctl enable skein-agent
+        ln -s /opt/skein/bin/skein /usr/local/bin/'
+}
+check "hv4 has Skein below /opt" from_sources
+check "and joins by one command" prints "hosts    4 up" desk 'skein setup hv4 --yes'
+check "the doctor finds nothing there" clean hv4
+
+# ---- one person asks, and approves
+
+admin() {
+    desk "export SKEIN_URL=https://192.0.2.1:7443 SKEIN_TLS_CA=skein-identity/machines.pem
+        export SKEIN_KEY=skein-identity/people/admin.key SKEIN_TLS_CERT=skein-identity/people/admin.pem; $1"
+}
+waiting() { admin 'skein plan list' | awk '$2 == "PENDING_APPROVAL" { id = $1 } END { print id; exit id == "" }'; }
+moves() { # TO
+    wait_until 20 admin "skein migrate web1 $1"
+    wait_until 20 waiting
+    admin "skein plan approve $(waiting) --yes --wait=90"
+    runs "$1" web1
+}
+check "status says that one person suffices" prints "one person" admin 'skein status'
+for host in hv2 hv4 hv1; do check "the guest moves to $host by that person's word" moves $host; done
+
+# ---- undone
+
+check "a voter is taken out" desk 'skein setup --undo --yes hv3'
+tar -C "$REPO/deploy" -cf - ansible | on desk tar -C /root -xf -
+desk 'mkdir group_vars; printf "%s\n" "who: root" "ansible_user: \"{{ who }}\"" >group_vars/hypervisors.yml; sed -i "s/ ansible_user=root//" hosts.ini'
+play() { desk 'ansible-playbook -i hosts.ini ansible/site.yml'; }
+check "and set up again, by the role for Ansible" prints "hosts    4 up" play
+check "whose second run changes nothing" eval 'play >"$WORK/play"; lacks "changed=[1-9]" "$WORK/play"'
+check "all are undone" desk 'skein setup --undo --yes hv1 hv2 hv3 hv4'
+check "every file is as before" together "$HOSTS" unchanged
+check "other clients are served still" served
+check "the guest runs on still" beats hv1 web1

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# A fleet is upgraded host by host: agents of the released version and of this one vote, plan and move VMs together, whichever
+# plans; and what the released one has stored this one reads whole. Needs the released version's commit (lib/released.sh).
+set -eu
+REPO=$(cd "$(dirname "$0")/../../.." && pwd)
+# shellcheck source=tests/e2e/lib/released.sh
+. "$REPO/tests/e2e/lib/released.sh"
+released
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$REPO/tests/e2e/lib/lib.sh"
+. "$REPO/tests/e2e/lib/sim.sh"
+new=${SKEIN_BUILD:-$REPO/build}
+
+# lead HOST: it plans from now on; who plans instead is stopped for a moment
+lead() {
+    local now i
+    EYE=$1
+    for ((i = 0; i < 12; i++)); do
+        wait_until 20 planner_known
+        now=$(planner_now)
+        [ "$now" != "$1" ] || return 0
+        sim agent stop "$now"
+        wait_until 20 planner_other_than "$now"
+        sim agent start "$now"
+    done
+    return 1
+}
+upgrade() { # HOST
+    sim agent stop "$1"
+    sim agent start --build "$new" "$1"
+}
+
+# approved CLASS: the plan of this class that waits is approved, and succeeds
+approved() {
+    wait_until 20 plan_waits "$1"
+    # shellcheck disable=SC2046
+    skein plan approve "$(cat "$WORK/plan")" --yes --wait=60 $(as approver)
+}
+moves() { # GUEST TO
+    # shellcheck disable=SC2046
+    wait_until 20 skein migrate "$1" "$2" $(as operator)
+    approved user
+    wait_until 20 guest_on "$1" "$2"
+}
+# there_and_back HOST HOST: a guest moves from one to the other, and home
+there_and_back() {
+    local guest
+    guest=$(world | jq -r --arg h "$1" 'first(.guests[] | select(.host == $h and (.name | startswith("web"))) | .name)')
+    moves "$guest" "$2"
+    moves "$guest" "$1"
+}
+
+# What the voters remember, as this planner says it
+remembered() {
+    skein plan list -o json | jq -S '[.plans[] | {id, state, class}]'
+    skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
+    skein hosts -o json | jq -S '[.hosts[] | {name, state}]'
+}
+same_as() { remembered | diff "$1" -; } # FILE
+# emptied HOST: drained and restored, and its guests come home
+emptied() {
+    # shellcheck disable=SC2046
+    skein drain "$1" --fallback skip $(as operator)
+    approved drain
+    # shellcheck disable=SC2046
+    skein restore "$1" $(as operator)
+    approved restore
+}
+
+check "three hosts of the released version" sim_of_own --build "$old" --hosts 3 --guests 12 --seed 5 --speed 20 --evaluate 1
+EYE=hv1
+check "know their guests" wait_until 60 guests_known 12
+check "and move them" there_and_back hv1 hv2
+# shellcheck disable=SC2046
+check "a rule is given" skein rule add --type anti-affinity --should --vms "$(world | jq -r '[.guests[].name][:2] | join(",")')" apart $(as operator)
+remembered >"$WORK/before"
+
+check "hv1 is upgraded" upgrade hv1
+check "hv2, of the old version, plans" lead hv2
+check "with what it knew" same_as "$WORK/before"
+check "a guest goes to the new version and back" there_and_back hv2 hv1
+remembered >"$WORK/before"
+check "hv1, of the new version, plans" lead hv1
+check "with what the old one knew" same_as "$WORK/before"
+check "a guest goes from old to old and back" there_and_back hv2 hv3
+check "hv3, of the old version, is emptied and restored" emptied hv3
+remembered >"$WORK/before"
+check "hv2, of the old version, plans again" lead hv2
+check "with what the new one knew" same_as "$WORK/before"
+
+check "the others are upgraded" eval 'EYE=hv1; upgrade hv2 && wait_until 20 planner_known && upgrade hv3'
+check "they plan" wait_until 20 planner_known
+check "with what the old ones knew" same_as "$WORK/before"
+for EYE in hv1 hv2 hv3; do
+    check "the audit of $EYE is whole" skein audit verify
+done
+check "nothing was doubled or lost" all_guests_well
