@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../.."
 bad=0
 
 if command -v mandoc >/dev/null; then
-    # Our own pages need not be installed to refer to each other.
-    if mandoc -T lint -W style deploy/man/*.[0-9] | grep -v 'referenced manual not found: Xr skein'; then
+    # The result must not depend on which manual pages are installed on this machine.
+    if mandoc -T lint -W style deploy/man/*.[0-9] | grep -v 'referenced manual not found'; then
         bad=1
     fi
 else
