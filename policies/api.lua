@@ -1,6 +1,6 @@
 ---@meta skein
 -- api.lua: what a policy may use, for editors that know LuaCATS annotations (lua-language-server).
--- Nothing here is run. docs/policy-guide.md explains it; a quantity that is unknown is nil, never 0.
+-- Nothing here is run. docs/how-to/write-policies.md explains it; a quantity that is unknown is nil, never 0.
 
 ---@alias celsius number
 ---@alias mib integer

@@ -1,6 +1,6 @@
 /* refusals.h - every code by which a move is refused, or a host or a plan found at fault: here,
  * once. Planner, doctor, pre-check, the destination's admission and the checker of plans take
- * codes, texts and remedies from this table; docs/refusals.md is written from it
+ * codes, texts and remedies from this table; docs/reference/reason-codes.md is written from it
  * (tests/lint/refusals.sh --write).
  *
  * The names travel in plans, answers and policies' tests: never rename one without an entry in

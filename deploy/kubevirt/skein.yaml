@@ -1,5 +1,5 @@
 # The account by which Skein's agents use a KubeVirt or Harvester cluster: kubectl apply -f skein.yaml
-# docs/kubevirt.md says what each right is for, and how the agents get their token.
+# docs/how-to/kubevirt.md says what each right is for, and how the agents get their token.
 apiVersion: v1
 kind: Namespace
 metadata:

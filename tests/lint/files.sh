@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Every field of a snapshot and every member of a gate rule that the code reads is explained in docs/files.md.
+# Every field of a snapshot and every member of a gate rule that the code reads is explained in docs/reference/file-formats.md.
 set -eu
 cd "$(dirname "$0")/../.."
 bad=0
@@ -9,6 +9,6 @@ keys=$({
 } | sort -u)
 [ "$(wc -l <<<"$keys")" -gt 90 ] || { echo "files.sh: hardly any field is found" && bad=1; }
 for key in $keys; do
-    grep -qE "\`$key\`|\"$key\"" docs/files.md || { echo "docs/files.md: \`$key\` is not explained" && bad=1; }
+    grep -qE "\`$key\`|\"$key\"" docs/reference/file-formats.md || { echo "docs/reference/file-formats.md: \`$key\` is not explained" && bad=1; }
 done
 exit $bad

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# docs/refusals.md has the table of codes as proto/refusals.h has it (--write makes it so); each code is given by those whom its
+# docs/reference/reason-codes.md has the table of codes as proto/refusals.h has it (--write makes it so); each code is given by those whom its
 # row names, and a test provokes it.
 set -eu
 export LC_ALL=C
@@ -45,15 +45,15 @@ written() { # the document with its tables made anew: each stands between its ma
         '<!-- table '*) skip=1 && rows "$(cut -d' ' -f3 <<<"$line")" ;;
         '<!-- former -->') skip=1 && former_rows ;;
         esac
-    done <docs/refusals.md
+    done <docs/reference/reason-codes.md
 }
 
 [ "$(wc -l <<<"$codes")" -gt 100 ] || say "hardly any code is found in proto/refusals.h"
 if [ "${1:-}" = --write ]; then
     new=$(written)
-    printf '%s\n' "$new" >docs/refusals.md
+    printf '%s\n' "$new" >docs/reference/reason-codes.md
 else
-    diff <(written) docs/refusals.md || say "docs/refusals.md is not as proto/refusals.h has it: tests/lint/refusals.sh --write"
+    diff <(written) docs/reference/reason-codes.md || say "docs/reference/reason-codes.md is not as proto/refusals.h has it: tests/lint/refusals.sh --write"
 fi
 
 # Of hosts: what finding_add and finding_advise get, how an error of the pre-check begins, and blockers.
@@ -88,7 +88,7 @@ check() { # WHAT BY TEST...: the codes that BY names (a pattern); those given ar
     for code in $(comm -12 <(echo "$declared") <(echo "$given") | comm -23 - <(provoked "$@")); do say "no test provokes $code, of the $what"; done
 }
 
-tests_of_hosts=(tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/{62-doctor,65-san,40-definitions}.sh)
+tests_of_hosts=(tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/*/{62-doctor,65-san,40-definitions}.sh)
 check planner BY_PLANNER tests/unit/planner/*.c tests/unit/planner/*/*.c tests/lua/*.sh policies/*_test.lua < <(of_planner)
 check checker BY_CHECKER tests/unit/planner/check/*.c < <(in_code planner/check)
 check host 'BY_(DOCTOR|PRECHECK|DESTINATION)' "${tests_of_hosts[@]}" < <(of_hosts)

@@ -6,7 +6,7 @@ awk -v dir="$tmp" '
     /^```$/ { inside = 0; next }
     inside && file == "" && /^-- file: / { file = dir "/" $3 }
     inside && file != "" { print > file }
-' "$src/docs/policy-guide.md"
+' "$src/docs/how-to/write-policies.md"
 
 n=0
 for test in "$tmp"/*_test.lua; do

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2153,SC2154 # names shared by the parts
-# drill.sh - bad days to practise on (docs/bad-days.md). A drill makes a lab of three hosts, lets a move of guest db1 from
+# drill.sh - bad days to practise on (docs/how-to/failure-drills.md). A drill makes a lab of three hosts, lets a move of guest db1 from
 # hv1 to hv2 go wrong, shows what an operator sees and does, and fills in the post-mortem form with what was measured.
 # It fails where something else happens than the page says.
 #

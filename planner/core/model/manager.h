@@ -1,6 +1,6 @@
 /* manager.h - who else runs VMs, how he is known in a VM's definition, and how a VM of his is
  * moved. Pure, inline: agents find them, the planner leaves them alone unless he is
- * asked for their moves (docs/managers.md). */
+ * asked for their moves (docs/concepts/managers.md). */
 #ifndef SKEIN_PLANNER_CORE_MODEL_MANAGER_H
 #define SKEIN_PLANNER_CORE_MODEL_MANAGER_H
 

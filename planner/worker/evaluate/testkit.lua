@@ -1,5 +1,5 @@
 -- testkit.lua: what a policy's tests are written with. Compiled into skein; the tests see the globals
--- defined here (docs/policy-guide.md describes them).
+-- defined here (docs/how-to/write-policies.md describes them).
 
 local native, globals = ...
 
@@ -182,7 +182,7 @@ function World:seed(n)
     return self
 end
 
--- Without the checks that every run gets besides (docs/policy-guide.md); say why in the test.
+-- Without the checks that every run gets besides (docs/how-to/write-policies.md); say why in the test.
 function World:unchecked()
     self.options.unchecked = true
     return self

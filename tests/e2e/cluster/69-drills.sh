@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The drills of docs/bad-days.md go as that page says: one of them, by the commit; all at night. SKEIN_DRILLS names others.
+# The drills of docs/how-to/failure-drills.md go as that page says: one of them, by the commit; all at night. SKEIN_DRILLS names others.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 
@@ -18,7 +18,7 @@ answered() { awk '/^### / { asked++; open = 1; next } open && NF { answers++; op
 
 check "a drill that there is not is wrong usage" exits 2 lab drill flood
 for drill in "${drills[@]}"; do
-    check "$drill: the page names it" grep -F "deploy/lab drill $drill" "$REPO/docs/bad-days.md"
+    check "$drill: the page names it" grep -F "deploy/lab drill $drill" "$REPO/docs/how-to/failure-drills.md"
     check "$drill: it goes as it should" lab drill "$drill" --to "$WORK/$drill"
     check "$drill: the form is filled in" answered "$WORK/$drill/post-mortem.md"
     check "$drill: its lab is gone" prints "is not up" lab status

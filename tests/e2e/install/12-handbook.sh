@@ -14,7 +14,7 @@ HOSTS="hv1 hv2 hv3"
 # ---- blocks of the page
 
 mkdir "$WORK/blocks"
-awk -v OUT="$WORK/blocks" -f "$E2E/lib/handbook.awk" "$REPO/docs/handbook.md"
+awk -v OUT="$WORK/blocks" -f "$E2E/lib/handbook.awk" "$REPO/docs/how-to/install.md"
 
 # What somebody has in the same terminal, exports of earlier blocks, and who looks for the number of the plan that waits.
 cat >"$WORK/person" <<'END'

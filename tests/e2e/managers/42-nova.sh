@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A real Nova with fake hypervisors, and agents on the simulated hosts that they stand for: moves are asked of Nova, by the
-# one host that has the credential of docs/openstack.md. Whatever goes wrong, each plan ends, and Nova's own records show
+# one host that has the credential of docs/how-to/openstack.md. Whatever goes wrong, each plan ends, and Nova's own records show
 # that nothing was moved twice.
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
@@ -48,7 +48,7 @@ narrow_credential() {
         identity: {methods: ["password"], password: {user: {$id, $password}}}, scope: {project: {name: "admin", domain: {id: "default"}}}}}' |
         "${post[@]}" --output "$WORK/token" --write-out '%header{x-subject-token}' "$keystone/auth/tokens")
     echo "export OS_AUTH_URL=$keystone"
-    awk '/^```/ { on = $0 == "```json"; next } on' "$REPO/docs/openstack.md" | jq '{application_credential: {name: "narrow", access_rules: .}}' |
+    awk '/^```/ { on = $0 == "```json"; next } on' "$REPO/docs/how-to/openstack.md" | jq '{application_credential: {name: "narrow", access_rules: .}}' |
         "${post[@]}" -H "X-Auth-Token: $token" "$keystone/users/$user/application_credentials" | jq -r '.application_credential |
             "export OS_APPLICATION_CREDENTIAL_ID=\(.id)", "export OS_APPLICATION_CREDENTIAL_SECRET=\(.secret)"'
 }
