@@ -44,303 +44,374 @@ enum refusal_by {
 /* code, about what, how long, by whom, what it means, what to do. */
 #define REFUSALS(X)                                                                                \
     X(OK, OF_VM, PASSES, 0, "allowed", "")                                                         \
-    X(VM_NOT_RUNNING, OF_VM, PASSES, BY_PLANNER | BY_SOURCE, "only running VMs are moved",         \
-      "start the VM")                                                                              \
-    X(UNKNOWN_VM_STATE, OF_VM, PASSES, BY_PLANNER | BY_DOCTOR, "the VM's state is not known",      \
-      "observe the VM")                                                                            \
-    X(UNKNOWN_VM_HOST, OF_VM, PASSES, BY_PLANNER, "it is not known where the VM is",               \
-      "observe the VM")                                                                            \
-    X(UNKNOWN_VM_SIZE, OF_VM, PASSES, BY_PLANNER, "the VM's memory or vCPUs are not known",        \
-      "observe the VM")                                                                            \
-    X(IN_FLIGHT, OF_VM, PASSES, BY_PLANNER | PASSED_ON, "the VM is being moved already",           \
-      "wait for the move's end")                                                                   \
+    X(VM_NOT_RUNNING, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                       \
+      "the VM is not running; only running VMs can be migrated", "start the VM")                   \
+    X(UNKNOWN_VM_STATE, OF_VM, PASSES, BY_PLANNER | BY_DOCTOR, "the VM's state is unknown",        \
+      "wait until the VM's host reports its state")                                                \
+    X(UNKNOWN_VM_HOST, OF_VM, PASSES, BY_PLANNER, "the VM's current host is unknown",              \
+      "wait until a host reports the VM")                                                          \
+    X(UNKNOWN_VM_SIZE, OF_VM, PASSES, BY_PLANNER, "the VM's memory size or vCPU count is unknown", \
+      "wait until the VM's host reports its size")                                                 \
+    X(IN_FLIGHT, OF_VM, PASSES, BY_PLANNER | PASSED_ON, "the VM is already being migrated",        \
+      "wait for the migration to finish")                                                          \
     X(JOB_RUNS, OF_VM, PASSES, BY_SOURCE,                                                          \
-      "another job works on the VM: a migration, a backup, a dump",                                \
-      "wait for it, or abort it (virsh domjobabort)")                                              \
+      "another job (a migration, backup or dump) is running on the VM",                            \
+      "wait for the job to finish, or abort it (virsh domjobabort)")                               \
     X(BLOCK_JOB, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                            \
-      "a block job runs on one of the VM's disks",                                                 \
-      "wait for it, or end it (virsh blockjob --abort)")                                           \
+      "a block job is running on one of the VM's disks",                                           \
+      "wait for the block job to finish, or abort it (virsh blockjob --abort)")                    \
     X(BACKUP, OF_VM, PASSES, BY_SOURCE, "a backup of the VM is in progress",                       \
-      "wait for its end, or abort it (virsh domjobabort)")                                         \
-    X(BLOCKED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "something blocks the VM's migration",        \
+      "wait for the backup to finish, or abort it (virsh domjobabort)")                            \
+    X(BLOCKED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a migration blocker",             \
       "remove the blocker")                                                                        \
     X(MANAGED, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                              \
-      "another manager runs the VM, and may move it at any time", "move it there")                 \
+      "the VM belongs to another manager (such as Nova or KubeVirt), which may migrate it at "     \
+      "any time",                                                                                  \
+      "migrate the VM with its own manager")                                                       \
     X(MANAGER_REFUSES, OF_VM, FINAL, BY_PLANNER | BY_DOCTOR,                                       \
-      "the VM's manager does not move it as it is", "remove its reason there")                     \
+      "the VM's manager refuses to migrate the VM in its current state or configuration",          \
+      "fix the cause that the VM's manager reports")                                               \
     X(MANAGER_BUSY, OF_VM, PASSES, BY_PLANNER | BY_DOCTOR,                                         \
-      "the VM's manager is doing something with it: a migration, a resize, an evacuation",         \
-      "wait for the end")                                                                          \
+      "the VM's manager is running an operation on the VM, such as a migration, resize or "        \
+      "evacuation",                                                                                \
+      "wait for the operation to finish")                                                          \
     X(MANAGER_SILENT, OF_VM, PASSES, BY_PLANNER | BY_DOCTOR,                                       \
-      "the VM's manager does not answer, or refuses the credentials", "see why (skein status)")    \
-    X(DEVICE, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                                \
-      "the VM holds a device that cannot be migrated", "detach the device")                        \
+      "the VM's manager is not responding, or rejects Skein's credentials",                        \
+      "check the connection to the manager (skein status shows the error)")                        \
+    X(DEVICE, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a device that cannot be migrated", \
+      "detach the device")                                                                         \
     X(SNAPSHOTS, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                             \
-      "the VM has snapshots, with which libvirt moves none",                                       \
-      "delete them (virsh snapshot-delete)")                                                       \
+      "the VM has snapshots, and libvirt does not migrate VMs with snapshots",                     \
+      "delete the snapshots (virsh snapshot-delete)")                                              \
     X(CHECKPOINTS, OF_VM, ADVICE, BY_DOCTOR,                                                       \
-      "the VM has checkpoints of backups, whose metadata do not move",                             \
-      "make a full backup after the move")                                                         \
+      "the VM has backup checkpoints, and their metadata is not migrated",                         \
+      "take a full backup after the migration")                                                    \
     X(NO_DISK_LOCK, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                      \
-      "no lock that other hosts see guards a disk against a second running copy",                  \
-      "a lease, RBD's exclusive lock, for block devices a lock manager with a shared directory, "  \
-      "or an exception (skein except)")                                                            \
+      "a disk has no lock that is visible to other hosts, so a second copy of the VM could "       \
+      "write to the disk",                                                                         \
+      "use a lease, RBD's exclusive lock or (for block devices) a lock manager with a shared "     \
+      "directory, or grant an exception (skein except)")                                           \
     X(DEVICE_UNNAMED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                        \
-      "a disk is on a shared device without a unique name, or on a partition or a thin volume of " \
-      "one",                                                                                       \
-      "give the VM a whole disk or a linear volume, and the disk an NAA or EUI name at its "       \
-      "target")                                                                                    \
+      "a disk is on a shared device that has no unique identifier, or on a partition or thin "     \
+      "volume of a shared device",                                                                 \
+      "give the VM a whole disk or a linear volume, and assign the disk an NAA or EUI "            \
+      "identifier on the storage target")                                                          \
     X(CACHE_MODE, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                            \
-      "the VM's host caches a disk so that the other end may read what is older",                  \
+      "a disk's cache mode is unsafe for migration: the destination could read stale data",        \
       "set cache='none' on the disk, and restart the VM")                                          \
-    X(UNSTABLE_PATH, OF_VM, ADVICE, BY_DOCTOR, "a disk is named as a kernel finds it",             \
-      "name it by /dev/disk/by-id, or by /dev/mapper with its multipath alias")                    \
-    X(MULTIPATH, OF_VM, ADVICE, BY_DOCTOR, "a disk has fewer than two paths left",                 \
-      "repair the paths (multipath -ll)")                                                          \
+    X(UNSTABLE_PATH, OF_VM, ADVICE, BY_DOCTOR,                                                     \
+      "a disk's path (such as /dev/sdb) depends on the order in which the kernel detects "         \
+      "devices",                                                                                   \
+      "use a path in /dev/disk/by-id, or the multipath alias in /dev/mapper")                      \
+    X(MULTIPATH, OF_VM, ADVICE, BY_DOCTOR, "a multipath disk has fewer than two working paths",    \
+      "repair the failed paths (multipath -ll lists them)")                                        \
     X(NO_TLS, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                            \
-      "QEMU's certificate for migrations is missing or has expired",                               \
-      "issue this host's files again (skein cert issue --host)")                                   \
-    X(RULE_KEEP, OF_VM, FINAL, BY_PLANNER | PASSED_ON, "a rule keeps the VM where it is",          \
-      "remove the rule")                                                                           \
+      "QEMU's TLS certificate for migration is missing or has expired",                            \
+      "reissue the host's certificates (skein cert issue --host)")                                 \
+    X(RULE_KEEP, OF_VM, FINAL, BY_PLANNER | PASSED_ON,                                             \
+      "a keep rule pins the VM to its current host", "remove the rule")                            \
     X(BACK_OFF, OF_VM, PASSES, BY_PLANNER | PASSED_ON,                                             \
-      "moves of the VM failed lately: policies leave it alone for a time",                         \
-      "wait, or ask for its move by name (skein migrate)")                                         \
-    X(HOLD, OF_VM, PASSES, BY_PLANNER, "the VM is held where it is for a time",                    \
+      "recent migrations of the VM failed, so policies skip the VM until a backoff period ends",   \
+      "wait, or request the migration explicitly (skein migrate)")                                 \
+    X(HOLD, OF_VM, PASSES, BY_PLANNER, "a hold temporarily pins the VM to its current host",       \
       "release the hold")                                                                          \
-    X(COOLDOWN, OF_VM, PASSES, BY_PLANNER, "the VM was moved too recently", "wait")                \
-    X(NOT_CANDIDATE, OF_VM, PASSES, BY_PLANNER, "the policy did not select the VM",                \
-      "select the VM")                                                                             \
+    X(COOLDOWN, OF_VM, PASSES, BY_PLANNER,                                                         \
+      "the VM was migrated recently and is in its cooldown period",                                \
+      "wait for the cooldown to end")                                                              \
+    X(NOT_CANDIDATE, OF_VM, PASSES, BY_PLANNER,                                                    \
+      "the policy did not select the VM as a migration candidate",                                 \
+      "change the policy to select the VM")                                                        \
     X(SOURCE_STATE, OF_VM, PASSES, BY_PLANNER | PASSED_ON,                                         \
-      "nothing can leave the VM's host in its state", "bring the host up")                         \
-    X(HOST_IS_SOURCE, OF_MOVE, PASSES, BY_PLANNER, "the VM is there already", "")                  \
-    X(HOST_STATE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "the host takes nothing in its state",   \
-      "restore the host")                                                                          \
+      "the source host's state does not allow outgoing migrations",                                \
+      "bring the source host back up")                                                             \
+    X(HOST_IS_SOURCE, OF_MOVE, PASSES, BY_PLANNER, "the VM is already on the destination host",    \
+      "")                                                                                          \
+    X(HOST_STATE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                          \
+      "the destination's state does not allow incoming VMs",                                       \
+      "return the destination to service (skein restore)")                                         \
     X(OTHER_MANAGER, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
-      "the VM and the host do not belong to the same manager", "choose a host that does")          \
-    X(UNKNOWN_HOST_STATE, OF_MOVE, PASSES, BY_PLANNER, "the host's state is not known",            \
-      "observe the host")                                                                          \
-    X(HOST_IMPLAUSIBLE, OF_MOVE, PASSES, BY_PLANNER, "the host's data are implausible",            \
+      "the VM and the destination do not belong to the same manager",                              \
+      "choose a host that belongs to the VM's manager")                                            \
+    X(UNKNOWN_HOST_STATE, OF_MOVE, PASSES, BY_PLANNER, "the destination's state is unknown",       \
+      "wait until the host reports its state")                                                     \
+    X(HOST_IMPLAUSIBLE, OF_MOVE, PASSES, BY_PLANNER, "the destination reports implausible data",   \
       "correct the host's data")                                                                   \
     X(NOT_DESTINATION, OF_MOVE, PASSES, BY_PLANNER,                                                \
-      "the policy did not offer the host as destination", "offer the host")                        \
-    X(MEMORY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "not enough memory for VMs", "free memory")  \
-    X(VCPUS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "not enough vCPUs", "free vCPUs")             \
-    X(HUGEPAGES, OF_MOVE, FINAL, BY_ALL, "not enough free huge pages", "free huge pages")          \
+      "the policy did not list the host as a possible destination",                                \
+      "add the host to the policy's destinations")                                                 \
+    X(MEMORY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                              \
+      "the destination does not have enough free memory", "free memory on the destination")        \
+    X(VCPUS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                               \
+      "the destination does not have enough vCPU capacity", "free vCPUs on the destination")       \
+    X(HUGEPAGES, OF_MOVE, FINAL, BY_ALL, "the destination does not have enough free huge pages",   \
+      "free huge pages on the destination")                                                        \
     X(STORAGE_SPACE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
-      "not enough free space for the local disk", "free space")                                    \
-    X(UNKNOWN_MEMORY, OF_MOVE, PASSES, BY_PLANNER, "the host's memory is not known",               \
-      "observe the host")                                                                          \
-    X(UNKNOWN_CPU, OF_MOVE, PASSES, BY_PLANNER, "the host's cores are not known",                  \
-      "observe the host")                                                                          \
-    X(UNKNOWN_HUGEPAGES, OF_MOVE, PASSES, BY_PLANNER, "the host's huge pages are not known",       \
-      "observe the host")                                                                          \
-    X(UNKNOWN_STORAGE, OF_MOVE, PASSES, BY_PLANNER, "the host's storage is not known",             \
-      "observe the host")                                                                          \
-    X(UNKNOWN_NETWORKS, OF_MOVE, PASSES, BY_PLANNER, "the host's networks are not known",          \
-      "observe the host")                                                                          \
-    X(UNKNOWN_MACHINES, OF_MOVE, PASSES, BY_PLANNER, "the host's machine types are not known",     \
-      "observe the host")                                                                          \
-    X(UNKNOWN_CPU_MODEL, OF_MOVE, PASSES, BY_PLANNER, "the host's CPU model is not known",         \
-      "observe the host")                                                                          \
-    X(UNKNOWN_CPU_FEATURES, OF_MOVE, PASSES, BY_PLANNER, "the host's CPU features are not known",  \
-      "observe the host")                                                                          \
-    X(UNKNOWN_NUMA, OF_MOVE, PASSES, BY_PLANNER, "the host's NUMA nodes are not known",            \
-      "observe the host")                                                                          \
-    X(UNKNOWN_VERSION, OF_MOVE, PASSES, BY_PLANNER, "the hosts' QEMU versions are not both known", \
-      "observe the hosts")                                                                         \
-    X(ARCH, OF_MOVE, FINAL, BY_ALL, "the hosts' architectures differ or are not both known",       \
+      "the destination does not have enough free space for the VM's local disk",                   \
+      "free disk space on the destination")                                                        \
+    X(UNKNOWN_MEMORY, OF_MOVE, PASSES, BY_PLANNER, "the destination's memory size is unknown",     \
+      "wait until the host reports its memory")                                                    \
+    X(UNKNOWN_CPU, OF_MOVE, PASSES, BY_PLANNER, "the destination's CPU core count is unknown",     \
+      "wait until the host reports its CPU cores")                                                 \
+    X(UNKNOWN_HUGEPAGES, OF_MOVE, PASSES, BY_PLANNER,                                              \
+      "the destination's number of huge pages is unknown",                                         \
+      "wait until the host reports its huge pages")                                                \
+    X(UNKNOWN_STORAGE, OF_MOVE, PASSES, BY_PLANNER, "the destination's storage is unknown",        \
+      "wait until the host reports its storage")                                                   \
+    X(UNKNOWN_NETWORKS, OF_MOVE, PASSES, BY_PLANNER, "the destination's networks are unknown",     \
+      "wait until the host reports its networks")                                                  \
+    X(UNKNOWN_MACHINES, OF_MOVE, PASSES, BY_PLANNER,                                               \
+      "the destination's supported machine types are unknown",                                     \
+      "wait until the host reports its machine types")                                             \
+    X(UNKNOWN_CPU_MODEL, OF_MOVE, PASSES, BY_PLANNER, "the destination's CPU model is unknown",    \
+      "wait until the host reports its CPU model")                                                 \
+    X(UNKNOWN_CPU_FEATURES, OF_MOVE, PASSES, BY_PLANNER,                                           \
+      "the destination's CPU features are unknown",                                                \
+      "wait until the host reports its CPU features")                                              \
+    X(UNKNOWN_NUMA, OF_MOVE, PASSES, BY_PLANNER, "the destination's NUMA topology is unknown",     \
+      "wait until the host reports its NUMA nodes")                                                \
+    X(UNKNOWN_VERSION, OF_MOVE, PASSES, BY_PLANNER,                                                \
+      "the QEMU version of the source or the destination is unknown",                              \
+      "wait until both hosts report their QEMU versions")                                          \
+    X(ARCH, OF_MOVE, FINAL, BY_ALL,                                                                \
+      "the two hosts have different CPU architectures, or one architecture is unknown",            \
       "choose another host")                                                                       \
     X(STORAGE, OF_MOVE, FINAL, BY_ALL,                                                             \
-      "a storage the VM needs (a pool, or a shared device by its identity) is not there",          \
-      "attach the storage")                                                                        \
-    X(LOCAL_DISK, OF_MOVE, FINAL, BY_ALL, "the VM has a local disk and copying is not allowed",    \
-      "allow copying it")                                                                          \
-    X(NETWORK, OF_MOVE, FINAL, BY_ALL, "a network the VM needs is not there",                      \
-      "attach the network")                                                                        \
-    X(MACHINE, OF_MOVE, FINAL, BY_ALL, "the host's QEMU lacks the VM's machine type",              \
-      "upgrade QEMU")                                                                              \
-    X(CPU_MODEL, OF_MOVE, FINAL, BY_ALL, "the host's CPU cannot run the VM's CPU model",           \
-      "choose an older CPU model")                                                                 \
-    X(CPU_FEATURE, OF_MOVE, FINAL, BY_ALL, "the host's CPU lacks a feature of the VM's",           \
-      "drop the feature")                                                                          \
-    X(CPU_VENDOR, OF_MOVE, FINAL, BY_ALL, "the host's processor is of another vendor",             \
+      "the destination lacks a storage pool or shared device that the VM needs",                   \
+      "attach the storage to the destination")                                                     \
+    X(LOCAL_DISK, OF_MOVE, FINAL, BY_ALL,                                                          \
+      "the VM has a local disk, and copying disks is not allowed", "allow the disk to be copied")  \
+    X(NETWORK, OF_MOVE, FINAL, BY_ALL, "the destination lacks a network that the VM needs",        \
+      "attach the network to the destination")                                                     \
+    X(MACHINE, OF_MOVE, FINAL, BY_ALL,                                                             \
+      "QEMU on the destination does not support the VM's machine type",                            \
+      "upgrade QEMU on the destination")                                                           \
+    X(CPU_MODEL, OF_MOVE, FINAL, BY_ALL,                                                           \
+      "the destination's CPU does not support the VM's CPU model",                                 \
+      "give the VM an older CPU model")                                                            \
+    X(CPU_FEATURE, OF_MOVE, FINAL, BY_ALL,                                                         \
+      "the destination's CPU lacks a feature that the VM requires",                                \
+      "remove the feature from the VM's CPU definition")                                           \
+    X(CPU_VENDOR, OF_MOVE, FINAL, BY_ALL, "the destination's CPU is from a different vendor",      \
       "choose another host")                                                                       \
     X(LISTEN_ADDRESS, OF_MOVE, FINAL, BY_ALL,                                                      \
-      "the VM listens at an address that only its host has", "let it listen at 0.0.0.0")           \
-    X(NAME_TAKEN, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON, "another VM there has the same name",   \
-      "rename one of the two (virsh domrename)")                                                   \
-    X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL, "the VM listens on a fixed port that is in use there",   \
-      "give it another port, or let libvirt choose one")                                           \
-    X(MEDIUM, OF_MOVE, FINAL, BY_ALL, "a medium in one of the VM's drives is not there",           \
-      "eject it")                                                                                  \
-    X(FILE, OF_MOVE, FINAL, BY_ALL, "a file that the VM uses is not there", "copy it there")       \
-    X(FIRMWARE, OF_MOVE, FINAL, BY_ALL, "the VM's firmware is not there", "install it there")      \
-    X(EMULATOR, OF_MOVE, FINAL, BY_ALL, "QEMU is at another path there",                           \
-      "install it at the same path")                                                               \
+      "the VM listens on an address that only its current host has",                               \
+      "set the VM's listen address to 0.0.0.0")                                                    \
+    X(NAME_TAKEN, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                         \
+      "another VM on the destination has the same name",                                           \
+      "rename one of the two VMs (virsh domrename)")                                               \
+    X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL,                                                          \
+      "the VM listens on a fixed port that is in use on the destination",                          \
+      "give the VM another port, or let libvirt choose one")                                       \
+    X(MEDIUM, OF_MOVE, FINAL, BY_ALL,                                                              \
+      "a medium in one of the VM's drives is missing on the destination", "eject the medium")      \
+    X(FILE, OF_MOVE, FINAL, BY_ALL, "a file that the VM uses is missing on the destination",       \
+      "copy the file to the destination")                                                          \
+    X(FIRMWARE, OF_MOVE, FINAL, BY_ALL, "the VM's firmware is missing on the destination",         \
+      "install the firmware on the destination")                                                   \
+    X(EMULATOR, OF_MOVE, FINAL, BY_ALL,                                                            \
+      "the VM's QEMU binary is not at the same path on the destination",                           \
+      "install QEMU at the same path on the destination")                                          \
     X(NO_KVM, OF_MOVE, FINAL, BY_ALL,                                                              \
-      "the host has no hardware virtualisation; of a host itself this is advice",                  \
-      "switch it on in its firmware; load kvm's module")                                           \
-    X(TPM, OF_MOVE, FINAL, BY_ALL, "the host cannot emulate a TPM", "install swtpm there")         \
-    X(NEED, OF_MOVE, FINAL, BY_ALL, "something that the VM needs is not there", "provide it")      \
-    X(NUMA, OF_MOVE, FINAL, BY_ALL, "the host has no NUMA nodes that hold the VM",                 \
+      "the host has no hardware virtualisation (only advice when a host is checked without a "     \
+      "VM)",                                                                                       \
+      "enable virtualisation in the host's firmware, and load the kvm module")                     \
+    X(TPM, OF_MOVE, FINAL, BY_ALL, "the destination cannot emulate a TPM",                         \
+      "install swtpm on the destination")                                                          \
+    X(NEED, OF_MOVE, FINAL, BY_ALL, "the destination lacks a resource that the VM needs",          \
+      "provide the resource on the destination")                                                   \
+    X(NUMA, OF_MOVE, FINAL, BY_ALL, "the VM does not fit on the destination's NUMA nodes",         \
       "choose another host")                                                                       \
     X(PINNING, OF_MOVE, FINAL, BY_ALL,                                                             \
-      "the VM is pinned to processors that are not there, or, as advice, are another VM's",        \
+      "the VM is pinned to CPUs that the destination lacks, or that another VM is pinned to "      \
+      "(only advice)",                                                                             \
       "change the VM's pinning (virsh vcpupin, emulatorpin)")                                      \
-    X(QEMU_OLDER, OF_MOVE, FINAL, BY_ALL, "the host's QEMU is older than the source's",            \
-      "upgrade QEMU")                                                                              \
-    X(LIBVIRT_OLDER, OF_MOVE, ADVICE, BY_DOCTOR, "the other host's libvirt is older",              \
-      "upgrade that host first: a VM moves to newer ones")                                         \
-    X(SECRET, OF_MOVE, FINAL, BY_ALL, "a disk's secret is not known there",                        \
-      "define it there too (virsh secret-define, secret-set-value)")                               \
-    X(MTU, OF_MOVE, FINAL, BY_ALL, "the network there has a smaller MTU",                          \
-      "raise it there: larger packets would be lost")                                              \
-    X(PORTGROUP, OF_MOVE, FINAL, BY_ALL, "the network there lacks the port group",                 \
-      "add it to the network there (virsh net-edit)")                                              \
+    X(QEMU_OLDER, OF_MOVE, FINAL, BY_ALL, "QEMU on the destination is older than on the source",   \
+      "upgrade QEMU on the destination")                                                           \
+    X(LIBVIRT_OLDER, OF_MOVE, ADVICE, BY_DOCTOR,                                                   \
+      "libvirt on the destination is older than on the source",                                    \
+      "upgrade libvirt on the destination first; migrate VMs from older to newer versions")        \
+    X(SECRET, OF_MOVE, FINAL, BY_ALL,                                                              \
+      "the libvirt secret of a disk is not defined on the destination",                            \
+      "define the secret on the destination (virsh secret-define, secret-set-value)")              \
+    X(MTU, OF_MOVE, FINAL, BY_ALL, "the network has a smaller MTU on the destination",             \
+      "raise the MTU on the destination; otherwise large packets are lost")                        \
+    X(PORTGROUP, OF_MOVE, FINAL, BY_ALL,                                                           \
+      "the network on the destination lacks the VM's port group",                                  \
+      "add the port group to the destination's network (virsh net-edit)")                          \
     X(VIRTUALPORT, OF_MOVE, FINAL, BY_ALL,                                                         \
-      "the network there has ports of another type (Open vSwitch)", "make the two networks alike") \
-    X(NWFILTER, OF_MOVE, FINAL, BY_ALL, "a network filter is not defined there",                   \
-      "define it there too (virsh nwfilter-define)")                                               \
+      "the network on the destination uses a different virtual port type (such as Open vSwitch)",  \
+      "use the same virtual port type on both hosts")                                              \
+    X(NWFILTER, OF_MOVE, FINAL, BY_ALL,                                                            \
+      "a network filter of the VM is not defined on the destination",                              \
+      "define the filter on the destination (virsh nwfilter-define)")                              \
     X(SECURITY_MODEL, OF_MOVE, FINAL, BY_ALL,                                                      \
-      "the VM's label is of a model that is not there; or, as advice, nothing confines VMs there", \
-      "choose a host of the same model, or drop the label")                                        \
-    X(OUT_OF_REACH, OF_MOVE, PASSES, BY_DOCTOR, "the other host's libvirtd does not answer",       \
-      "enable libvirtd-tls.socket there, and open its port")                                       \
+      "the destination lacks the security model of the VM's label, or does not confine VMs at "    \
+      "all (only advice)",                                                                         \
+      "choose a host with the same security model, or remove the VM's security label")             \
+    X(OUT_OF_REACH, OF_MOVE, PASSES, BY_DOCTOR, "libvirtd on the destination is unreachable",      \
+      "enable libvirtd-tls.socket on the destination, and open its port")                          \
     X(PORTS_CLOSED, OF_MOVE, FINAL, BY_SOURCE,                                                     \
-      "nothing gets from here to the address and ports where the other host's QEMU receives",      \
-      "open the migration ports of qemu.conf there to this host, or give that host a "             \
-      "migration.address that this one reaches")                                                   \
-    X(PEER_CERTIFICATE, OF_MOVE, FINAL, BY_DOCTOR, "the two hosts do not trust each other",        \
-      "see both hosts' certificates, and tls_allowed_dn_list there")                               \
-    X(DEVICE_ABSENT, OF_MOVE, FINAL, BY_DESTINATION, "the disk's path is no block device there",   \
-      "map the LUN to that host and rescan, or activate the volume (lvchange -ay)")                \
-    X(DEVICE_DIFFERS, OF_MOVE, FINAL, BY_DESTINATION, "the disk's path is another device there",   \
-      "name it by /dev/disk/by-id, or give the multipath map the same alias on all hosts")         \
-    X(DEVICE_SIZE, OF_MOVE, FINAL, BY_DESTINATION, "the device has another size there",            \
-      "rescan it, or refresh the volume (lvchange --refresh)")                                     \
+      "the source cannot connect to the destination's QEMU migration ports",                       \
+      "allow the source to reach the destination's migration ports (see qemu.conf), or set a "     \
+      "reachable migration.address on the destination")                                            \
+    X(PEER_CERTIFICATE, OF_MOVE, FINAL, BY_DOCTOR,                                                 \
+      "the two hosts do not trust each other's TLS certificates",                                  \
+      "check both hosts' certificates, and tls_allowed_dn_list on the destination")                \
+    X(DEVICE_ABSENT, OF_MOVE, FINAL, BY_DESTINATION,                                               \
+      "the disk's path is not a block device on the destination",                                  \
+      "map the LUN to the destination and rescan, or activate the volume (lvchange -ay)")          \
+    X(DEVICE_DIFFERS, OF_MOVE, FINAL, BY_DESTINATION,                                              \
+      "the disk's path refers to a different device on the destination",                           \
+      "use a path in /dev/disk/by-id, or give the multipath map the same alias on all hosts")      \
+    X(DEVICE_SIZE, OF_MOVE, FINAL, BY_DESTINATION,                                                 \
+      "the device has a different size on the destination",                                        \
+      "rescan the device, or refresh the volume (lvchange --refresh)")                             \
     X(DEVICE_SAME, OF_MOVE, FINAL, BY_DESTINATION,                                                 \
-      "a disk that is to be copied is the same device on both hosts",                              \
-      "reach it through multipath, so that it is known as shared")                                 \
-    X(LOAD, OF_MOVE, PASSES, BY_PLANNER, "the host has no room for the VM's load",                 \
-      "cool or unload the host")                                                                   \
+      "a disk that would be copied is the same device on both hosts",                              \
+      "access the device through multipath, so that Skein recognises it as shared")                \
+    X(LOAD, OF_MOVE, PASSES, BY_PLANNER, "the destination has no headroom for the VM's load",      \
+      "reduce the destination's load or temperature")                                              \
     X(UNKNOWN_LOAD, OF_MOVE, PASSES, BY_PLANNER,                                                   \
-      "the VM's load or the host's room for it is not known", "wait until it is measured")         \
-    X(LIMIT, OF_MOVE, PASSES, BY_PLANNER | BY_CHECKER, "a limit of moves leaves no place",         \
-      "raise the limit")                                                                           \
-    X(MOVES_PER_HOUR, OF_MOVE, PASSES, BY_PLANNER, "as much moved in the last hour as may",        \
+      "the VM's load or the destination's headroom is unknown",                                    \
+      "wait until the load has been measured")                                                     \
+    X(LIMIT, OF_MOVE, PASSES, BY_PLANNER | BY_CHECKER,                                             \
+      "a limit on the number of migrations does not allow this move", "raise the limit")           \
+    X(MOVES_PER_HOUR, OF_MOVE, PASSES, BY_PLANNER, "the hourly migration limit has been reached",  \
       "wait, or raise moves_per_hour")                                                             \
     X(N_PLUS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON | BY_CHECKER,                                 \
-      "too little would be left for the failure of a host", "add a host")                          \
-    X(RULE_ANTI_AFFINITY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "a rule keeps the VMs apart",    \
-      "relax the rule")                                                                            \
-    X(RULE_AFFINITY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "a rule keeps the VMs together",      \
-      "relax the rule")                                                                            \
-    X(RULE_RUN_ON, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "a rule names other hosts",             \
-      "relax the rule")                                                                            \
-    X(RULE_NOT_ON, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "a rule forbids the host",              \
-      "relax the rule")                                                                            \
-    X(RULE_SPREAD, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "a rule wants more failure domains",    \
-      "relax the rule")                                                                            \
+      "the move would leave too little spare capacity to survive a host failure", "add a host")    \
+    X(RULE_ANTI_AFFINITY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                  \
+      "an anti-affinity rule keeps the VMs apart", "relax the rule")                               \
+    X(RULE_AFFINITY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
+      "an affinity rule keeps the VMs together", "relax the rule")                                 \
+    X(RULE_RUN_ON, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                         \
+      "a run-on rule restricts the VM to other hosts", "relax the rule")                           \
+    X(RULE_NOT_ON, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                         \
+      "a not-on rule forbids the VM on this host", "relax the rule")                               \
+    X(RULE_SPREAD, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                         \
+      "a spread rule requires the VMs to span more failure domains", "relax the rule")             \
     X(RULE_AT_MOST, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
-      "a rule allows the VMs on fewer hosts", "relax the rule")                                    \
+      "an at-most rule limits the number of hosts that the VMs may use", "relax the rule")         \
     X(RULE_DEPENDS_ON, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                     \
-      "a rule wants the VM beside another", "relax the rule")                                      \
+      "a depends-on rule requires the VM to run on the same host as another VM", "relax the rule") \
     X(RULE_EXCLUSIVE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
-      "a rule reserves the host for other VMs", "relax the rule")                                  \
-    X(RULES_CONFLICT, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON, "rules contradict one another",      \
-      "remove one of the rules")                                                                   \
-    X(POLICY, OF_MOVE, PASSES, BY_PLANNER, "the policy's filter refused", "change the policy")     \
-    X(POLICY_ERROR, OF_MOVE, PASSES, BY_PLANNER, "the policy failed, or its time was over",        \
-      "mend the policy")                                                                           \
+      "an exclusive rule reserves the host for other VMs", "relax the rule")                       \
+    X(RULES_CONFLICT, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
+      "the placement rules contradict each other", "remove one of the rules")                      \
+    X(POLICY, OF_MOVE, PASSES, BY_PLANNER, "the policy's filter rejected the move",                \
+      "change the policy")                                                                         \
+    X(POLICY_ERROR, OF_MOVE, PASSES, BY_PLANNER, "the policy raised an error or timed out",        \
+      "fix the policy")                                                                            \
     X(NOT_ASKED, OF_MOVE, PASSES, BY_PLANNER,                                                      \
-      "the policy was not asked about this host: there were too many", "offer fewer hosts")        \
-    X(GUARD_BROKEN, OF_MOVE, PASSES, BY_PLANNER, "a policy that guards does not load",             \
-      "mend or revert that policy")                                                                \
-    X(NO_GAIN, OF_MOVE, PASSES, BY_PLANNER, "no move helps enough", "lower the minimum gain")      \
-    X(NO_ORDER, OF_MOVE, PASSES, BY_PLANNER, "no safe order of moves leads there",                 \
-      "free room on a third host")                                                                 \
-    X(DEADLINE, OF_MOVE, PASSES, BY_PLANNER, "the move would not end in time",                     \
-      "extend the window")                                                                         \
-    X(NO_HOST, OF_MOVE, FINAL, BY_PLANNER, "no host would do", "add a host")                       \
-    X(MANAGER_CLOSED, OF_HOST, ADVICE, BY_DOCTOR, "the host's manager puts no VM on it",           \
-      "open it there, if it is to take VMs")                                                       \
-    X(HYPERVISOR_SILENT, OF_HOST, PASSES, BY_DOCTOR, "libvirtd does not answer its agent",         \
-      "see whether libvirtd runs, and its log")                                                    \
+      "the policy was not evaluated for this host, because there were too many VM and host "       \
+      "pairs",                                                                                     \
+      "list fewer destinations in the policy")                                                     \
+    X(GUARD_BROKEN, OF_MOVE, PASSES, BY_PLANNER, "a guard policy fails to load",                   \
+      "fix or revert the guard policy")                                                            \
+    X(NO_GAIN, OF_MOVE, PASSES, BY_PLANNER, "no migration achieves the minimum gain",              \
+      "lower the minimum gain")                                                                    \
+    X(NO_ORDER, OF_MOVE, PASSES, BY_PLANNER,                                                       \
+      "no safe sequence of migrations reaches the target placement",                               \
+      "free capacity on a third host")                                                             \
+    X(DEADLINE, OF_MOVE, PASSES, BY_PLANNER, "the migration would not finish before the deadline", \
+      "extend the time window")                                                                    \
+    X(NO_HOST, OF_MOVE, FINAL, BY_PLANNER, "no host can accept the VM", "add a host")              \
+    X(MANAGER_CLOSED, OF_HOST, ADVICE, BY_DOCTOR,                                                  \
+      "the host's manager does not schedule VMs on the host",                                      \
+      "enable the host in its manager if the host should accept VMs")                              \
+    X(HYPERVISOR_SILENT, OF_HOST, PASSES, BY_DOCTOR,                                               \
+      "libvirtd is not responding to the host's agent",                                            \
+      "check that libvirtd is running, and read its log")                                          \
     X(POOL_INACTIVE, OF_HOST, FINAL, BY_DOCTOR,                                                    \
-      "a storage pool that is to start with the host does not run",                                \
-      "see why, and start it (virsh pool-start)")                                                  \
+      "a storage pool that is set to autostart is inactive",                                       \
+      "find out why the pool is inactive, then start it (virsh pool-start)")                       \
     X(NETWORK_INACTIVE, OF_HOST, FINAL, BY_DOCTOR,                                                 \
-      "a network that is to start with the host does not run",                                     \
-      "see why, and start it (virsh net-start)")                                                   \
-    X(SECRET_EMPTY, OF_HOST, FINAL, BY_DOCTOR, "a secret was never given its value",               \
-      "set it (virsh secret-set-value)")                                                           \
+      "a network that is set to autostart is inactive",                                            \
+      "find out why the network is inactive, then start it (virsh net-start)")                     \
+    X(SECRET_EMPTY, OF_HOST, FINAL, BY_DOCTOR, "a libvirt secret has no value",                    \
+      "set the secret's value (virsh secret-set-value)")                                           \
     X(LIBVIRT_OPEN, OF_HOST, FINAL, BY_DOCTOR,                                                     \
-      "every certificate of the root commands this libvirtd",                                      \
+      "libvirtd grants full access to every certificate under the root CA, not only to hosts",     \
       "list the hosts' names in tls_allowed_dn_list, and restart libvirtd")                        \
-    X(LIBVIRT_SHUT, OF_HOST, FINAL, BY_DOCTOR, "libvirt lets no host of the cluster in",           \
-      "list the hosts' names in tls_allowed_dn_list as libvirt reads them; ask no password")       \
+    X(LIBVIRT_SHUT, OF_HOST, FINAL, BY_DOCTOR,                                                     \
+      "libvirt rejects connections from all hosts of the cluster",                                 \
+      "list the hosts' names in tls_allowed_dn_list in libvirt's format, and do not require a "    \
+      "password")                                                                                  \
     X(LIBVIRT_NO_TLS, OF_HOST, FINAL, BY_DOCTOR,                                                   \
-      "nothing takes libvirt's TLS connections: no VM can come",                                   \
-      "start libvirtd-tls.socket, or virtproxyd-tls.socket")                                       \
-    X(LIBVIRT_SYNTAX, OF_HOST, FINAL, BY_DOCTOR, "libvirt refuses one of its files",               \
-      "correct the line")                                                                          \
-    X(NO_POSTCOPY, OF_HOST, ADVICE, BY_DOCTOR, "the kernel keeps QEMU from post-copy",             \
+      "libvirt is not listening for TLS connections, so the host cannot receive VMs",              \
+      "start libvirtd-tls.socket or virtproxyd-tls.socket")                                        \
+    X(LIBVIRT_SYNTAX, OF_HOST, FINAL, BY_DOCTOR, "libvirt rejects one of its configuration files", \
+      "correct the reported line")                                                                 \
+    X(NO_POSTCOPY, OF_HOST, ADVICE, BY_DOCTOR,                                                     \
+      "the kernel does not allow QEMU to use post-copy migration",                                 \
       "set vm.unprivileged_userfaultfd = 1 (sysctl)")                                              \
-    X(LIBVIRT_PLAIN, OF_HOST, FINAL, BY_DOCTOR, "libvirtd listens without TLS",                    \
-      "stop libvirtd-tcp.socket; without systemd set listen_tcp = 0")                              \
-    X(LIBVIRT_UNVERIFIED, OF_HOST, FINAL, BY_DOCTOR, "libvirtd looks at no certificate",           \
-      "set tls_no_verify_certificate = 0")                                                         \
+    X(LIBVIRT_PLAIN, OF_HOST, FINAL, BY_DOCTOR, "libvirtd accepts TCP connections without TLS",    \
+      "stop libvirtd-tcp.socket; without systemd, set listen_tcp = 0")                             \
+    X(LIBVIRT_UNVERIFIED, OF_HOST, FINAL, BY_DOCTOR,                                               \
+      "libvirtd does not verify client certificates", "set tls_no_verify_certificate = 0")         \
     X(MIGRATION_UNVERIFIED, OF_HOST, FINAL, BY_DOCTOR,                                             \
-      "migrations do not look at the other end's certificate", "set migrate_tls_x509_verify = 1")  \
+      "QEMU does not verify the peer's certificate during migration",                              \
+      "set migrate_tls_x509_verify = 1")                                                           \
     X(MIGRATION_PORTS, OF_HOST, FINAL, BY_DOCTOR,                                                  \
-      "QEMU receives on other ports than the agent, and its firewall, know of",                    \
-      "take migration.ports out of agent.conf, and restart the agent")                             \
+      "QEMU's migration ports differ from the ports that the agent and its firewall rules use",    \
+      "remove migration.ports from agent.conf, and restart the agent")                             \
     X(FEW_PORTS, OF_HOST, FINAL, BY_DOCTOR,                                                        \
-      "QEMU has fewer ports than the moves that may come at once take, two for each",              \
+      "QEMU's migration port range is too small: each concurrent incoming migration needs two "    \
+      "ports",                                                                                     \
       "raise migration_port_max in qemu.conf")                                                     \
-    X(PORT_TAKEN, OF_HOST, ADVICE, BY_DOCTOR, "another program listens on a port of migrations",   \
-      "give it another port, or migrations another range (migration_port_min)")                    \
-    X(NO_LOCK_MANAGER, OF_HOST, FINAL, BY_DOCTOR, "libvirt excludes no second copy of a VM",       \
+    X(PORT_TAKEN, OF_HOST, ADVICE, BY_DOCTOR, "another program is listening on a migration port",  \
+      "move that program to another port, or change the migration port range "                     \
+      "(migration_port_min)")                                                                      \
+    X(NO_LOCK_MANAGER, OF_HOST, FINAL, BY_DOCTOR,                                                  \
+      "libvirt has no lock manager to prevent a second copy of a VM from starting",                \
       "set lock_manager = \"lockd\" (or \"sanlock\") on all hosts")                                \
-    X(NO_SECURITY_DRIVER, OF_HOST, ADVICE, BY_DOCTOR, "what confines VMs is switched off",         \
+    X(NO_SECURITY_DRIVER, OF_HOST, ADVICE, BY_DOCTOR,                                              \
+      "libvirt's security driver is disabled, so VMs are not confined",                            \
       "remove security_driver from qemu.conf")                                                     \
-    X(NO_KEEPALIVE, OF_HOST, FINAL, BY_DOCTOR, "a dead peer is noticed after minutes only",        \
+    X(NO_KEEPALIVE, OF_HOST, FINAL, BY_DOCTOR,                                                     \
+      "libvirt's keepalive settings take minutes to detect a dead peer",                           \
       "set keepalive_interval = 5, keepalive_count = 5")                                           \
     X(NO_CERTIFICATE, OF_HOST, FINAL, BY_DOCTOR,                                                   \
-      "a certificate of the agent's, libvirt's or QEMU's is missing or broken",                    \
-      "issue this host's files again (skein cert issue --host)")                                   \
+      "a certificate of the agent, libvirt or QEMU is missing or invalid",                         \
+      "reissue the host's certificates (skein cert issue --host)")                                 \
     X(CERTIFICATE_OLD, OF_HOST, FINAL, BY_DOCTOR,                                                  \
-      "a certificate has expired, or does within two days",                                        \
-      "issue this host's files again (skein cert issue --host)")                                   \
-    X(KEY_OPEN, OF_HOST, ADVICE, BY_DOCTOR, "the agent's key may be read by others",               \
-      "chmod 600; if others had it: issue it again, revoke the old")                               \
+      "a certificate has expired, or expires within two days",                                     \
+      "reissue the host's certificates (skein cert issue --host)")                                 \
+    X(KEY_OPEN, OF_HOST, ADVICE, BY_DOCTOR, "other users can read the agent's private key",        \
+      "run chmod 600 on the key; if the key may have leaked, reissue the certificate and revoke "  \
+      "the old one")                                                                               \
     X(NO_TRUST, OF_HOST, FINAL, BY_DOCTOR,                                                         \
-      "the agent's own roots or list of revoked certificates cannot be read",                      \
-      "issue this host's files again (skein cert issue --host)")                                   \
+      "the agent cannot read its root CA certificates or its certificate revocation list",         \
+      "reissue the host's certificates (skein cert issue --host)")                                 \
     X(CRL_OLD, OF_HOST, FINAL, BY_DOCTOR,                                                          \
-      "the list of revoked certificates has expired, or does within two days",                     \
-      "bring a new crl.pem (skein cert revoke, or renew it)")                                      \
-    X(FEW_FILES, OF_HOST, FINAL, BY_DOCTOR, "the agent or libvirtd may open few files at once",    \
-      "set LimitNOFILE=65536 in the unit")                                                         \
+      "the certificate revocation list has expired, or expires within two days",                   \
+      "install a new crl.pem (from skein cert revoke, or by renewing the list)")                   \
+    X(FEW_FILES, OF_HOST, FINAL, BY_DOCTOR,                                                        \
+      "the open file limit of the agent or libvirtd is too low",                                   \
+      "set LimitNOFILE=65536 in the systemd unit")                                                 \
     X(STATE_DISK_FULL, OF_HOST, FINAL, BY_DOCTOR,                                                  \
-      "the agent's state directory has little room left",                                          \
-      "make room: an agent that cannot write its journal stops")                                   \
-    X(CLOCK_FREE, OF_HOST, FINAL, BY_DOCTOR, "nothing keeps the host's clock",                     \
+      "the agent's state directory is low on disk space",                                          \
+      "free disk space; the agent stops if it cannot write its journal")                           \
+    X(CLOCK_FREE, OF_HOST, FINAL, BY_DOCTOR, "the host's clock is not synchronised",               \
       "run chrony or systemd-timesyncd")                                                           \
     X(NO_TEMPERATURE, OF_HOST, ADVICE, BY_DOCTOR,                                                  \
-      "no sensor tells how warm the processor is: heat moves nothing there",                       \
-      "load its driver (modprobe coretemp or k10temp); skein sensors shows what there is")         \
-    X(SCHEMA, OF_PLAN, FINAL, BY_CHECKER, "the document is no plan", "")                           \
-    X(DIGEST, OF_PLAN, FINAL, BY_CHECKER, "digest, id, snapshot or policy are not the plan's", "") \
-    X(ID, OF_PLAN, FINAL, BY_CHECKER, "an action's id is missing or stands twice", "")             \
-    X(TYPE, OF_PLAN, FINAL, BY_CHECKER, "an action is of an unknown type", "")                     \
+      "the host has no CPU temperature sensor, so overheating cannot trigger migrations",          \
+      "load the sensor's driver (modprobe coretemp or k10temp); skein sensors lists the "          \
+      "available sensors")                                                                         \
+    X(SCHEMA, OF_PLAN, FINAL, BY_CHECKER, "the document is not a valid plan", "")                  \
+    X(DIGEST, OF_PLAN, FINAL, BY_CHECKER,                                                          \
+      "the digest, ID, snapshot or policy does not match the plan", "")                            \
+    X(ID, OF_PLAN, FINAL, BY_CHECKER, "an action's ID is missing or duplicated", "")               \
+    X(TYPE, OF_PLAN, FINAL, BY_CHECKER, "an action has an unknown type", "")                       \
     X(PLACE, OF_PLAN, FINAL, BY_CHECKER,                                                           \
-      "the VM is not where an action has it, or there is no such VM or host", "")                  \
-    X(MOVABLE, OF_PLAN, FINAL, BY_CHECKER, "the VM may not move", "")                              \
-    X(COMPATIBILITY, OF_PLAN, FINAL, BY_CHECKER, "the host lacks what the VM needs", "")           \
-    X(CAPACITY, OF_PLAN, FINAL, BY_CHECKER, "a host would hold more than it has", "")              \
-    X(RULE, OF_PLAN, FINAL, BY_CHECKER, "a must rule would be broken", "")                         \
-    X(ORDER, OF_PLAN, FINAL, BY_CHECKER, "an action stands too early, or nobody ordered it", "")
+      "the VM is not on the action's source host, or the VM or host does not exist", "")           \
+    X(MOVABLE, OF_PLAN, FINAL, BY_CHECKER, "the VM is not allowed to move", "")                    \
+    X(COMPATIBILITY, OF_PLAN, FINAL, BY_CHECKER,                                                   \
+      "the destination does not meet the VM's requirements", "")                                   \
+    X(CAPACITY, OF_PLAN, FINAL, BY_CHECKER, "a host's capacity would be exceeded", "")             \
+    X(RULE, OF_PLAN, FINAL, BY_CHECKER, "a mandatory (must) rule would be violated", "")           \
+    X(ORDER, OF_PLAN, FINAL, BY_CHECKER,                                                           \
+      "an action comes too early in the plan, or was not requested", "")
 
 /* What 7271ced called some of them: read on, never written. */
 #define REFUSALS_FORMER(X)                                                                         \

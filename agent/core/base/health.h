@@ -7,34 +7,47 @@
 
 /* Code, severity, headline, remedy. In a remedy @ stands for what the finding is about. */
 #define HEALTH_CHECKS(X)                                                                           \
-    X(NO_PLANNER, "error", "no planner is elected",                                                \
-      "start the voters' agents; if most are lost for good: skein recover --help")                 \
-    X(PLANNER_SILENT, "warning", "the planner does not answer", "ask again: skein status")         \
-    X(VOTER_DOWN, "warning", "a voter is down", "on @: systemctl status skein-agent")              \
-    X(HOST_SILENT, "warning", "a host is silent",                                                  \
-      "on @: systemctl status skein-agent; if it is meant to be off: skein maintenance @")         \
-    X(HYPERVISOR_SILENT, "warning", "a hypervisor does not answer", "on @: skein doctor")          \
-    X(MANAGER_SILENT, "warning", "a manager does not answer, or refuses",                          \
-      "on a host of manager.holders: see that @ is reached, and takes the credentials")            \
-    X(QUARANTINE, "error", "two hosts speak in one name",                                          \
-      "stop the clone of @, and give it a name of its own: skein join --help")                     \
-    X(CERTIFICATE_ENDS, "warning", "a certificate ends",                                           \
-      "on @: skein cert rotate; without an issuer: skein cert issue; a root: cert rotate-root")    \
-    X(CLOCK_SKEW, "warning", "a clock is off", "on @: timedatectl")                                \
-    X(FEW_FILES, "warning", "an agent may open too few files", "on @: skein doctor")               \
-    X(HOT_INLET, "warning", "a host's inlet air is hot", "cool the room, or: skein drain @")       \
-    X(HOT_CPU, "warning", "a host's processor is hot",                                             \
-      "approve what relieves it (skein plan list), or: skein drain @")                             \
-    X(NO_TEMPERATURE, "info", "hosts have no temperature sensor", "on each: skein sensors")        \
-    X(RUNS_TWICE, "error", "a VM runs twice", "on one of the two hosts: virsh destroy @")          \
-    X(NEEDS_OPERATOR, "error", "a move needs an operator", "skein report @")                       \
-    X(POLICY_FAILS, "warning", "a policy fails", "mend it, or: skein policy revert @")             \
-    X(BREAKER_OPEN, "error", "too many moves have failed", "skein report")                         \
-    X(BACKING_OFF, "warning", "a VM's move has failed", "skein report")                            \
-    X(FROZEN, "warning", "the cluster is frozen", "wait, or: skein unfreeze @")                    \
-    X(ROLL_STOPPED, "error", "a roll has stopped",                                                 \
-      "skein roll show; then skein roll resume (--skip leaves the host out) or skein roll cancel") \
-    X(DRAIN_OVERDUE, "warning", "a drain is overdue", "skein drain --dry-run @")
+    X(NO_PLANNER, "error", "no leader is elected",                                                 \
+      "start skein-agent on the voters; if the quorum is permanently lost, see skein recover "     \
+      "--help")                                                                                    \
+    X(PLANNER_SILENT, "warning", "the leader is not responding", "run skein status again")         \
+    X(VOTER_DOWN, "warning", "a voter is down", "on @, run: systemctl status skein-agent")         \
+    X(HOST_SILENT, "warning", "a host is unreachable",                                             \
+      "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
+      "maintenance @")                                                                             \
+    X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
+    X(MANAGER_SILENT, "warning", "a VM manager is unreachable or rejects requests",                \
+      "on a host listed in manager.holders, check that @ is reachable and accepts the "            \
+      "credentials")                                                                               \
+    X(QUARANTINE, "error", "two hosts use the same identity",                                      \
+      "stop the clone of @, then join the clone under a new name (see skein join --help)")         \
+    X(CERTIFICATE_ENDS, "warning", "a certificate expires soon or has expired",                    \
+      "on @, run skein cert rotate (without an issuer: skein cert issue; for a root CA: skein "    \
+      "cert rotate-root)")                                                                         \
+    X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \
+      "on @, check time synchronisation: timedatectl")                                             \
+    X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \
+    X(HOT_INLET, "warning", "a host's inlet temperature is too high",                              \
+      "cool the room, or run: skein drain @")                                                      \
+    X(HOT_CPU, "warning", "a host's CPU temperature is too high",                                  \
+      "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @")       \
+    X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
+      "on each of these hosts, run: skein sensors")                                                \
+    X(RUNS_TWICE, "error", "a VM is running on two hosts",                                         \
+      "on the host with the unwanted copy, run: virsh destroy @")                                  \
+    X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \
+      "for details, run: skein report @")                                                          \
+    X(POLICY_FAILS, "warning", "a policy is failing",                                              \
+      "fix the policy, or run: skein policy revert @")                                             \
+    X(BREAKER_OPEN, "error", "too many migrations have failed",                                    \
+      "for the causes, run: skein report")                                                         \
+    X(BACKING_OFF, "warning", "a VM's migration has failed", "for the cause, run: skein report")   \
+    X(FROZEN, "warning", "the cluster is frozen",                                                  \
+      "wait for the freeze to expire, or run: skein unfreeze @")                                   \
+    X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
+      "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
+    X(DRAIN_OVERDUE, "warning", "a drain is overdue",                                              \
+      "to see which VMs cannot move, run: skein drain --dry-run @")
 
 enum check {
 

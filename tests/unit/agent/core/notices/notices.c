@@ -167,7 +167,7 @@ static void others_text_stays_text(void **state _unused_)
         for (size_t k = 0; k < ARRAY_SIZE(never); k++)
             if (strstr(text, never[k]) != NULL)
                 fail_msg("%s has %s: %s", chats[i], never[k], text);
-        assert_non_null(strstr(text, "Skein dc1: a VM runs twice"));
+        assert_non_null(strstr(text, "Skein dc1: a VM is running on two hosts"));
         assert_non_null(strstr(text, "virsh destroy NAME"));
         assert_non_null(strstr(text, "https://hv1:7443/"));
     }
@@ -181,21 +181,23 @@ static void a_thousand_notices_fit_into_one_message(void **state _unused_)
     _cleanup_(freep) char *text = render("ntfy:https://h/x", name, 1000);
     _cleanup_json_ json_t *doc = json_loads(text, 0, NULL);
     assert_in_range(strlen(text_at(doc, "message")), 3000, 4096);
-    assert_string_equal(text_at(doc, "title"), "Skein dc1: a VM runs twice, and 999 more");
+    assert_string_equal(text_at(doc, "title"),
+                        "Skein dc1: a VM is running on two hosts, and 999 more");
     assert_non_null(strstr(text_at(doc, "message"), "993 more are not shown"));
 
     _cleanup_(freep) char *whole = render("https://h/x", "db", 1000);
     _cleanup_json_ json_t *all = json_loads(whole, 0, NULL);
     assert_int_equal(json_array_size(json_object_get(all, "notices")), 1000);
     assert_string_equal(text_at(all, "notices.0.remedy"),
-                        "on one of the two hosts: virsh destroy 0db");
+                        "on the host with the unwanted copy, run: virsh destroy 0db");
 }
 
 static void mail_has_its_head(void **state _unused_)
 {
     _cleanup_(freep) char *text = render("MAILTO:ops@example.org", "ä=", 1);
-    static const char head[] = "Date: 25 Dec 2026 18:00:00 +0000\r\nFrom: Skein <skein@hv1>\r\n"
-                               "To: <ops@example.org>\r\nSubject: Skein dc1: a VM runs twice\r\n";
+    static const char head[] =
+        "Date: 25 Dec 2026 18:00:00 +0000\r\nFrom: Skein <skein@hv1>\r\n"
+        "To: <ops@example.org>\r\nSubject: Skein dc1: a VM is running on two hosts\r\n";
     assert_memory_equal(text, head, sizeof head - 1);
     assert_non_null(strstr(text, "\r\n\r\n[error] of 0=C3=A4=3D\r\n"));
 }
