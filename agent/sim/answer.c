@@ -12,6 +12,7 @@ Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
     reply->id = id;
     if (err != NULL && err->code != ERR_OK) {
         reply->code = xstrdup(err_name(err->code));
+        reply->cause = err->cause[0] != '\0' ? xstrdup(err->cause) : NULL;
         reply->message = xstrdup(err->msg);
     }
     return reply;

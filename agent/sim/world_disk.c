@@ -97,8 +97,8 @@ static int begin(struct world *w, struct domain *d, size_t disk, const struct hv
     if (strcmp(g->detail->storage[disk], pool->name) == 0)
         return err_set(err, ERR_EXISTS, "the disk is in pool %s already", pool->name);
     if (d->host->disk_full || (pool->has_free_mib && (double)pool->free_mib < mib))
-        return err_set(err, ERR_CAPACITY, "the disk needs %.0f MiB, pool %s has less", mib,
-                       pool->name);
+        return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
+                             "the disk needs %.0f MiB, pool %s has less", mib, pool->name);
     g->copy.began = w->now;
     g->copy.mib = mib;
     g->copy.host = d->host;

@@ -206,10 +206,12 @@ static int admit_identity(const struct host *h, const struct hv_move *move, cons
 {
     const struct domain *d = domain_find(h, move->uuid);
     if (d != NULL && domain_active(d))
-        return err_set(err, ERR_EXISTS, "VM \"%s\" is active here already (%s)", name, d->reason);
+        return err_set_cause(err, ERR_EXISTS, CAUSE_TWO_COPIES,
+                             "VM \"%s\" is active here already (%s)", name, d->reason);
     for (size_t i = 0; i < h->n_domains; i++)
         if (h->domains[i] != d && strcmp(h->domains[i]->guest->detail->name, name) == 0)
-            return err_set(err, ERR_INCOMPATIBLE, "another VM here is called \"%s\"", name);
+            return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_NAME_TAKEN,
+                                 "another VM here is called \"%s\"", name);
     return 0;
 }
 
@@ -228,7 +230,7 @@ int world_admit(const struct world *w, size_t host, const struct hv_move *move,
         return err_set(err, ERR_CAPACITY, "VM \"%s\" needs %llu MiB, %.0f MiB are available", name,
                        (unsigned long long)vm->memory_mib, free_mib);
     if (h->disk_full)
-        return err_set(err, ERR_CAPACITY, "the disk of %s is full", h->name);
+        return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE, "the disk of %s is full", h->name);
     return 0;
 }
 

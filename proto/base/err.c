@@ -41,6 +41,7 @@ int err_setv(struct err *err, enum err_code code, const char *fmt, va_list ap)
         make_line(buf);
         memcpy(err->msg, buf, sizeof buf);
         err->code = code;
+        err->cause[0] = '\0';
     }
     return -(int)code;
 }
@@ -51,6 +52,20 @@ int err_set(struct err *err, enum err_code code, const char *fmt, ...)
     va_start(ap, fmt);
     int rv = err_setv(err, code, fmt, ap);
     va_end(ap);
+    return rv;
+}
+
+int err_set_cause(struct err *err, enum err_code code, const char *cause, const char *fmt, ...)
+{
+    char kept[ERR_CAUSE_MAX] = ""; /* cause may point into err */
+    if (strlen(cause) < sizeof kept)
+        memcpy(kept, cause, strlen(cause));
+    va_list ap;
+    va_start(ap, fmt);
+    int rv = err_setv(err, code, fmt, ap);
+    va_end(ap);
+    if (err != NULL)
+        memcpy(err->cause, kept, sizeof kept);
     return rv;
 }
 

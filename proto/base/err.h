@@ -8,6 +8,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 
+#include "proto/base/cause.h"
+
 /* Name and meaning. The name travels in API answers and the audit: never rename one. */
 #define ERR_CODES(X)                                                                               \
     X(OK, "no error")                                                                              \
@@ -44,10 +46,12 @@ enum err_code {
 };
 
 #define ERR_MSG_MAX 1024
+#define ERR_CAUSE_MAX 32
 
 struct err {
     enum err_code code;
-    char msg[ERR_MSG_MAX]; /* one line, UTF-8, cut if longer */
+    char msg[ERR_MSG_MAX];     /* one line, UTF-8, cut if longer */
+    char cause[ERR_CAUSE_MAX]; /* see cause.h; err_set() clears it, err_wrap() keeps it */
 };
 
 /* Fill err and return -(int)code, so always negative. */
@@ -55,6 +59,10 @@ int err_set(struct err *err, enum err_code code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 int err_setv(struct err *err, enum err_code code, const char *fmt, va_list ap)
     __attribute__((format(printf, 3, 0)));
+
+/* Like err_set(), and records the cause of the failure (cause.h). */
+int err_set_cause(struct err *err, enum err_code code, const char *cause, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 
 /* Put "CONTEXT: " before the message of an err already set; returns -(int)err->code. */
 int err_wrap(struct err *err, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

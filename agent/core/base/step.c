@@ -105,6 +105,7 @@ void effect_reply(struct step *s, const char *host, uint64_t id, Skein__Reply *r
     if (err != NULL && err->code != ERR_OK) {
         reply->code = (char *)err_name(err->code);
         reply->message = (char *)err->msg;
+        reply->cause = (char *)err->cause;
     }
     frame.kind_case = SKEIN__FRAME__KIND_REPLY;
     frame.reply = reply;

@@ -113,13 +113,15 @@ void action_late(const struct action *a, struct err *err)
 {
     const struct hv_progress *p = &a->progress;
     if (p->total_mib == 0)
-        err_set(err, ERR_TIMEOUT, "its deadline of %u s has passed", a->move.how.deadline_s);
+        err_set_cause(err, ERR_TIMEOUT, CAUSE_DEADLINE, "its deadline of %u s has passed",
+                      a->move.how.deadline_s);
     else
-        err_set(err, ERR_TIMEOUT,
-                "its deadline of %u s has passed: %llu MiB were left, %u MiB/s were dirtied and "
-                "%u MiB/s sent",
-                a->move.how.deadline_s, (unsigned long long)p->remaining_mib,
-                p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000);
+        err_set_cause(
+            err, ERR_TIMEOUT, CAUSE_DEADLINE,
+            "its deadline of %u s has passed: %llu MiB were left, %u MiB/s were dirtied and "
+            "%u MiB/s sent",
+            a->move.how.deadline_s, (unsigned long long)p->remaining_mib,
+            p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000);
 }
 
 void action_set_text(char **at, const char *text)
@@ -210,6 +212,7 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     report.state = told_state(a);
     report.code = r->code;
     report.message = r->message;
+    report.cause = r->cause;
     report.reporter = (char *)s->conf->host;
     report.has_started_at_ms = r->has_started_at_ms;
     report.started_at_ms = r->started_at_ms;
@@ -396,6 +399,7 @@ static void action_end(struct action *a, struct step *s, enum exec_state to,
     action_goto(a, s, to, err->code == ERR_OK ? "ended" : err->msg);
     action_set_text(&r->code, err->code == ERR_OK ? "" : err_name(err->code));
     action_set_text(&r->message, err->msg);
+    action_set_text(&r->cause, err->cause);
     r->has_ended_at_ms = 1;
     r->ended_at_ms = (uint64_t)MAX(s->now.wall, (msec)r->started_at_ms);
     release(a, s, what);
@@ -432,17 +436,24 @@ void action_undone(struct action *a, struct step *s, const struct err *err)
     struct err why = *err;
     bool begun = action_has_started(a);
     if (begun && a->type == PLAN_MIGRATE && a->move.how.storage != MIGRATE_STORAGE_NONE)
-        err_set(&why, err->code, "%s; what was copied of its disks may still be on %.200s",
-                err->msg, a->record->to);
+        err_set_cause(&why, err->code, err->cause,
+                      "%s; what was copied of its disks may still be on %.200s", err->msg,
+                      a->record->to);
     action_end(a, s, EXEC_UNDONE, SKEIN__JOURNAL_STATE__JOURNAL_UNDONE, &why,
                begun ? "undone" : "failed");
 }
 
 void action_needs_operator(struct action *a, struct step *s, const char *why)
 {
+    action_needs_operator_for(a, s, a->outcome.cause, why);
+}
+
+void action_needs_operator_for(struct action *a, struct step *s, const char *cause, const char *why)
+{
     struct err err = {0};
     const char *first = a->outcome.code != ERR_OK ? a->outcome.msg : "";
-    err_set(&err, ERR_UNKNOWN, "%s%s%s", why, first[0] != '\0' ? "; it began with: " : "", first);
+    err_set_cause(&err, ERR_UNKNOWN, cause, "%s%s%s", why,
+                  first[0] != '\0' ? "; it began with: " : "", first);
     action_end(a, s, EXEC_NEEDS_OPERATOR, SKEIN__JOURNAL_STATE__JOURNAL_NEEDS_OPERATOR, &err,
                "needs operator");
 }
@@ -455,6 +466,7 @@ void action_resolved(struct action *a, struct step *s, bool done, const char *no
     action_goto(a, s, done ? EXEC_DONE : EXEC_UNDONE, now);
     action_set_text(&r->code, done ? "" : err_name(ERR_CONFLICT));
     action_set_text(&r->message, text);
+    action_set_text(&r->cause, "");
     strip(r);
     r->has_reported = 1;
     r->reported = 0;

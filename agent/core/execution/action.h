@@ -195,6 +195,9 @@ void action_forget(struct exec *e, struct step *s, struct action *a, const struc
 void action_done(struct action *a, struct step *s, const char *message);
 void action_undone(struct action *a, struct step *s, const struct err *err);
 void action_needs_operator(struct action *a, struct step *s, const char *why);
+/* The same, with another cause (proto/base/cause.h) than that of the first failure. */
+void action_needs_operator_for(struct action *a, struct step *s, const char *cause,
+                               const char *why);
 /* After NEEDS_OPERATOR: somebody has put it right, or it did by itself. done: as it was meant to
  * end; now: how it is. Told like any end. */
 void action_resolved(struct action *a, struct step *s, bool done, const char *now);

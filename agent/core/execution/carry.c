@@ -31,15 +31,17 @@ int carry_choose(const struct exec *e, struct action *a, const struct step *s, s
     if (vm == NULL || vm->manager == NULL)
         return 0;
     if (!vm->carried)
-        return err_set(err, ERR_INCOMPATIBLE, "MANAGED: VM \"%s\" is run by %s; %s", a->record->vm,
-                       vm->manager, manager_remedy(vm->manager));
+        return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_MANAGER,
+                             "MANAGED: VM \"%s\" is run by %s; %s", a->record->vm, vm->manager,
+                             manager_remedy(vm->manager));
     if (a->move.how.mode == MIGRATE_OFFLINE)
-        return err_set(err, ERR_INCOMPATIBLE,
-                       "MANAGED: VM \"%s\" is run by %s, which is asked for live migrations alone",
-                       a->record->vm, vm->manager);
+        return err_set_cause(
+            err, ERR_INCOMPATIBLE, CAUSE_MANAGER,
+            "MANAGED: VM \"%s\" is run by %s, which is asked for live migrations alone",
+            a->record->vm, vm->manager);
     if (e->holder[0] == '\0')
-        return err_set(err, ERR_UNAVAILABLE, "no holder of the credentials of %s has answered",
-                       vm->manager);
+        return err_set_cause(err, ERR_UNAVAILABLE, CAUSE_MANAGER,
+                             "no holder of the credentials of %s has answered", vm->manager);
     a->record->holder = xstrdup(e->holder);
     a->record->persistent = a->move.persistent = a->autostart = false; /* the manager's matter */
     return 0;
@@ -153,8 +155,8 @@ static void ended(struct action *a, struct step *s, const Skein__Carried *said)
     a->carry.ended = true;
     a->carry.done = said->phase == SKEIN__CARRY_PHASE__CARRY_DONE;
     if (!a->carry.done && a->outcome.code == ERR_OK)
-        err_set(&a->outcome, code_of(said->code), "%s",
-                said->message != NULL ? said->message : "its holder has no record of it");
+        err_set_cause(&a->outcome, code_of(said->code), CAUSE_MANAGER, "%s",
+                      said->message != NULL ? said->message : "its holder has no record of it");
     if (a->carry.done && a->progress.transferred_mib > 0) {
         a->record->has_transferred_mib = 1;
         a->record->transferred_mib = a->progress.transferred_mib + a->progress.remaining_mib;
@@ -178,8 +180,8 @@ static void refused(struct action *a, struct step *s, const Skein__Reply *reply)
         return;
     }
     if (a->outcome.code == ERR_OK && (!passes || s->now.mono >= a->start_by_mono))
-        err_set(&a->outcome, code, "%s refuses to ask the manager: %s", a->record->holder,
-                action_text(reply->message));
+        err_set_cause(&a->outcome, code, CAUSE_MANAGER, "%s refuses to ask the manager: %s",
+                      a->record->holder, action_text(reply->message));
     if (a->carry.wish == SKEIN__CARRY_WISH__WISH_ABORT)
         ended(a, s, &(Skein__Carried){.phase = SKEIN__CARRY_PHASE__CARRY_FAILED});
 }

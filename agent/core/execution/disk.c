@@ -123,7 +123,7 @@ static void finish(struct action *a, struct step *s, const char *kept)
         err_set(&err, ERR_HYPERVISOR, "the copy did not come to its end");
     struct err whole = err;
     if (kept[0] != '\0')
-        err_set(&whole, err.code, "%.300s; %.150s", err.msg, kept);
+        err_set_cause(&whole, err.code, err.cause, "%.300s; %.150s", err.msg, kept);
     action_undone(a, s, &whole);
 }
 
@@ -179,7 +179,7 @@ static void copying(const struct exec *e, struct action *a, struct step *s, cons
     note_progress(e, a, s, d);
     bool over = s->now.mono >= a->run_until_mono;
     if (over && a->outcome.code == ERR_OK)
-        err_set(&a->outcome, ERR_TIMEOUT, "the copy does not get on");
+        err_set_cause(&a->outcome, ERR_TIMEOUT, CAUSE_COPY_STALLED, "the copy does not get on");
     if (over || a->cancelled)
         order(a, s, HV_DISK_ABORT);
     else if (d->place == HV_DISK_WHOLE)

@@ -168,6 +168,7 @@ static void answer_pending(const struct exec *e, struct step *s, const char *fro
     if (f != NULL) {
         report.code = (char *)err_name(f->err.code);
         report.message = (char *)f->err.msg;
+        report.cause = (char *)f->err.cause;
     }
     action_answer(s, from, id, &report);
 }

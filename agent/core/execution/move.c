@@ -251,8 +251,9 @@ void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein
     struct err err = {0};
     a->request = 0;
     if (reply->code != NULL && reply->code[0] != '\0') {
-        err_set(&err, MAX(err_from_name(reply->code), ERR_INVALID), "%s refuses: %s", a->record->to,
-                reply->message != NULL ? reply->message : reply->code);
+        err_set_cause(&err, MAX(err_from_name(reply->code), ERR_INVALID),
+                      cause_received(reply->cause), "%s refuses: %s", a->record->to,
+                      reply->message != NULL ? reply->message : reply->code);
         if (err.code == ERR_EXISTS) /* it was seen running here: somebody moves it, or there are two
                                        copies. Nothing was done that may count as moved */
             err.code = ERR_CONFLICT;

@@ -35,7 +35,8 @@ static int check_standby(const struct exec *e, const struct step *s, struct err 
     if (step_votes(s->conf, s->conf->host))
         return err_set(err, ERR_DENIED, "%s votes: voters do not sleep", s->conf->host);
     if (!has_driver(own))
-        return err_set(err, ERR_UNSUPPORTED, "power.driver is off in its configuration");
+        return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
+                             "power.driver is off in its configuration");
     if (own->has_standby_allowed && !own->standby_allowed)
         return err_set(err, ERR_DENIED, "power.standby is \"never\" in its configuration");
     if (e->arrivals > 0)
@@ -53,7 +54,8 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
     if (move->type == PLAN_STANDBY)
         return check_standby(e, s, err);
     if (!has_driver(s->conf->own->capability))
-        return err_set(err, ERR_UNSUPPORTED, "power.driver is off in its configuration");
+        return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
+                             "power.driver is off in its configuration");
     for (size_t i = 0; i < e->n; i++)
         if (!action_is_terminal(e->actions[i]) && e->actions[i]->type == PLAN_WAKE &&
             strcmp(e->actions[i]->record->to, move->to) == 0)

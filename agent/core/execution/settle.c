@@ -292,7 +292,8 @@ static void stayed(struct action *a, struct step *s)
     if (err.code == ERR_OK && !action_has_started(a))
         err_set(&err, ERR_CONFLICT, "%s is not running here", a->record->vm);
     else if (err.code == ERR_OK && carry_is(a))
-        err_set(&err, ERR_HYPERVISOR, "the manager reported success, but the VM runs where it was");
+        err_set_cause(&err, ERR_HYPERVISOR, CAUSE_MANAGER,
+                      "the manager reported success, but the VM runs where it was");
     else if (err.code == ERR_OK && a->migrate != 0)
         err_set(&err, ERR_UNKNOWN, "the hypervisor reported success, but the VM runs where it was");
     else if (err.code == ERR_OK)
@@ -331,8 +332,9 @@ static void odd(struct action *a, struct step *s)
     const char *to = a->record->to;
     struct err why;
     if (runs(here) && runs(there))
-        err_set(&why, ERR_UNKNOWN, "it runs on %s and on %s: stop one copy at once (virsh destroy)",
-                a->record->from, to);
+        err_set_cause(&why, ERR_UNKNOWN, CAUSE_TWO_COPIES,
+                      "it runs on %s and on %s: stop one copy at once (virsh destroy)",
+                      a->record->from, to);
     else if (!at_rest(here))
         err_set(&why, ERR_UNKNOWN, "what the two hosts have does not fit together");
     else if (runs(there))
@@ -346,7 +348,7 @@ static void odd(struct action *a, struct step *s)
     else
         err_set(&why, ERR_UNKNOWN,
                 "it is shut off on both hosts: undefine it on one, then start it on the other");
-    action_needs_operator(a, s, why.msg);
+    action_needs_operator_for(a, s, why.cause[0] != '\0' ? why.cause : a->outcome.cause, why.msg);
 }
 
 static void elsewhere(struct action *a, struct step *s, bool there)
@@ -370,7 +372,7 @@ static void stayed_alone(struct action *a, struct step *s)
                 "it runs on %s, no lock guards its disks, and %s does not say whether it has a "
                 "second copy: if one is there (virsh list), destroy it before it runs",
                 a->record->from, a->record->to);
-        action_needs_operator(a, s, err.msg);
+        action_needs_operator_for(a, s, CAUSE_TWO_COPIES, err.msg);
         return;
     }
     if (err.code == ERR_OK)
@@ -382,10 +384,10 @@ static void stayed_alone(struct action *a, struct step *s)
 static void stopped(struct action *a, struct step *s)
 {
     struct err err;
-    err_set(&err, ERR_CONFLICT, "%s did not move and is %s on %s%s%s", a->record->vm,
-            settle_state_word(&a->here.seen), a->record->from,
-            a->outcome.code != ERR_OK ? "; it began with: " : "",
-            a->outcome.code != ERR_OK ? a->outcome.msg : "");
+    err_set_cause(&err, ERR_CONFLICT, a->outcome.cause, "%s did not move and is %s on %s%s%s",
+                  a->record->vm, settle_state_word(&a->here.seen), a->record->from,
+                  a->outcome.code != ERR_OK ? "; it began with: " : "",
+                  a->outcome.code != ERR_OK ? a->outcome.msg : "");
     action_undone(a, s, &err);
 }
 
@@ -550,8 +552,9 @@ static void conclude(struct action *a, struct step *s)
         break;
     case SETTLED_LOST:
         if (sure)
-            action_needs_operator(a, s,
-                                  "post-copy lost the copy that had gone on at the destination");
+            action_needs_operator_for(
+                a, s, CAUSE_POSTCOPY_LOSS,
+                "post-copy lost the copy that had gone on at the destination");
         break;
     case SETTLED_ELSEWHERE:
         if (sure)

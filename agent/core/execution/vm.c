@@ -89,7 +89,8 @@ static void runs_on(struct action *a, struct step *s)
     if (err.code == ERR_OK && a->cancelled)
         err_set(&err, ERR_CANCELLED, "the plan was cancelled; a guest that was asked may still go");
     else if (err.code == ERR_OK)
-        err_set(&err, ERR_TIMEOUT, "%s was asked, and runs on", a->record->vm);
+        err_set_cause(&err, ERR_TIMEOUT, CAUSE_SHUTDOWN_IGNORED, "%s was asked, and runs on",
+                      a->record->vm);
     action_undone(a, s, &err);
 }
 

@@ -91,6 +91,12 @@ struct proposal *leader_propose_report(struct leader *d, struct step *s,
 void leader_found(const struct drive *v, Skein__ActionState state, enum err_code code,
                   const char *message, const char *evidence)
 {
+    leader_found_cause(v, state, code, "", message, evidence);
+}
+
+void leader_found_cause(const struct drive *v, Skein__ActionState state, enum err_code code,
+                        const char *cause, const char *message, const char *evidence)
+{
     if (leader_action_busy(v))
         return;
     Skein__ActionReport r = SKEIN__ACTION_REPORT__INIT;
@@ -101,6 +107,7 @@ void leader_found(const struct drive *v, Skein__ActionState state, enum err_code
     r.code = (char *)(code == ERR_OK ? "" : err_name(code));
     _cleanup_(freep) char *text = leader_text(message);
     r.message = text;
+    r.cause = (char *)cause;
     r.reporter = (char *)v->d->conf->host;
     r.evidence = (char *)evidence;
     if (v->i->permit != NULL)
@@ -325,7 +332,7 @@ static void drive_live(const struct drive *v)
     note_permit(v);
     note_transient(v);
     if (given_up(v, why, sizeof why)) {
-        leader_found(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, why, "");
+        leader_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
         return;
     }
     if (overdue(v)) {

@@ -20,7 +20,7 @@ static void hear_not_started(struct run *r, Skein__ActionState state, bool final
     enum err_code why = report->code != NULL ? err_from_name(report->code) : ERR_OK;
     if (final && why != ERR_OK && why != ERR_EXPIRED && r->err.code == ERR_OK &&
         report->message != NULL)
-        err_set(&r->err, why, "%s: %s", host, report->message);
+        err_set_cause(&r->err, why, cause_received(report->cause), "%s: %s", host, report->message);
     if (state == PERMITTED && final)
         r->not_started = true;
     else if (state == RUNNING || state == UNKNOWN)
@@ -80,6 +80,7 @@ static void know_better(const struct step *s, const struct view *view, const str
     report->state = FAILED;
     report->code = (char *)err_name(ERR_CONFLICT);
     report->message = text;
+    report->cause = (char *)"";
 }
 
 static void hear_report(struct leader *d, struct step *s, const struct view *view,
@@ -120,8 +121,8 @@ static void hear_source(struct leader *d, struct step *s, const struct view *vie
 {
     r->answered = s->now.mono;
     if (reply->code != NULL && reply->code[0] != '\0') {
-        err_set(&r->err, err_from_name(reply->code), "%s: %s", host,
-                reply->message != NULL ? reply->message : "refused");
+        err_set_cause(&r->err, err_from_name(reply->code), cause_received(reply->cause), "%s: %s",
+                      host, reply->message != NULL ? reply->message : "refused");
         r->stop = r->stop || is_final_refusal(r->err.code);
         effect_trace(s, "duty: %s/%s: %s", r->plan, r->action, r->err.msg);
     } else if (reply->kind_case == SKEIN__REPLY__KIND_REPORT) {

@@ -416,6 +416,9 @@ bool leader_may_return(const struct plan *p, const struct plan_item *item);
 /* Proposes the planner's own finding, unless it is busy. */
 void leader_found(const struct drive *v, Skein__ActionState state, enum err_code code,
                   const char *message, const char *evidence);
+/* The same, with the cause of the failure (proto/base/cause.h). */
+void leader_found_cause(const struct drive *v, Skein__ActionState state, enum err_code code,
+                        const char *cause, const char *message, const char *evidence);
 
 /* ---- leader/hear.c ---- */
 

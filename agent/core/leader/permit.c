@@ -250,8 +250,9 @@ static void stays_failed(const struct drive *v)
 {
     const Skein__ActionReport *r = v->i->report;
     enum err_code code = r->code != NULL ? err_from_name(r->code) : ERR_OK;
-    leader_found(v, FAILED, code != ERR_OK ? code : ERR_UNKNOWN,
-                 r->message != NULL ? r->message : "", r->evidence != NULL ? r->evidence : "");
+    leader_found_cause(v, FAILED, code != ERR_OK ? code : ERR_UNKNOWN, cause_received(r->cause),
+                       r->message != NULL ? r->message : "",
+                       r->evidence != NULL ? r->evidence : "");
 }
 
 static void wait_for_hosts(const struct drive *v)
@@ -428,7 +429,7 @@ void leader_retry(const struct drive *v)
     if (again && away > 0 && away < LEADER_RETURN_MS)
         return;
     if (!again || away > 0) {
-        leader_found(v, FAILED, code, text, "the source never started it");
+        leader_found_cause(v, FAILED, code, why->cause, text, "the source never started it");
         return;
     }
     struct gate_verdict verdict;

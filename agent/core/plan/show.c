@@ -253,7 +253,7 @@ static void set_failure(const struct plan_item *i, json_t *o)
         json_object_set_new(o, "failure", json_null());
         return;
     }
-    const struct failure *f = failure_find(i->report->code, i->report->message);
+    const struct failure *f = failure_of_report(i->report, i->move);
     json_object_set_new(
         o, "failure",
         json_pack("{s:s, s:s, s:s}", "kind", f->kind, "cause", f->cause, "remedy", f->remedy));

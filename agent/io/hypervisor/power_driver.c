@@ -189,7 +189,8 @@ static int send_packets(const struct power_driver *p, const unsigned char *packe
 
 static int no_driver(struct err *err)
 {
-    return err_set(err, ERR_UNSUPPORTED, "power.driver is off in this host's configuration");
+    return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
+                         "power.driver is off in this host's configuration");
 }
 
 int power_driver_standby(const struct power_driver *p, const char *host, struct err *err)

@@ -37,8 +37,10 @@ static int reply_error(const Skein__SimReply *reply, struct err *err)
     if (reply->code == NULL)
         return 0;
     enum err_code code = err_from_name(reply->code);
-    return err_set(err, code != ERR_OK ? code : ERR_UNKNOWN, "%s",
-                   reply->message != NULL ? reply->message : reply->code);
+    const char *cause =
+        reply->cause != NULL ? reply->cause : cause_of_hypervisor_text(reply->message);
+    return err_set_cause(err, code != ERR_OK ? code : ERR_UNKNOWN, cause, "%s",
+                         reply->message != NULL ? reply->message : reply->code);
 }
 
 static int read_reply(int fd, msec patience, Skein__SimReply **ret, struct err *err)

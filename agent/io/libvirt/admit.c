@@ -13,7 +13,7 @@ static void first_found(void *arg, const char *code, const char *message, const 
 {
     struct err *err = arg;
     if (err->code == ERR_OK)
-        err_set(err, ERR_INCOMPATIBLE, "%s: %s; %s", code, message, remedy);
+        err_set_cause(err, ERR_INCOMPATIBLE, code, "%s: %s; %s", code, message, remedy);
 }
 
 /* Files that this host was not seen to have, as they are elsewhere, it may have all the same. */
@@ -68,9 +68,10 @@ static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail 
         if (!cap->storage[i]->shared && hv_has(vm->storage, vm->n_storage, cap->storage[i]->name))
             free_mib = MAX(free_mib, cap->storage[i]->free_mib);
     if (vm->local_disk_mib > free_mib)
-        return err_set(err, ERR_CAPACITY,
-                       "the disks of VM \"%s\" need %llu MiB, %llu MiB are free here", vm->name,
-                       (unsigned long long)vm->local_disk_mib, (unsigned long long)free_mib);
+        return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
+                             "the disks of VM \"%s\" need %llu MiB, %llu MiB are free here",
+                             vm->name, (unsigned long long)vm->local_disk_mib,
+                             (unsigned long long)free_mib);
     return 0;
 }
 
@@ -110,11 +111,13 @@ static int admit_identity(virConnectPtr conn, const struct hv_move *move, const 
     if (libvirt_look_on(conn, move->uuid, &seen, err) < 0)
         return -(int)err->code;
     if (seen.present && seen.state != SKEIN__VM_STATE__VM_STOPPED)
-        return err_set(err, ERR_EXISTS, "VM \"%s\" is active here already (%s)", name, seen.reason);
+        return err_set_cause(err, ERR_EXISTS, CAUSE_TWO_COPIES,
+                             "VM \"%s\" is active here already (%s)", name, seen.reason);
     _cleanup_dom_ virDomainPtr other = virDomainLookupByName(conn, name);
     char uuid[VIR_UUID_STRING_BUFLEN];
     if (other != NULL && virDomainGetUUIDString(other, uuid) == 0 && strcmp(uuid, move->uuid) != 0)
-        return err_set(err, ERR_INCOMPATIBLE, "another VM here is called \"%s\" (%s)", name, uuid);
+        return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_NAME_TAKEN,
+                             "another VM here is called \"%s\" (%s)", name, uuid);
     return 0;
 }
 

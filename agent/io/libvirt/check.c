@@ -201,8 +201,9 @@ static int check_both(struct libvirt *lv, virDomainPtr dom, const struct subject
     }
     for (size_t i = 0; i < found.n; i++)
         if (!found.items[i].advice)
-            return err_set(err, ERR_INCOMPATIBLE, "%s: %s; %s", found.items[i].code,
-                           found.items[i].evidence, found.items[i].remedy);
+            return err_set_cause(err, ERR_INCOMPATIBLE, found.items[i].code, "%s: %s; %s",
+                                 found.items[i].code, found.items[i].evidence,
+                                 found.items[i].remedy);
     return 0;
 }
 
@@ -343,7 +344,7 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
         finding_add(ret, "NO_TLS", NULL, "%s", refused.msg);
     if (libvirt_compare(lv, dom, &subject, move, ret, &refused) < 0) {
         bool distrust = refused.code == ERR_TLS || refused.code == ERR_DENIED ||
-                        strstr(refused.msg, " TLS ") != NULL;
+                        strcmp(refused.cause, CAUSE_PERMISSION) == 0;
         _cleanup_(freep) char *remedy = xasprintf(
             "let port " LIBVIRT_TLS_PORT " through firewalls; if nothing listens there: %s",
             libvirt_daemons(libvirt_find_kind(""))->listen);

@@ -161,9 +161,9 @@ static int check_room(virDomainPtr dom, const struct disk_state *s, const struct
     uint64_t needs = (size.allocation >> 20) + 1, room = free_mib(&s->places, move->how.pool);
     return needs <= room
                ? 0
-               : err_set(err, ERR_CAPACITY, "disk %s takes %llu MiB, pool %s has %llu MiB left",
-                         move->how.disks, (unsigned long long)needs, move->how.pool,
-                         (unsigned long long)room);
+               : err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
+                               "disk %s takes %llu MiB, pool %s has %llu MiB left", move->how.disks,
+                               (unsigned long long)needs, move->how.pool, (unsigned long long)room);
 }
 
 static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,

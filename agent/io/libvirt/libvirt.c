@@ -61,8 +61,9 @@ int libvirt_error(struct err *err, const char *fmt, ...)
     va_end(ap);
     if (e == NULL || e->code == VIR_ERR_OK)
         return err_set(err, ERR_HYPERVISOR, "%s: libvirt failed without saying why", doing);
-    return err_set(err, code_of(e->code), "%s: %s (libvirt error %d)", doing,
-                   e->message != NULL ? e->message : "no message", e->code);
+    return err_set_cause(err, code_of(e->code), cause_of_hypervisor_text(e->message),
+                         "%s: %s (libvirt error %d)", doing,
+                         e->message != NULL ? e->message : "no message", e->code);
 }
 
 static void keep_quiet(void *arg, virErrorPtr error)

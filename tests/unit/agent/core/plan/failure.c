@@ -89,11 +89,61 @@ static void a_refused_connection_leads_to_the_firewall(void **state)
     assert_non_null(strstr(f->remedy, "migration ports"));
 }
 
+static const char *kind_of(const char *vm, const char *code, const char *cause, const char *message)
+{
+    Skein__ActionReport report = SKEIN__ACTION_REPORT__INIT;
+    const struct plan_move move = {.vm = (char *)vm, .from = "hv1", .to = "hv2"};
+    report.code = (char *)code;
+    report.cause = (char *)cause;
+    report.message = (char *)message;
+    return failure_of_report(&report, &move)->kind;
+}
+
+static void the_name_of_a_vm_does_not_change_the_diagnosis(void **state _unused_)
+{
+    static const char *const names[] = {"web1",       "tls-proxy",         "tls",
+                                        "lockserver", "timeout-test",      "lock",
+                                        "KubeVirt",   "permission denied", "certificate"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        _cleanup_(freep) char *libvirt = xasprintf(
+            "domain '%s': cannot set up guest memory 'pc.ram': Cannot allocate memory", names[i]);
+        _cleanup_(freep) char *old = xasprintf("%s needs 9 MiB, 4 of 8 MiB are taken", names[i]);
+        assert_string_equal(cause_of_hypervisor_text(libvirt), CAUSE_NO_CAPACITY);
+        assert_string_equal(kind_of(names[i], "HYPERVISOR", NULL, libvirt), "no-capacity");
+        assert_string_equal(kind_of(names[i], "CAPACITY", NULL, old), "no-capacity");
+    }
+}
+
+static void the_wording_of_a_coded_report_does_not_matter(void **state _unused_)
+{
+    assert_string_equal(kind_of("a", "TIMEOUT", CAUSE_DEADLINE, "any text"), "deadline");
+    assert_string_equal(kind_of("a", "CONFLICT", "", "its deadline of 3 s; no space left"),
+                        "changed");
+    assert_string_equal(kind_of("a", "INCOMPATIBLE", "CPU_FEATURE", "any text"), "cpu");
+    assert_string_equal(kind_of("a", "CAPACITY", "from-a-newer-agent", ""), "no-capacity");
+    assert_string_equal(kind_of("a", "CONFLICT", CAUSE_UNCODED, "a is active here already"),
+                        "two-copies");
+}
+
+static void wrapping_keeps_the_cause_and_setting_clears_it(void **state _unused_)
+{
+    struct err err;
+    err_set_cause(&err, ERR_TIMEOUT, CAUSE_DEADLINE, "late");
+    err_wrap(&err, "hv1");
+    err_set_cause(&err, err.code, err.cause, "%s again", err.msg);
+    assert_string_equal(err.cause, CAUSE_DEADLINE);
+    err_set(&err, ERR_IO, "other");
+    assert_string_equal(err.cause, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(real_messages_find_their_kind),
         cmocka_unit_test(a_refused_connection_leads_to_the_firewall),
+        cmocka_unit_test(the_name_of_a_vm_does_not_change_the_diagnosis),
+        cmocka_unit_test(the_wording_of_a_coded_report_does_not_matter),
+        cmocka_unit_test(wrapping_keeps_the_cause_and_setting_clears_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
