@@ -1,0 +1,45 @@
+/* image.h - reads the headers of disk images: raw, LUKS and qcow2.
+ *
+ * libvirt does not report internal snapshots, bitmaps or key slots, and asking QEMU would taint the
+ * VM. The layouts are those of QEMU's docs/interop/qcow2.txt and the LUKS1 specification. Headers
+ * are untrusted input. The functions block; use host/mounts.h for files on shared storage. */
+#ifndef SKEIN_AGENT_IO_HOST_IMAGE_H
+#define SKEIN_AGENT_IO_HOST_IMAGE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IMAGE_PATH_MAX 1024
+#define IMAGE_BITMAPS_MAX 16
+
+/* Contains no pointers, so it can be copied. */
+struct image {
+    bool readable;       /* a regular file whose header was read; if not, all else is zero */
+    char format[8];      /* "raw" or "qcow2"; "" for any other format */
+    bool encrypted;      /* with LUKS */
+    uint64_t capacity;   /* bytes, as the guest sees the disk */
+    uint64_t allocated;  /* bytes that the file occupies */
+    uint64_t compressed; /* estimated bytes of guest data in compressed clusters */
+    uint32_t cluster_size;
+    bool lazy_refcounts, extended_l2;
+    uint32_t snapshots, bitmaps;
+    char bitmap_names[IMAGE_BITMAPS_MAX][64]; /* of the first bitmaps */
+    char backing[IMAGE_PATH_MAX];             /* an absolute path or a URL; "": none */
+    char backing_format[16];
+    char data_file[IMAGE_PATH_MAX];
+    char unsupported[64]; /* a feature that a copy would not preserve; "": none */
+};
+
+enum image_flags {
+    IMAGE_LUKS = 1,      /* the definition says that this raw file is encrypted */
+    IMAGE_COMPRESSED = 2 /* estimate image.compressed, which reads up to 16 clusters */
+};
+
+/* format is that of the VM's definition. NULL detects qcow2 by its header, which is only safe if
+ * the result is used to refuse something: a guest can write any header to a raw disk. */
+void image_read(const char *path, const char *format, unsigned flags, struct image *ret);
+
+/* Returns true only if it is certain that the image holds no data and no snapshot. */
+bool image_is_blank(const char *path, const struct image *image);
+
+#endif
