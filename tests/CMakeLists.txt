@@ -9,6 +9,7 @@ foreach(library skein_planner_core skein_planner_check skein_planner_trace skein
     endif()
 endforeach()
 set(lint_tidy ${CMAKE_BINARY_DIR})
+set(lint_interfaces ${CMAKE_BINARY_DIR})
 set(lint_help $<TARGET_FILE:skein>)
 file(GLOB scripts CONFIGURE_DEPENDS lint/*.sh)
 if(SKEIN_SANITIZE OR SKEIN_COVERAGE)
