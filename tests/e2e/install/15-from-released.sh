@@ -4,6 +4,11 @@
 # `skein setup` adds a host to that cluster, which it has not made.
 set -eu
 . "$(dirname "$0")/../lib/released.sh"
+# The commit hash selects one release. The nightly run upgrades from all of them.
+versions=("${!RELEASES[@]}")
+hash=$(git -C "$(dirname "$0")" rev-parse --short=7 HEAD 2>/dev/null || echo 0)
+[ "${SKEIN_TEST_FORM-}" = nightly ] || versions=("${versions[0x$hash / 4 % ${#versions[@]}]}")
+for_releases "$0" "${versions[@]}"
 released
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"

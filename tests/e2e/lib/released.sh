@@ -1,9 +1,25 @@
 # shellcheck shell=bash
-# released.sh - the released version, for tests of upgrades. It is built once from its commit, and kept.
+# released.sh - the released versions, for upgrade tests. Each version is built once from its commit, and cached.
 #
-#   released    sets `old` to a folder with its Debian packages, and with their programs in bin; ends with 77 when this clone
-#               lacks the commit. SKEIN_RELEASED names such a folder that is there already.
-RELEASED=7271ced4fb7653080e2bd32f3316526f60fc995b
+#   for_releases SCRIPT VERSION...   Run SCRIPT once for each version, with SKEIN_RELEASE set, and exit.
+#                                    If SKEIN_RELEASE is already set, select that version and return.
+#   released    Set `old` to a directory with the selected version's Debian packages, and its programs in bin.
+#               Exit with 77 if this clone lacks the commit. SKEIN_RELEASED names an existing directory to use instead.
+declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df)
+
+for_releases() {
+    local script=$1 version
+    shift
+    if [ -n "${SKEIN_RELEASE-}" ]; then
+        RELEASED=${RELEASES[$SKEIN_RELEASE]}
+        return
+    fi
+    for version; do
+        echo "# upgrade from $version; to repeat it, run: SKEIN_RELEASE=$version $script"
+        SKEIN_RELEASE=$version "$script" || exit
+    done
+    exit 0
+}
 
 # Not optimised: that takes a third of the time, and no test measures it.
 released_build() { # REPO WORK
