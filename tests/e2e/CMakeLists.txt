@@ -6,7 +6,8 @@
 # there is one on simulated hosts at most.
 #
 # These run with every commit; the others take turns.
-set(always 10-lab 20-hypervisor 30-simulated 32-gates 34-policies 42-nova 44-kubevirt 50-spine 60-drain 60-faults 63-modes)
+set(always 10-lab 20-hypervisor 30-released-json 30-simulated 32-gates 34-policies 42-nova 44-kubevirt 50-spine 60-drain 60-faults 63-modes
+           69-differential)
 set(turn_real-hosts 0)
 set(turn_simulated-hosts 0)
 set(before "")
@@ -44,7 +45,7 @@ set_tests_properties(e2e.11-packages PROPERTIES RUN_SERIAL TRUE) # compiles
 # The first of them makes Debian's roots, and compiles for Debian 13 or the released version.
 set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.14-debian13 e2e.15-from-released e2e.39-upgrade
                      PROPERTIES TIMEOUT 1800)
-set_tests_properties(e2e.60-faults e2e.68-mixed PROPERTIES TIMEOUT 9000) # 200 moves at night, and 100
+set_tests_properties(e2e.60-faults e2e.68-mixed e2e.69-differential PROPERTIES TIMEOUT 9000) # hundreds of moves at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
 set_tests_properties(e2e.69-drills PROPERTIES TIMEOUT 1200) # all three at night
 set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # may have to fetch OpenStack and make its databases

@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Random VMs, destination leftovers and migration modes: each VM arrives unchanged or is refused before approval.
+# The test compares disk contents, the VM's inventory and all other files of both hosts.
+#
+# usage: 69-differential.sh [SEED...]    By default, the seeds are 1 to 8, or 1 to 300 in the nightly run.
+set -eu
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/lab.sh"
+. "$E2E/lib/mesh.sh"
+
+count=8
+[ "${SKEIN_TEST_FORM-}" != nightly ] || count=300
+# shellcheck disable=SC2046 # one argument for each seed
+[ $# -gt 0 ] || set -- $(seq "$count")
+
+agents_of_own 2
+status=0
+python3 -B "$E2E/lib/differential/main.py" "$@" | sed -u 's/^/# /' || status=$?
+check "each VM is unchanged after its migration, or is refused before approval" test "$status" = 0
