@@ -20,6 +20,7 @@ struct checker {
     msec now;
     bool override;    /* the class goes over holds */
     bool asks_n_plus; /* asked for, and kept at the start */
+    bool n_plus_with_rules;
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
@@ -575,7 +576,7 @@ static void check_step(struct checker *c, const json_t *step)
         touched[k] = is_touched(c, &c->w.rules[k]);
     end_step(c);
     check_rules_after(c, touched);
-    if (c->asks_n_plus && !world_survives(&c->w, c->w.n_plus))
+    if (c->asks_n_plus && !world_survives(&c->w, c->w.n_plus, c->n_plus_with_rules))
         find(c, "", FIT_N_PLUS, "after the step, the loss of %" PRId64 " hosts is too much",
              c->w.n_plus);
 }
@@ -615,7 +616,9 @@ static void check_steps(struct checker *c, const struct check_options *options)
     c->override = goes_over_holds(text(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);
-    c->asks_n_plus = c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus);
+    c->n_plus_with_rules = c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, true);
+    c->asks_n_plus =
+        c->n_plus_with_rules || (c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, false));
     if (!json_is_array(steps))
         find(c, "", FIT_SCHEMA, "the body has no list of steps");
     check_ids(c, steps);

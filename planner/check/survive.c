@@ -5,11 +5,13 @@
  * code of its own for the same, and comes to the same answer. */
 #include <string.h>
 
+#include "planner/check/restart_limits.h"
 #include "planner/check/world.h"
 #include "proto/base/util.h"
 
 #define TURNS 200000 /* divided by the number of hosts */
 #define SETS_MAX 5000
+#define RULE_SETS_MAX 500    /* for k > 1, rules between VMs count up to this many sets */
 #define PAIRS_MAX (16 << 20) /* of VMs and hosts, of which a proof is tried */
 
 /* What VMs take of hosts; pages of each size that is used follow. */
@@ -26,7 +28,9 @@ struct loss {
     int *all, n_all;   /* VMs that take anything, the largest first */
     int *vms, n_vms;   /* of them those of lost hosts */
     int64_t turns;
-    int *rank; /* [host] in the order of names */
+    int *rank;                     /* [host] in the order of names */
+    int *now_at;                   /* [vm] its host while the lost VMs restart; -1: none */
+    struct restart_limits *limits; /* NULL: rules do not count */
 };
 
 static int64_t taken(const struct loss *x, int vm, int kind)
@@ -66,7 +70,7 @@ static bool may_run(const struct loss *x, int vm, int host)
             world_incompatible(x->w, vm, v->home, host, true) == NULL && disk_has_place(x, vm, host)
                 ? YES
                 : NO;
-    return *known == YES &&
+    return *known == YES && restart_limits_allow_host(x->limits, vm, host) &&
            (v->at == v->home || world_incompatible(x->w, vm, v->at, host, true) == NULL);
 }
 
@@ -77,13 +81,15 @@ static bool can_take(const struct loss *x, int vm, int host)
     for (int kind = 0; kind < x->n_kinds; kind++)
         if (taken(x, vm, kind) > 0 && x->left[host * x->n_kinds + kind] < taken(x, vm, kind))
             return false;
-    return may_run(x, vm, host);
+    return may_run(x, vm, host) && restart_limits_allow(x->limits, x->now_at, x->n_on, vm, host);
 }
 
 static void put(struct loss *x, int vm, int host, int sign)
 {
     for (int kind = 0; kind < x->n_kinds; kind++)
         x->left[host * x->n_kinds + kind] -= sign * taken(x, vm, kind);
+    x->now_at[vm] = sign > 0 ? host : -1;
+    x->n_on[host] += sign;
 }
 
 static bool unknown(const struct w_vm *v)
@@ -130,7 +136,12 @@ static bool fits_elsewhere(struct loss *x)
         if (x->lost[x->w->vms[x->all[i]].at])
             x->vms[x->n_vms++] = x->all[i];
     x->turns = 1 + TURNS / MAX(x->w->n_hosts, 1);
-    return place_from(x, 0);
+    for (int i = 0; i < x->n_vms; i++)
+        x->now_at[x->vms[i]] = -1;
+    bool ok = place_from(x, 0);
+    for (int i = 0; i < x->n_vms; i++)
+        x->now_at[x->vms[i]] = x->w->vms[x->vms[i]].at;
+    return ok;
 }
 
 static bool lose(struct loss *x, int first, int64_t k)
@@ -148,15 +159,17 @@ static bool lose(struct loss *x, int first, int64_t k)
         if (!ok)
             return false;
     }
+    for (int h = 0; h < first && !any; h++) /* a smaller set counts only if it is all there is */
+        any = x->n_on[h] > 0 && !x->lost[h];
     return any || fits_elsewhere(x);
 }
 
-static bool few_sets(int n, int64_t k)
+static bool few_sets(int n, int64_t k, int64_t most)
 {
     int64_t sets = 1;
     for (int i = 0; i < k && i < n && sets <= SETS_MAX; i++)
         sets = sets * (n - i) / (i + 1);
-    return k == 1 || sets <= SETS_MAX;
+    return k == 1 || sets <= most;
 }
 
 /* ---- all sets at once ---- */
@@ -249,7 +262,8 @@ static bool always_finds_room(const struct loss *x, struct carried *c, int64_t *
 static bool no_set_is_too_much(const struct loss *x)
 {
     size_t hosts = (size_t)x->w->n_hosts, kinds = (size_t)x->n_kinds;
-    if (x->k < 2 || x->k >= x->w->n_hosts || x->w->may_run == NULL)
+    if (x->k < 2 || x->k >= x->w->n_hosts || x->w->may_run == NULL ||
+        restart_limits_link_vms(x->limits))
         return false;
     struct carried c = {.on = xcalloc(hosts * (kinds + 1), sizeof(int64_t)),
                         .largest = xcalloc(kinds, sizeof(int64_t)),
@@ -303,12 +317,12 @@ static void take_stock(struct loss *x)
     }
     for (int v = 0; v < w->n_vms; v++) {
         const struct w_vm *vm = &w->vms[v];
+        x->now_at[v] = -1;
         bool held = vm->home >= 0 && !vm->started; /* its pages are not among the free ones */
         for (int kind = PAGES; vm->counts && held && kind < x->n_kinds; kind++)
             x->left[vm->home * x->n_kinds + kind] += taken(x, v, kind);
         if (vm->counts && vm->at >= 0) {
             put(x, v, vm->at, 1);
-            x->n_on[vm->at]++;
             x->all[x->n_all++] = v;
         }
     }
@@ -346,7 +360,7 @@ static void rank_hosts(struct loss *x)
         x->rank[order[i]] = (int)i;
 }
 
-bool world_survives(struct world *w, int64_t k)
+bool world_survives(struct world *w, int64_t k, bool with_rules)
 {
     size_t hosts = (size_t)w->n_hosts + 1, vms = (size_t)w->n_vms + 1;
     struct loss x = {.w = w, .k = k};
@@ -358,11 +372,15 @@ bool world_survives(struct world *w, int64_t k)
     x.lost = xcalloc(hosts, sizeof *x.lost);
     x.all = xcalloc(vms, sizeof *x.all);
     x.vms = xcalloc(vms, sizeof *x.vms);
+    x.now_at = xcalloc(vms, sizeof *x.now_at);
+    if (with_rules)
+        x.limits = restart_limits_new(w, k, few_sets(w->n_hosts, k, RULE_SETS_MAX));
     take_stock(&x);
     rank_hosts(&x);
     qsort_r(x.all, (size_t)x.n_all, sizeof *x.all, by_size, w);
-    bool ok = no_set_is_too_much(&x) || (few_sets(w->n_hosts, k) && lose(&x, 0, k));
-    void *const owned[] = {x.page_kib, x.left, x.n_on, x.lost, x.all, x.vms, x.rank};
+    bool ok = no_set_is_too_much(&x) || (few_sets(w->n_hosts, k, SETS_MAX) && lose(&x, 0, k));
+    restart_limits_free(x.limits);
+    void *const owned[] = {x.now_at, x.page_kib, x.left, x.n_on, x.lost, x.all, x.vms, x.rank};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
     return ok;

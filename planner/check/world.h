@@ -85,7 +85,8 @@ bool world_moves_as_one(const struct w_rule *r);
 bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int b);
 
 /* Would the VMs of any k occupied hosts fit on the others that are up? No, too, where there are too
- * many sets of k to look at each and it cannot be shown of all at once. */
-bool world_survives(struct world *w, int64_t k);
+ * many sets of k to look at each and it cannot be shown of all at once. with_rules: within the must
+ * rules (restart_limits.h). */
+bool world_survives(struct world *w, int64_t k, bool with_rules);
 
 #endif

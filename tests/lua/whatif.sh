@@ -35,7 +35,7 @@ refuses() {
 
 plan '[.body.steps[].actions[] | [.vm, .from]] | sort == [["a","h1"],["b","h1"]]' --drain h1
 safe
-plan '.body.class == "drain" and .body.reason == "to be emptied: h1 h2"' --drain h1 h2
+plan '.body.class == "drain" and .body.reason == "draining: h1 h2"' --drain h1 h2
 safe
 # A hold does not bind a drain, and the plan says so.
 plan '.body.steps[0].actions[0] | .overrides == ["hold"] and (.reason | test("does not bind"))' --drain h2
@@ -47,7 +47,7 @@ safe
 # Any one host may be lost, not any two: one it stays, and people are told.
 plan '.body.predicted.n_plus == {"asked": 2, "held_before": false, "kept": 1}' --n-plus 2
 said=$("$skein" plan make --snapshot "$tmp/s.json" --n-plus 2 2>&1 >/dev/null)
-[[ $said == *"the plan keeps to 1"* ]] || fail "plan make --n-plus 2: '$said'"
+[[ $said == *"the plan keeps N+1"* ]] || fail "plan make --n-plus 2: '$said'"
 
 # A lost host's VMs start elsewhere; what stands in the way of the rest is said.
 plan '[.body.steps[].actions[] | .type] == ["start","start"]' --fail h1
@@ -75,6 +75,14 @@ jq -e '.rules == [] and (.hosts | length) == 3 and .cluster == "t"' "$tmp/less.j
 plan '.body.steps == [] and .body.reason != null' --add-host "$tmp/h4.json" --fail h4 --save-snapshot "$tmp/more.json"
 jq -e '.hosts[] | select(.name == "h4") | .state == "offline"' "$tmp/more.json" >/dev/null || fail "h4 is lost"
 
+# A plan names the rules that it breaks or repairs. The snapshot comes from the standard input.
+jq '.rules += [{name: "home", type: "run-on", enforcement: "should", vms: ["b"], hosts: ["h1"]},
+               {name: "split", type: "anti-affinity", vms: ["a", "b"]}]' "$tmp/s.json" >"$tmp/rules.json"
+said=$("$skein" plan make --snapshot - --drain h1 <"$tmp/rules.json")
+[[ $said == *"breaks the should rule home by moving b"*"repairs the must rule split by moving a, b"* ]] || fail "rules: $said"
+[[ $said != *"rule apart by"* ]] || fail "a rule that does not change is named: $said"
+"$skein" policy eval --snapshot - "$policies/balance.lua" <"$tmp/s.json" >/dev/null || fail "policy eval --snapshot -"
+
 # With a policy, hosts to be drained are marked so.
 "$skein" plan make --snapshot "$tmp/s.json" --policy "$policies/maintenance_drain.lua" --drain h1 -o json >"$tmp/p.json"
 jq -e '[.body.steps[].actions[]] | length == 2' "$tmp/p.json" >/dev/null || fail "a policy with --drain"
@@ -90,8 +98,8 @@ refuses 'vms: must be a list' plan make --snapshot "$tmp/odd.json" --fail h1
 refuses 'no host is in failure domain "dc/r"' plan make --snapshot "$tmp/s.json" --drain-domain dc/r
 refuses 'has a host "h4" already' plan make --snapshot "$tmp/s.json" --add-host "$tmp/h4.json" --add-host "$tmp/h4.json"
 refuses '--mode "balence"' plan make --snapshot "$tmp/s.json" --mode balence
-refuses 'restart wants --fail' plan make --snapshot "$tmp/s.json" --mode restart
-refuses "are the policy's to say" plan make --snapshot "$tmp/s.json" --policy x.lua --n-plus 1
+refuses 'restart requires --fail' plan make --snapshot "$tmp/s.json" --mode restart
+refuses "cannot be combined with --policy" plan make --snapshot "$tmp/s.json" --policy x.lua --n-plus 1
 
 # Room for more: 10 slots of 8 GiB, 3 taken; were h1 or h2 lost, 6 remain.
 fits=$("$skein" plan fit --snapshot "$tmp/s.json" --vcpus 2 --memory-mib 8192 --n-plus 1 -o json | jq .fits)

@@ -19,11 +19,9 @@ static void closep(int *fd)
         close(*fd);
 }
 
-int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err)
+static int read_all(int fd, const char *path, size_t max, char **ret, size_t *ret_len,
+                    struct err *err)
 {
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return io_error(err, path);
     _cleanup_(buf_done) struct buf out = {0};
     char chunk[16384];
     for (;;) {
@@ -44,12 +42,20 @@ int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct 
     return 0;
 }
 
+int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err)
+{
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd < 0 ? io_error(err, path) : read_all(fd, path, max, ret, ret_len, err);
+}
+
 int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err)
 {
     static const char mark[] = "\xEF\xBB\xBF";
     _cleanup_(freep) char *text = NULL;
     size_t len;
-    int rc = file_read(path, max, &text, &len, err);
+    int rc = strcmp(path, "-") == 0
+                 ? read_all(STDIN_FILENO, "standard input", max, &text, &len, err)
+                 : file_read(path, max, &text, &len, err);
     if (rc < 0)
         return rc;
     if (len >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0 ||

@@ -16,7 +16,8 @@
  * bytes), ERR_IO. ret_len may be NULL. */
 int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err);
 
-/* What people write, as editors save it: without a byte-order mark. ERR_INVALID: it is UTF-16. */
+/* What people write, as editors save it: without a byte-order mark. ERR_INVALID: it is UTF-16.
+ * The path "-" means the standard input. */
 int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err);
 
 /* Write beside it, sync, rename over: a reader sees the old file or the new one. The mode and the

@@ -14,38 +14,35 @@ static const char make_help[] =
     "       skein plan make --snapshot FILE --mode MODE [WHAT-IF]...\n"
     "       skein plan make --snapshot FILE --drain HOST...\n"
     "\n"
-    "Make a plan from a snapshot, with no agent and nothing done: what a policy proposes, or\n"
-    "without one what the planner itself finds; or why there is nothing to do. The same inputs "
-    "give\n"
-    "the same plan, byte for byte.\n"
+    "Make a plan from a cluster snapshot. No agent is needed, and nothing is changed.\n"
+    "With --policy, print the plan of that policy. Without it, run the planner alone.\n"
+    "The same inputs always give the same plan.\n"
     "\n"
-    "  --snapshot FILE      skein.snapshot/1 (JSON)\n"
-    "  --policy FILE        the policy (Lua)\n"
-    "  --param N=VALUE      a parameter of the policy, instead of its default or the snapshot's\n"
-    "  --lua-ms N           time the policy's Lua may take (default: 500)\n"
-    "  --mode MODE          without a policy: balance, consolidate, enforce, secure (make room for "
-    "the\n"
-    "                       loss of --n-plus hosts), drain or restart (default: what the what-if "
-    "asks\n"
-    "                       for, else balance)\n"
-    "  --copy-storage       without a policy: local disks may be copied\n"
-    "  --standby            without a policy: hosts may be woken, and put on standby when empty\n"
-    "  --n-plus K           without a policy: K hosts' loss stays survivable (default: "
-    "snapshot's)\n"
-    "  --max-moves N        without a policy: no more VMs than so many move\n"
-    "  --deadline TIME      without a policy: only moves that end by then (90s, 30m, 2h)\n"
-    "  --seed N             instead of the snapshot's\n"
-    "  --at TIME            decide as of this time, 2026-11-22T01:30:00Z (default: taken_at)\n"
-    "  -o json              the plan document (skein.plan/1) instead of text\n"
+    "  --snapshot FILE      Read the snapshot (skein.snapshot/1) from FILE; - is standard input\n"
+    "  --policy FILE        Evaluate this Lua policy\n"
+    "  --param NAME=VALUE   Set a parameter of the policy\n"
+    "  --lua-ms N           Limit the CPU time of the policy's Lua code to N milliseconds\n"
+    "  --seed N             Use this seed instead of the snapshot's\n"
+    "  --at TIME            Plan as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)\n"
+    "  -o json              Print the plan document (skein.plan/1)\n"
     "\n"
-    "What if:\n"
-    "  --drain HOST...      these hosts were to be emptied\n"
-    "  --drain-domain D     all hosts of a failure domain were\n"
-    "  --fail HOST...       these hosts were lost: their VMs start elsewhere\n"
-    "  --add-host FILE      this host (an object as in \"hosts\", or a list of them) were there\n"
-    "  --remove-rule NAME   the rule were gone\n"
-    "  --save-snapshot FILE write the snapshot so altered: plan verify wants it, or the same "
-    "options\n"
+    "Without a policy:\n"
+    "  --mode MODE          Set the goal: balance, consolidate, enforce, secure (restore N+k\n"
+    "                       capacity), drain or restart (default: drain with --drain, restart\n"
+    "                       with --fail, otherwise balance)\n"
+    "  --copy-storage       Allow local disks to be copied\n"
+    "  --standby            Allow waking hosts, and putting empty hosts into standby\n"
+    "  --n-plus K           Keep capacity for the loss of K hosts (default: from the snapshot)\n"
+    "  --max-moves N        Move at most N VMs\n"
+    "  --deadline TIME      Plan only migrations that finish within TIME (90s, 30m, 2h)\n"
+    "\n"
+    "What-if changes to the snapshot:\n"
+    "  --drain HOST...      Drain these hosts\n"
+    "  --drain-domain D     Drain all hosts of this failure domain\n"
+    "  --fail HOST...       Treat these hosts as failed, and restart their VMs elsewhere\n"
+    "  --add-host FILE      Add a host (an object as in \"hosts\") or a list of hosts\n"
+    "  --remove-rule NAME   Remove this placement rule\n"
+    "  --save-snapshot FILE Write the changed snapshot, for use with skein plan verify\n"
     "\n"
     "Examples:\n"
     "  skein plan make --snapshot now.json --policy policies/thermal_relief.lua\n"
@@ -95,9 +92,10 @@ static void print_n_plus(const json_t *body)
     long long kept = json_integer_value(json_object_get(n_plus, "kept"));
     if (kept < asked)
         fprintf(stderr,
-                "warning: not every loss of %lld host%s is sure to be survivable as it is now; the "
-                "plan keeps to %lld\n",
-                asked, asked == 1 ? "" : "s", kept);
+                "warning: N+%lld does not hold in this snapshot: the VMs of failed hosts could not "
+                "all restart on the hosts that are up, within capacity and must rules; the plan "
+                "keeps N+%lld\n",
+                asked, kept);
 }
 
 static void add_field(json_t *doc, const char *name, json_t *value)
@@ -179,8 +177,8 @@ static int choose_mode(const struct plan_args *a, enum planner_mode *ret)
         }
     if (a->mode != NULL)
         return cli_usage(&a->cli,
-                         "--mode \"%.20s\": there are balance, consolidate, enforce, "
-                         "secure, drain and restart",
+                         "--mode \"%.20s\" is not known; use balance, consolidate, enforce, "
+                         "secure, drain or restart",
                          a->mode);
     return 0;
 }
@@ -248,8 +246,8 @@ static void say_why(const struct plan_args *a, struct own *own)
     static const struct plan_names none;
     const struct plan_names *names = a->fail.n > 0 ? &a->fail : a->drain.n > 0 ? &a->drain : &none;
     size_t at = (size_t)snprintf(own->why, sizeof own->why, "%s",
-                                 own->p.mode == PLANNER_RESTART ? "lost:"
-                                 : own->p.mode == PLANNER_DRAIN ? "to be emptied:"
+                                 own->p.mode == PLANNER_RESTART ? "failed hosts:"
+                                 : own->p.mode == PLANNER_DRAIN ? "draining:"
                                                                 : planner_mode_name(own->p.mode));
     for (int i = 0; i < names->n && at < sizeof own->why; i++)
         at += (size_t)snprintf(own->why + at, sizeof own->why - at, " %s", names->items[i]);
@@ -327,24 +325,24 @@ static int check_usage(struct plan_args *a, enum planner_mode *mode)
     struct plan_names *more = hosts ? &a->drain : &a->fail;
     for (int i = 0; i < a->cli.n_operands; i++) { /* --drain hv1 hv2: those behind are hosts too */
         if ((!hosts && !lost) || more->n == PLAN_NAMES_MAX)
-            return cli_usage(&a->cli, "\"%s\" is not expected", a->cli.operands[i]);
+            return cli_usage(&a->cli, "unexpected argument \"%s\"", a->cli.operands[i]);
         more->items[more->n++] = a->cli.operands[i];
     }
     bool own = a->mode != NULL || a->copy_storage || a->standby || a->n_plus != QUANTITY_UNKNOWN ||
                a->max_moves > 0 || a->deadline_s > 0;
     if (a->policy == NULL && !own && !plan_args_what_if(a))
-        return cli_usage(&a->cli, "--policy is missing, or --mode for a plan without one");
+        return cli_usage(&a->cli, "--policy is missing; to plan without a policy, give --mode");
     if (a->policy != NULL && own)
-        return cli_usage(&a->cli,
-                         "--mode, --copy-storage, --standby, --n-plus, --max-moves and --deadline "
-                         "are the policy's to say");
+        return cli_usage(
+            &a->cli, "--mode, --copy-storage, --standby, --n-plus, --max-moves and --deadline "
+                     "cannot be combined with --policy; set the policy's parameters with --param");
     int rc = choose_mode(a, mode);
     if (rc != 0)
         return rc;
     if (*mode == PLANNER_DRAIN && a->drain.n + a->domains.n == 0)
-        return cli_usage(&a->cli, "drain wants --drain or --drain-domain");
+        return cli_usage(&a->cli, "--mode drain requires --drain or --drain-domain");
     if (*mode == PLANNER_RESTART && a->fail.n == 0)
-        return cli_usage(&a->cli, "restart wants --fail");
+        return cli_usage(&a->cli, "--mode restart requires --fail");
     return 0;
 }
 

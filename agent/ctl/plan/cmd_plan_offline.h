@@ -15,4 +15,7 @@ int cmd_plan_fit(int argc, char **argv);
 /* A plan's body for people: reason, steps, refusals. */
 void plan_print(FILE *to, const struct plan_doc *plan);
 
+/* One line for each rule that the plan breaks or repairs. */
+void plan_print_rules(FILE *to, const json_t *body, const char *indent);
+
 #endif

@@ -3,52 +3,99 @@
 
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/util.h"
+
+#define RULE_VMS_SHOWN 5
+
+/* Print the line and empty the buffer. Names may contain control characters. */
+static void put_line(FILE *to, struct buf *line)
+{
+    _cleanup_(freep) char *text = buf_take(line);
+    text_tidy(text);
+    fprintf(to, "%s\n", text);
+}
+
+static const char *destination_of(const struct plan_action *a)
+{
+    if (a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND)
+        return "(stays)";
+    if (a->type == PLAN_COPY_STORAGE)
+        return a->how.pool;
+    return a->to != NULL ? a->to : "-";
+}
+
+static void print_detail(FILE *to, const char *text)
+{
+    struct buf line = {0};
+    if (text == NULL || text[0] == '\0')
+        return;
+    buf_addf(&line, "        %s", text);
+    put_line(to, &line);
+}
 
 static void print_action(FILE *to, const json_t *body, const struct plan_action *a)
 {
+    struct buf line = {0};
     if (a->host != NULL) {
-        fprintf(to, "    %s %s: %s\n", plan_action_type_name(a->type), a->host, a->reason);
+        buf_addf(&line, "    %s %s: %s", plan_action_type_name(a->type), a->host, a->reason);
+        put_line(to, &line);
         return;
     }
-    fprintf(to, "    %s %s  %s -> %s  (about %lld s, pause %lld ms, %lld MiB",
-            plan_action_type_name(a->type), a->vm, a->from != NULL ? a->from : "-",
-            a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND ? "(stays)"
-            : a->type == PLAN_COPY_STORAGE                      ? a->how.pool
-            : a->to != NULL                                     ? a->to
-                                                                : "-",
-            (long long)((a->estimate.ms + 999) / 1000), (long long)a->estimate.downtime_ms,
-            (long long)a->estimate.mib);
+    buf_addf(&line, "    %s %s  %s -> %s  (about %lld s, downtime %lld ms, %lld MiB",
+             plan_action_type_name(a->type), a->vm, a->from != NULL ? a->from : "-",
+             destination_of(a), (long long)((a->estimate.ms + 999) / 1000),
+             (long long)a->estimate.downtime_ms, (long long)a->estimate.mib);
     if (a->how.deadline_s > 0)
-        fprintf(to, "; at most %u s", a->how.deadline_s);
-    fputs(")\n", to);
-    if (a->reason != NULL && a->reason[0] != '\0')
-        fprintf(to, "        %s\n", a->reason);
+        buf_addf(&line, "; at most %u s", a->how.deadline_s);
+    buf_adds(&line, ")");
+    put_line(to, &line);
+    print_detail(to, a->reason);
     _cleanup_(freep) char *asks = plan_asks_of(body, a->id);
-    if (asks[0] != '\0')
-        fprintf(to, "        %s\n", asks);
+    print_detail(to, asks);
 }
 
 static void print_refused(FILE *to, const json_t *r)
 {
-    const char *vm = json_string_value(json_object_get(r, "vm"));
-    const char *host = json_string_value(json_object_get(r, "host"));
-    const char *code = json_string_value(json_object_get(r, "code"));
-    const char *message = json_string_value(json_object_get(r, "message"));
-    const char *relax = json_string_value(json_object_get(json_object_get(r, "relax"), "text"));
-    fprintf(to, "    %s%s%s%s%s: %s", vm != NULL ? vm : "",
-            vm != NULL && host != NULL ? " -> " : "", host != NULL ? host : "",
-            vm != NULL || host != NULL ? "  " : "", code != NULL ? code : "?",
-            message != NULL ? message : "");
-    if (relax != NULL && relax[0] != '\0')
-        fprintf(to, " (%s)", relax);
-    fputc('\n', to);
+    const char *vm = text_at(r, "vm"), *host = text_at(r, "host");
+    const char *relax = text_or(r, "relax.text", "");
+    struct buf line = {0};
+    buf_addf(&line, "    %s%s%s%s%s: %s", vm != NULL ? vm : "",
+             vm != NULL && host != NULL ? " -> " : "", host != NULL ? host : "",
+             vm != NULL || host != NULL ? "  " : "", text_or(r, "code", "?"),
+             text_or(r, "message", ""));
+    if (relax[0] != '\0')
+        buf_addf(&line, " (%s)", relax);
+    put_line(to, &line);
+}
+
+void plan_print_rules(FILE *to, const json_t *body, const char *indent)
+{
+    size_t i;
+    const json_t *change;
+    json_array_foreach(json_at(body, "predicted.rules"), i, change)
+    {
+        const json_t *vms = json_object_get(change, "vms");
+        size_t n = json_array_size(vms);
+        struct buf line = {0};
+        buf_addf(&line, "%s%s the %s rule %s", indent, text_or(change, "effect", "changes"),
+                 text_or(change, "enforcement", "?"), text_or(change, "rule", "?"));
+        for (size_t k = 0; k < MIN(n, (size_t)RULE_VMS_SHOWN); k++)
+            if (json_is_string(json_array_get(vms, k)))
+                buf_addf(&line, "%s%s", k == 0 ? " by moving " : ", ",
+                         json_string_value(json_array_get(vms, k)));
+        if (n > RULE_VMS_SHOWN)
+            buf_addf(&line, " and %zu more", n - RULE_VMS_SHOWN);
+        put_line(to, &line);
+    }
 }
 
 void plan_print(FILE *to, const struct plan_doc *plan)
 {
-    fprintf(to, "plan %s by %s (%s): %s\n", plan->id,
-            plan->policy_name != NULL ? plan->policy_name : "hand", plan->class, plan->reason);
+    struct buf line = {0};
+    buf_addf(&line, "plan %s by %s (%s): %s", plan->id,
+             plan->policy_name != NULL ? plan->policy_name : "hand", plan->class, plan->reason);
+    put_line(to, &line);
     if (plan->n_actions == 0)
         fprintf(to, "  nothing to do\n");
     for (int i = 0; i < plan->n_actions; i++) {
@@ -56,6 +103,7 @@ void plan_print(FILE *to, const struct plan_doc *plan)
             fprintf(to, "  step %d\n", plan->actions[i].step + 1);
         print_action(to, plan->body, &plan->actions[i]);
     }
+    plan_print_rules(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");
     if (json_array_size(refused) > 0)
         fprintf(to, "  refused\n");

@@ -39,7 +39,7 @@ void places_free(struct places *x)
 
 int64_t places_n_plus(const struct places *x)
 {
-    return x->n_plus;
+    return survive_most_with_rules(x->l, x->s, x->n_plus);
 }
 
 static bool leaves_room(struct places *x, int vm, int host)

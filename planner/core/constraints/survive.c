@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/survive_parts.h"
 #include "proto/base/util.h"
 
 /* Each VM, the largest first, goes to the host that has most left, least, or that comes first. TURN
@@ -15,51 +16,14 @@ enum way { MOST_LEFT, LEAST_LEFT, FIRST, WAYS, TURN = WAYS };
 /* Sets of k hosts that are looked at one by one. Where there are more, what can be shown of all of
  * them at once counts alone; the checker has the same bound. */
 #define MANY_SETS 5000
+/* For k > 1, rules between VMs count up to this many sets, because they rule out the proof for all
+ * sets at once. The checker has the same bound. */
+#define RULE_SETS 500
 /* Which VM could come to which host is remembered for so many pairs at most: 32 MiB. */
 #define PAIRS_MAX (16 << 20)
 /* It turns back so often, divided by the number of hosts, of which each turn looks at all; the
  * checker's bound. */
 #define TURNS 200000
-
-struct survive {
-    struct lower *l;
-    const struct state *s;
-    int k;
-    bool few;        /* so few sets that each can be looked at */
-    unsigned ways;   /* bits of those that suffice */
-    bool steps;      /* asked of steps: all of them must */
-    int64_t *left;   /* [host * R + r] */
-    bool *up, *lost; /* [host] */
-    bool *near;      /* [host] see survive_is_near() */
-    int *order;      /* hosts, those with most memory left first */
-    int *first, *on; /* VMs by host, CSR */
-    int *by_size;    /* all VMs, the largest first */
-    int *vms;        /* of the lost hosts, the largest first */
-    int n_vms;
-    int *placed;       /* [n_vms of vms] the host, to be taken back */
-    int *used, n_used; /* hosts that took some */
-    int *took;         /* [host] how many */
-    int64_t turns;
-    int *chosen;             /* [k] hosts lost just now */
-    int *worst, n_worst;     /* [k] whose loss was last found too much: looked at first */
-    struct answers *answers; /* [vm]; NULL: too many */
-    uint8_t *answer;         /* their memory */
-};
-
-static int64_t demand(const struct survive *x, int vm, size_t r)
-{
-    return x->s->in->demand[(size_t)vm * (size_t)x->s->in->n_resources + r];
-}
-
-static bool counts(size_t r)
-{
-    return r == LOWER_MEMORY || r == LOWER_VCPUS || r >= LOWER_PAGES;
-}
-
-static int64_t memory_left(const struct survive *x, int host)
-{
-    return x->left[(size_t)host * (size_t)x->s->in->n_resources + LOWER_MEMORY];
-}
 
 /* ---- one VM ---- */
 
@@ -82,10 +46,12 @@ static bool ask(const struct model *m, int vm, int from, int host, uint8_t *know
 }
 
 /* From where it was in the snapshot, and from where it is by then: who looks at either agrees. */
-static bool may_run(const struct survive *x, int vm, int host)
+bool survive_may_run(const struct survive *x, int vm, int host)
 {
     const struct model *m = x->l->m;
     int at = x->s->at[vm], home = m->vms[vm].home;
+    if (!restart_rules_allow_host(x->rules, vm, host))
+        return false;
     if (x->answers == NULL)
         return could_come(m, vm, home, host) && (at == home || could_come(m, vm, at, host));
     struct answers *a = &x->answers[vm];
@@ -100,7 +66,13 @@ static bool may_run(const struct survive *x, int vm, int host)
     return ask(m, vm, at, host, &a->there[host]);
 }
 
-static bool can_take(const struct survive *x, int vm, int host)
+static bool peers_allow(const struct survive *x, int vm, int host)
+{
+    const struct restart_view view = {x->s->at, x->lost, x->restarted, x->s->n_on, x->took};
+    return restart_rules_allow(x->rules, &view, vm, host);
+}
+
+bool survive_can_take(const struct survive *x, int vm, int host)
 {
     const struct model_vm *v = &x->l->m->vms[vm];
     size_t n = (size_t)x->s->in->n_resources;
@@ -108,9 +80,10 @@ static bool can_take(const struct survive *x, int vm, int host)
         v->vcpus == QUANTITY_UNKNOWN) /* nobody can promise room for what is not known */
         return false;
     for (size_t r = 0; r < n; r++)
-        if (counts(r) && demand(x, vm, r) > 0 && x->left[(size_t)host * n + r] < demand(x, vm, r))
+        if (counts(x, r) && demand(x, vm, r) > 0 &&
+            x->left[(size_t)host * n + r] < demand(x, vm, r))
             return false;
-    return may_run(x, vm, host);
+    return survive_may_run(x, vm, host) && peers_allow(x, vm, host);
 }
 
 static void take(struct survive *x, int vm, int host, int sign)
@@ -118,6 +91,8 @@ static void take(struct survive *x, int vm, int host, int sign)
     size_t n = (size_t)x->s->in->n_resources;
     for (size_t r = 0; r < n; r++)
         x->left[(size_t)host * n + r] -= sign * demand(x, vm, r);
+    x->took[host] += sign;
+    x->restarted[vm] = sign > 0 ? host : -1;
 }
 
 static bool has_more_left(const struct survive *x, int a, int b)
@@ -131,7 +106,7 @@ static int host_with_most(const struct survive *x, int vm)
 {
     int best = -1;
     for (int i = 0; i < x->n_used; i++)
-        if ((best < 0 || has_more_left(x, x->used[i], best)) && can_take(x, vm, x->used[i]))
+        if ((best < 0 || has_more_left(x, x->used[i], best)) && survive_can_take(x, vm, x->used[i]))
             best = x->used[i];
     for (int i = 0; i < x->s->in->n_hosts; i++) {
         int h = x->order[i];
@@ -140,7 +115,7 @@ static int host_with_most(const struct survive *x, int vm)
         if ((best >= 0 && !has_more_left(x, h, best)) ||
             (demand(x, vm, LOWER_MEMORY) > 0 && memory_left(x, h) < demand(x, vm, LOWER_MEMORY)))
             break; /* nor have those behind */
-        if (can_take(x, vm, h))
+        if (survive_can_take(x, vm, h))
             return h;
     }
     return best;
@@ -152,7 +127,7 @@ static int choose(const struct survive *x, int vm, enum way way)
     if (way == MOST_LEFT)
         return host_with_most(x, vm);
     for (int h = 0; h < x->s->in->n_hosts; h++) {
-        if ((best >= 0 && memory_left(x, h) >= memory_left(x, best)) || !can_take(x, vm, h))
+        if ((best >= 0 && memory_left(x, h) >= memory_left(x, best)) || !survive_can_take(x, vm, h))
             continue;
         if (way == FIRST)
             return h;
@@ -165,12 +140,9 @@ static int choose(const struct survive *x, int vm, enum way way)
 
 static void take_back(struct survive *x, int n)
 {
-    for (int i = 0; i < n; i++) {
-        if (x->placed[i] < 0)
-            continue;
-        take(x, x->vms[i], x->placed[i], -1);
-        x->took[x->placed[i]] = 0;
-    }
+    for (int i = 0; i < n; i++)
+        if (x->placed[i] >= 0)
+            take(x, x->vms[i], x->placed[i], -1);
     x->n_used = 0;
 }
 
@@ -183,11 +155,20 @@ static bool pack(struct survive *x, enum way way)
             break;
         take(x, x->vms[i], h, 1);
         x->placed[i] = h;
-        if (x->took[h]++ == 0)
+        if (x->took[h] == 1)
             x->used[x->n_used++] = h;
     }
     take_back(x, i);
     return i == x->n_vms;
+}
+
+/* The simple ways stand for other tools, which judge by capacity alone. */
+static bool pack_without_rules(struct survive *x, enum way way)
+{
+    struct restart_rules *rules = TAKE_PTR(x->rules);
+    bool ok = pack(x, way);
+    x->rules = rules;
+    return ok;
 }
 
 static int by_memory_left(const void *a, const void *b, void *ctx)
@@ -203,7 +184,7 @@ static bool turn_from(struct survive *x, int i)
         return true;
     _cleanup_(freep) int *hosts = xcalloc((size_t)x->s->in->n_hosts + 1, sizeof *hosts);
     for (int h = 0; h < x->s->in->n_hosts; h++)
-        if (can_take(x, x->vms[i], h))
+        if (survive_can_take(x, x->vms[i], h))
             hosts[n++] = h;
     if (n > 1)
         qsort_r(hosts, (size_t)n, sizeof *hosts, by_memory_left, x);
@@ -217,11 +198,12 @@ static bool turn_from(struct survive *x, int i)
     return false;
 }
 
-/* Where one finds no host by itself, turning back does not help. */
+/* Where one finds no host by itself, turning back does not help, unless a rule links it to others.
+ */
 static bool each_finds_a_host(const struct survive *x)
 {
     for (int i = 0; i < x->n_vms; i++)
-        if (host_with_most(x, x->vms[i]) < 0)
+        if (!restart_rules_has_peers(x->rules, x->vms[i]) && host_with_most(x, x->vms[i]) < 0)
             return false;
     return true;
 }
@@ -236,12 +218,25 @@ static int by_size(const void *a, const void *b, void *ctx)
     return (p > q) - (p < q);
 }
 
-static void list_lost(struct survive *x)
+/* An insertion sort, because few hosts change between two steps. */
+static void sort_hosts(struct survive *x)
 {
+    for (int i = 1; !x->sorted && i < x->s->in->n_hosts; i++) {
+        int host = x->order[i], j = i;
+        for (; j > 0 && has_more_left(x, host, x->order[j - 1]); j--)
+            x->order[j] = x->order[j - 1];
+        x->order[j] = host;
+    }
+    x->sorted = true;
+}
+
+static void list_lost(struct survive *x, const int *lost, int n_lost)
+{
+    sort_hosts(x);
     x->n_vms = 0;
-    for (int h = 0; h < x->s->in->n_hosts; h++)
-        for (int i = x->first[h]; x->lost[h] && i < x->first[h + 1]; i++)
-            x->vms[x->n_vms++] = x->on[i];
+    for (int i = 0; i < n_lost; i++)
+        for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
+            x->vms[x->n_vms++] = v;
     if (x->n_vms > 0)
         qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, by_size, x);
 }
@@ -251,164 +246,20 @@ static void list_lost(struct survive *x)
 static unsigned ways_out(struct survive *x, unsigned asked)
 {
     unsigned good = 0;
-    list_lost(x);
     for (int w = 0; w < WAYS; w++) {
         if ((asked >> w & 1) == 0)
             continue;
-        if (pack(x, (enum way)w))
+        if (pack_without_rules(x, (enum way)w))
             good |= 1U << w;
         else if (x->steps)
             return good;
     }
-    bool most_left =
-        (asked >> MOST_LEFT & 1) != 0 ? (good >> MOST_LEFT & 1) != 0 : pack(x, MOST_LEFT);
+    bool known = (asked >> MOST_LEFT & 1) != 0 && x->rules == NULL;
+    bool most_left = known ? (good >> MOST_LEFT & 1) != 0 : pack(x, MOST_LEFT);
     x->turns = 1 + TURNS / x->s->in->n_hosts;
     if (most_left || (each_finds_a_host(x) && turn_from(x, 0)))
         good |= 1U << TURN;
     return good;
-}
-
-/* ---- so much room that no set has to be looked at ---- */
-
-/* VMs are packed the largest first. One finds no host only where each that may run it, and is not
- * lost, lacks room for it by then, and that is because it took others as large or larger. Of those
- * k hosts carry only so many, and each takes only so much. So a host that has room for the VM and
- * for j of the largest must have taken j + 1 before; and what all have taken together is no more
- * than was lost. Where either is impossible for every VM, no set of k is too much, whatever the
- * way of packing. */
-#define PARTS 1000
-
-/* The sum of one amount over the k hosts that carry most of it, while VMs are added. */
-struct heap {
-    int64_t *on;  /* [host] */
-    int *most, n; /* [k] those hosts */
-    int64_t sum;
-};
-
-static void pile(struct heap *p, int k, int host, int64_t amount)
-{
-    int least = 0;
-    p->on[host] = sat_add(p->on[host], amount);
-    for (int i = 0; i < p->n; i++) {
-        if (p->most[i] == host) {
-            p->sum = sat_add(p->sum, amount);
-            return;
-        }
-        least = p->on[p->most[i]] < p->on[p->most[least]] ? i : least;
-    }
-    if (p->n < k) {
-        p->most[p->n++] = host;
-        p->sum = sat_add(p->sum, p->on[host]);
-    } else if (p->on[host] > p->on[p->most[least]]) {
-        p->sum += p->on[host] - p->on[p->most[least]];
-        p->most[least] = host;
-    }
-}
-
-/* Of the VMs as large as the one that is looked at, and larger. */
-struct plenty {
-    const struct survive *x;
-    struct heap *lost; /* [r] what they have of it; [n_resources] how many they are */
-    int64_t *largest;  /* [r] the most that one has */
-    int64_t *most;     /* [k] */
-};
-
-/* So many of them a host takes at least before it lacks room for vm. */
-static int64_t places(const struct plenty *p, int vm, int host)
-{
-    size_t n = (size_t)p->x->s->in->n_resources;
-    int64_t more = INT32_MAX;
-    for (size_t r = 0; r < n; r++) {
-        int64_t wanted = demand(p->x, vm, r), left = p->x->left[(size_t)host * n + r] - wanted;
-        if (!counts(r) || wanted <= 0)
-            continue;
-        if (left < 0)
-            return 0;
-        more = MIN(more, left / p->largest[r]);
-    }
-    return more + 1;
-}
-
-/* And this part, in thousandths, of all that they have. */
-static int64_t part(const struct plenty *p, int vm, int host)
-{
-    size_t n = (size_t)p->x->s->in->n_resources;
-    int64_t least = INT32_MAX;
-    for (size_t r = 0; r < n; r++) {
-        int64_t wanted = demand(p->x, vm, r), left = p->x->left[(size_t)host * n + r] - wanted;
-        if (counts(r) && wanted > 0)
-            least = MIN(least, sat_mul(MAX(left, (int64_t)0), PARTS) / p->lost[r].sum);
-    }
-    return least;
-}
-
-/* Do the hosts that are left come to as much, whichever k - 1 are lost besides the VM's own? */
-static bool comes_to(const struct plenty *p, int vm, int64_t needed,
-                     int64_t (*amount)(const struct plenty *p, int vm, int host))
-{
-    const struct survive *x = p->x;
-    int64_t sum = 0;
-    memset(p->most, 0, (size_t)x->k * sizeof *p->most);
-    for (int i = 0; i < x->s->in->n_hosts; i++) {
-        int h = x->order[i];
-        if (memory_left(x, h) < demand(x, vm, LOWER_MEMORY) && demand(x, vm, LOWER_MEMORY) > 0)
-            return false; /* nor have those behind */
-        int64_t here = x->up[h] && h != x->s->at[vm] ? amount(p, vm, h) : 0;
-        if (here == 0 || !may_run(x, vm, h))
-            continue;
-        for (int m = 0; m < x->k - 1 && here > 0; m++)
-            if (here > p->most[m]) { /* it may be one of the lost: another counts for it */
-                int64_t smaller = p->most[m];
-                p->most[m] = here;
-                here = smaller;
-            }
-        sum = sat_add(sum, here);
-        if (sum >= needed)
-            return true;
-    }
-    return false;
-}
-
-static bool always_fits(struct plenty *p, int vm)
-{
-    const struct survive *x = p->x;
-    const struct model_vm *v = &x->l->m->vms[vm];
-    size_t n = (size_t)x->s->in->n_resources;
-    int64_t resources = 0;
-    if (v->memory_mib == QUANTITY_UNKNOWN || v->vcpus == QUANTITY_UNKNOWN)
-        return false;
-    pile(&p->lost[n], x->k, x->s->at[vm], 1);
-    for (size_t r = 0; r < n; r++)
-        if (counts(r) && demand(x, vm, r) > 0) {
-            pile(&p->lost[r], x->k, x->s->at[vm], demand(x, vm, r));
-            p->largest[r] = MAX(p->largest[r], demand(x, vm, r));
-            resources++;
-        }
-    return comes_to(p, vm, p->lost[n].sum, places) || comes_to(p, vm, resources * PARTS + 1, part);
-}
-
-static bool is_plenty(const struct survive *x)
-{
-    size_t n = (size_t)x->s->in->n_resources, hosts = (size_t)x->s->in->n_hosts + 1;
-    if (x->k < 2 || x->answers == NULL)
-        return false;
-    struct plenty p = {.x = x,
-                       .lost = xcalloc(n + 1, sizeof *p.lost),
-                       .largest = xcalloc(n, sizeof *p.largest),
-                       .most = xcalloc((size_t)x->k, sizeof *p.most)};
-    int64_t *on = xcalloc((n + 1) * hosts, sizeof *on);
-    int *most = xcalloc((n + 1) * (size_t)x->k, sizeof *most);
-    for (size_t r = 0; r <= n; r++)
-        p.lost[r] = (struct heap){.on = &on[r * hosts], .most = &most[r * (size_t)x->k]};
-    bool ok = true;
-    for (int i = 0; ok && i < x->s->in->n_vms; i++)
-        ok = x->s->at[x->by_size[i]] < 0 || always_fits(&p, x->by_size[i]);
-    free(on);
-    free(most);
-    free(p.lost);
-    free(p.largest);
-    free(p.most);
-    return ok;
 }
 
 /* ---- every set of k ---- */
@@ -416,12 +267,23 @@ static bool is_plenty(const struct survive *x)
 /* The first `depth` of chosen are lost: the ways in `asked` that suffice. */
 static unsigned judge(struct survive *x, int depth, unsigned asked)
 {
+    if (depth == 1 && survive_has_margin(x, x->chosen[0]))
+        return asked;
+    list_lost(x, x->chosen, depth);
     unsigned good = ways_out(x, asked);
     if (good != asked) {
         memcpy(x->worst, x->chosen, (size_t)depth * sizeof *x->worst);
         x->n_worst = depth;
     }
     return good;
+}
+
+static bool all_are_lost(const struct survive *x)
+{
+    for (int h = 0; h < x->s->in->n_hosts; h++)
+        if (x->s->n_on[h] > 0 && !x->lost[h])
+            return false;
+    return true;
 }
 
 static unsigned lose_from(struct survive *x, int first, int depth, unsigned asked)
@@ -441,7 +303,7 @@ static unsigned lose_from(struct survive *x, int first, int depth, unsigned aske
             return good;
         asked = good;
     }
-    return any ? asked : judge(x, depth, asked); /* fewer occupied hosts than k are left */
+    return any || !all_are_lost(x) ? asked : judge(x, depth, asked); /* fewer than k are occupied */
 }
 
 /* What was too much for the last step that failed is often too much for the next. */
@@ -454,6 +316,7 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
         return false;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = true;
+    list_lost(x, x->worst, x->k);
     bool fails = ways_out(x, asked) != asked;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = false;
@@ -462,29 +325,57 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
 
 static bool all_suffice(struct survive *x)
 {
-    return is_plenty(x) ||
+    return survive_is_plenty(x) ||
            (x->few && !worst_is_too_much(x, x->ways) && lose_from(x, 0, 0, x->ways) == x->ways);
 }
 
+static void note_move(struct survive *x, int vm)
+{
+    int from = x->seen_at[vm], to = x->s->at[vm];
+    if (from >= 0) {
+        int *link = &x->head[from];
+        while (*link != vm)
+            link = &x->next[*link];
+        *link = x->next[vm];
+        x->changed[from] = true;
+    }
+    if (to >= 0) {
+        x->next[vm] = x->head[to];
+        x->head[to] = vm;
+        x->changed[to] = true;
+    }
+    x->seen_at[vm] = to;
+}
+
+/* Follow the moves since the last call. */
 static void take_stock(struct survive *x)
 {
+    enum { BLOCK = 256, MANY_MOVES = 64 };
+
     const struct instance *in = x->s->in;
     size_t n = (size_t)in->n_resources;
-    for (size_t i = 0; i < (size_t)in->n_hosts * n; i++)
-        x->left[i] = in->capacity[i] + x->l->promised[i] - x->s->use[i];
-    for (int h = 0; h < in->n_hosts; h++)
-        x->order[h] = h;
-    qsort_r(x->order, (size_t)in->n_hosts, sizeof *x->order, by_memory_left, x);
-    memset(x->first, 0, ((size_t)in->n_hosts + 2) * sizeof *x->first);
-    for (int v = 0; v < in->n_vms; v++)
-        if (x->s->at[v] >= 0)
-            x->first[x->s->at[v] + 1]++;
-    for (int h = 0; h < in->n_hosts; h++)
-        x->first[h + 1] += x->first[h];
-    _cleanup_(freep) int *fill = xmemdup(x->first, ((size_t)in->n_hosts + 1) * sizeof *fill);
-    for (int v = 0; v < in->n_vms; v++)
-        if (x->s->at[v] >= 0)
-            x->on[fill[x->s->at[v]]++] = v;
+    int moves = 0;
+    for (int first = 0; first < in->n_vms; first += BLOCK) {
+        int end = MIN(first + BLOCK, in->n_vms);
+        if (memcmp(&x->seen_at[first], &x->s->at[first], (size_t)(end - first) * sizeof(int)) == 0)
+            continue;
+        for (int v = first; v < end; v++) {
+            if (x->seen_at[v] == x->s->at[v])
+                continue;
+            restart_rules_mark_peers(x->rules, x->s->at, v, x->changed);
+            note_move(x, v);
+            moves++;
+        }
+    }
+    for (size_t h = 0; h < (size_t)in->n_hosts; h++)
+        for (size_t i = h * n; x->changed[h] && i < (h + 1) * n; i++)
+            x->left[i] = in->capacity[i] + x->l->promised[i] - x->s->use[i];
+    if (moves > MANY_MOVES)
+        qsort_r(x->order, (size_t)in->n_hosts, sizeof *x->order, by_memory_left, x);
+    x->sorted = moves > MANY_MOVES || (x->sorted && moves == 0);
+    if (x->margin == NULL)
+        sort_hosts(x);
+    survive_margins_expire(x);
 }
 
 /* Sets of k of n hosts; counted no further than they matter. */
@@ -509,7 +400,7 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
-struct survive *survive_look(struct lower *l, const struct state *s, int k)
+static struct survive *look(struct lower *l, const struct state *s, int k, bool with_rules)
 {
     size_t hosts = (size_t)s->in->n_hosts + 2, vms = (size_t)s->in->n_vms + 1;
     struct survive *x = xcalloc(1, sizeof *x);
@@ -521,8 +412,11 @@ struct survive *survive_look(struct lower *l, const struct state *s, int k)
                           .lost = xcalloc(hosts, sizeof(bool)),
                           .near = xcalloc(hosts, sizeof(bool)),
                           .order = xcalloc(hosts, sizeof(int)),
-                          .first = xcalloc(hosts, sizeof(int)),
-                          .on = xcalloc(vms, sizeof(int)),
+                          .seen_at = xcalloc(vms, sizeof(int)),
+                          .head = xcalloc(hosts, sizeof(int)),
+                          .next = xcalloc(vms, sizeof(int)),
+                          .changed = xcalloc(hosts, sizeof(bool)),
+                          .restarted = xcalloc(vms, sizeof(int)),
                           .by_size = xcalloc(vms, sizeof(int)),
                           .vms = xcalloc(vms, sizeof(int)),
                           .placed = xcalloc(vms, sizeof(int)),
@@ -531,25 +425,42 @@ struct survive *survive_look(struct lower *l, const struct state *s, int k)
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
     remember_answers(x);
-    for (int h = 0; h < s->in->n_hosts; h++)
+    for (int h = 0; h < s->in->n_hosts; h++) {
         x->up[h] = l->m->hosts[h].state == HOST_UP && l->m->hosts[h].implausible == NULL;
-    for (int v = 0; v < s->in->n_vms; v++)
+        x->order[h] = h;
+        x->head[h] = -1;
+        x->changed[h] = true;
+    }
+    for (int v = 0; v < s->in->n_vms; v++) {
         x->by_size[v] = v;
-    qsort_r(x->by_size, vms - 1, sizeof(int), by_size, x);
+        x->seen_at[v] = x->restarted[v] = -1;
+    }
+    if (k == 1)
+        x->margin = xcalloc(hosts * (MARGIN_HOSTS + 1), sizeof *x->margin);
+    else
+        qsort_r(x->by_size, vms - 1, sizeof(int), by_size, x);
     take_stock(x);
+    sort_hosts(x);
+    if (with_rules)
+        x->rules = restart_rules_new(l, k, k == 1 || n_sets(s->in->n_hosts, k) <= RULE_SETS);
     x->few = k == 1 || n_sets(s->in->n_hosts, k) <= MANY_SETS;
     x->ways = 1U << TURN;
     x->steps = true;
     return x;
 }
 
-struct survive *survive_new(struct lower *l, const struct state *s, int k)
+struct survive *survive_look(struct lower *l, const struct state *s, int k)
 {
-    struct survive *x = survive_look(l, s, k);
-    unsigned all = s->in->n_hosts > MANY_HOSTS ? 1U << MOST_LEFT : (1U << WAYS) - 1;
+    return look(l, s, k, true);
+}
+
+/* Return x if the loss is survivable now. Otherwise free it and return NULL. */
+static struct survive *if_survivable(struct survive *x)
+{
+    unsigned all = x->s->in->n_hosts > MANY_HOSTS ? 1U << MOST_LEFT : (1U << WAYS) - 1;
     all |= 1U << TURN;
     x->steps = false;
-    x->ways = is_plenty(x) ? all : x->few ? lose_from(x, 0, 0, all) : 0;
+    x->ways = survive_is_plenty(x) ? all : x->few ? lose_from(x, 0, 0, all) : 0;
     x->steps = true;
     if ((x->ways >> TURN & 1) != 0)
         return x;
@@ -557,37 +468,58 @@ struct survive *survive_new(struct lower *l, const struct state *s, int k)
     return NULL;
 }
 
+struct survive *survive_new(struct lower *l, const struct state *s, int k)
+{
+    struct survive *x = look(l, s, k, true);
+    bool has_rules = x->rules != NULL;
+    x = if_survivable(x);
+    return x != NULL || !has_rules ? x : if_survivable(look(l, s, k, false));
+}
+
 void survive_free(struct survive *x)
 {
     if (x == NULL)
         return;
-    void *const owned[] = {x->left,    x->up,    x->lost,    x->order,  x->first, x->on,
-                           x->by_size, x->vms,   x->near,    x->placed, x->used,  x->took,
-                           x->chosen,  x->worst, x->answers, x->answer, x};
+    restart_rules_free(x->rules);
+    void *const owned[] = {x->left,    x->up,      x->lost,   x->order,     x->seen_at, x->head,
+                           x->next,    x->changed, x->margin, x->restarted, x->by_size, x->vms,
+                           x->near,    x->placed,  x->used,   x->took,      x->chosen,  x->worst,
+                           x->answers, x->answer,  x};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
 }
 
-static bool survives(struct lower *l, const struct state *s, int64_t k)
+static bool survives(struct lower *l, const struct state *s, int64_t k, bool strictly)
 {
-    struct survive *x = survive_new(l, s, (int)k);
+    struct survive *x =
+        strictly ? if_survivable(look(l, s, (int)k, true)) : survive_new(l, s, (int)k);
     survive_free(x);
     return x != NULL;
 }
 
-int64_t survive_most(struct lower *l, const struct state *s, int64_t asked)
+static int64_t most(struct lower *l, const struct state *s, int64_t asked, bool strictly)
 {
     int64_t low = 0, high = MIN(asked, (int64_t)s->in->n_hosts);
-    if (high > 0 && survives(l, s, high))
+    if (high > 0 && survives(l, s, high, strictly))
         return asked;
     for (high = MAX(high - 1, (int64_t)0); low < high;) {
         int64_t k = low + (high - low + 1) / 2;
-        if (survives(l, s, k))
+        if (survives(l, s, k, strictly))
             low = k;
         else
             high = k - 1;
     }
     return low;
+}
+
+int64_t survive_most(struct lower *l, const struct state *s, int64_t asked)
+{
+    return most(l, s, asked, false);
+}
+
+int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked)
+{
+    return most(l, s, asked, true);
 }
 
 /* ---- what is missing ---- */
@@ -601,11 +533,11 @@ static int64_t lack_on(const struct survive *x, int vm, int host)
     const struct model_vm *v = &x->l->m->vms[vm];
     int64_t sum = 0;
     if (x->lost[host] || !x->up[host] || v->memory_mib == QUANTITY_UNKNOWN ||
-        v->vcpus == QUANTITY_UNKNOWN || !may_run(x, vm, host))
+        v->vcpus == QUANTITY_UNKNOWN || !survive_may_run(x, vm, host) || !peers_allow(x, vm, host))
         return NOWHERE;
     for (size_t r = 0; r < n; r++) {
-        int64_t lack = counts(r) ? demand(x, vm, r) - x->left[(size_t)host * n + r] : 0;
-        int64_t weight = r == LOWER_VCPUS ? MIB_OF_VCPU : r >= LOWER_PAGES ? x->l->page_kib[r] : 1;
+        int64_t lack = counts(x, r) ? demand(x, vm, r) - x->left[(size_t)host * n + r] : 0;
+        int64_t weight = r == LOWER_VCPUS ? MIB_OF_VCPU : MAX(x->l->page_kib[r], (int64_t)1);
         if (demand(x, vm, r) > 0 && lack > 0)
             sum = sat_add(sum, sat_mul(lack, weight));
     }
@@ -627,9 +559,12 @@ static int64_t least_lack(struct survive *x, int vm)
 }
 
 /* As the largest-first packing leaves them, without those that find none. */
-static int64_t lack_of_lost(struct survive *x)
+static int64_t lack_of_lost(struct survive *x, int depth)
 {
     int64_t sum = 0;
+    if (depth == 1 && survive_has_margin(x, x->chosen[0]))
+        return 0;
+    list_lost(x, x->chosen, depth);
     if (ways_out(x, x->ways) == x->ways)
         return 0;
     for (int i = 0; i < x->n_vms; i++) {
@@ -639,7 +574,7 @@ static int64_t lack_of_lost(struct survive *x)
             continue;
         }
         take(x, x->vms[i], h, 1);
-        if (x->took[h]++ == 0)
+        if (x->took[h] == 1)
             x->used[x->n_used++] = h;
     }
     take_back(x, x->n_vms);
@@ -654,17 +589,18 @@ static int64_t lack_from(struct survive *x, int first, int depth)
         if (x->s->n_on[h] == 0)
             continue;
         any = x->lost[h] = true;
+        x->chosen[depth] = h;
         sum = sat_add(sum, lack_from(x, h + 1, depth + 1));
         x->lost[h] = false;
     }
-    return any ? sum : lack_of_lost(x);
+    return any || (depth < x->k && !all_are_lost(x)) ? sum : lack_of_lost(x, depth);
 }
 
 int64_t survive_lack(struct survive *x)
 {
     take_stock(x);
     memset(x->near, 0, (size_t)x->s->in->n_hosts * sizeof *x->near);
-    if (is_plenty(x))
+    if (survive_is_plenty(x))
         return 0;
     return x->few ? lack_from(x, 0, 0) : QUANTITY_UNKNOWN;
 }
@@ -683,8 +619,27 @@ bool survive_step(struct survive *x)
 bool survive_without(struct survive *x, int host)
 {
     x->up[host] = false;
+    x->changed[host] = true;
     if (survive_step(x))
         return true;
     x->up[host] = true;
     return false;
+}
+
+int survive_restart(struct survive *x, int host, struct planner_move *ret)
+{
+    x->lost[host] = true;
+    list_lost(x, &host, 1);
+    for (int i = 0; i < x->n_vms; i++) {
+        int h = x->placed[i] = choose(x, x->vms[i], MOST_LEFT);
+        ret[i] = (struct planner_move){x->vms[i], h < 0 ? MODEL_NONE : h};
+        if (h < 0)
+            continue;
+        take(x, x->vms[i], h, 1);
+        if (x->took[h] == 1)
+            x->used[x->n_used++] = h;
+    }
+    take_back(x, x->n_vms);
+    x->lost[host] = false;
+    return x->n_vms;
 }

@@ -1,8 +1,9 @@
 /* survive.h - would the rest hold the VMs of lost hosts? Pure.
  * Asked of k = n_plus occupied hosts at a time: do their VMs fit on the other hosts that are up, in
- * memory, vCPUs, huge pages and compatibility? Rules, and room promised to moves under way, are not
- * counted. A yes is proved by a packing; packing is hard, so that a search with a bound says what
- * counts: the checker has the same one, in code of its own, and comes to the same answer. */
+ * memory, vCPUs, huge pages and compatibility, and within the must rules (survive_rules.h)? Room
+ * promised to moves under way is not counted. A yes is proved by a packing; packing is hard, so
+ * that a search with a bound says what counts: the checker has the same one, in code of its own,
+ * and comes to the same answer. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 
@@ -11,14 +12,18 @@
 
 struct survive;
 
-/* As s stands now and where it goes; both are borrowed. NULL where the loss of k is not survivable
- * now: then it cannot be asked of what follows. */
+/* As s stands now and where it goes; both are borrowed. If only must rules make the loss of k
+ * unsurvivable now, the capacity for it is still kept, without the rules. NULL where that is
+ * missing too: then it cannot be asked of what follows. */
 struct survive *survive_new(struct lower *l, const struct state *s, int k);
 void survive_free(struct survive *x);
 
 /* What is asked for and does not hold cannot be kept: the most hosts, up to `asked`, whose loss is
  * survivable now. */
 int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
+
+/* The same, counting only losses after which the must rules hold. Users are told this number. */
+int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
 
 /* Is it still? Every simple way of packing that sufficed at the beginning must suffice, too:
  * whoever judges by one of them alone agrees. */
@@ -37,5 +42,10 @@ bool survive_is_near(const struct survive *x, int host);
 /* Would it still be, were host asleep too? It then is, for what is asked later; else it stays up.
  */
 bool survive_without(struct survive *x, int host);
+
+/* Place the VMs of one lost host in a single pass, the largest first, each on the host with the
+ * most free memory. Fills ret with one move per VM (to MODEL_NONE: no host), and returns their
+ * number. */
+int survive_restart(struct survive *x, int host, struct planner_move *ret);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "planner/core/plan/rule_changes.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -266,11 +267,15 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
         put(o, "proven", json_true());
     if (r->n_plus > 0) {
         json_t *n_plus = json_object();
+        int64_t kept = rule_changes_n_plus(m, r);
         put(n_plus, "asked", json_integer(r->n_plus));
-        put(n_plus, "held_before", json_boolean(r->n_plus_kept == r->n_plus));
-        put(n_plus, "kept", json_integer(r->n_plus_kept));
+        put(n_plus, "held_before", json_boolean(kept == r->n_plus));
+        put(n_plus, "kept", json_integer(kept));
         put(o, "n_plus", n_plus);
     }
+    _cleanup_json_ json_t *rules = rule_changes_json(m, r);
+    if (json_array_size(rules) > 0)
+        put(o, "rules", json_incref(rules));
     put(o, "hosts", hosts_json(m, r));
     return o;
 }

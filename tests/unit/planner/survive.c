@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "planner/check/world.h"
+#include "planner/core/constraints/survive.h"
+#include "planner/core/plan/rule_changes.h"
 #include "planner/core/planner.h"
 #include "proto/base/util.h"
 #include "tests/lib/clusters.h"
@@ -113,7 +115,7 @@ static bool planner_says(const struct buf *snapshot)
     struct planner_problem p = {
         .model = m, .mode = PLANNER_ENFORCE, .now = m->taken_at, .n_plus = QUANTITY_UNKNOWN};
     assert_ok(planner_run(&p, &r, &err), &err);
-    bool holds = r->n_plus_kept == r->n_plus;
+    bool holds = rule_changes_n_plus(m, r) == r->n_plus;
     planner_result_free(r);
     model_free(m);
     return holds;
@@ -124,7 +126,7 @@ static bool checker_says(const struct buf *snapshot)
     struct world w;
     struct err err;
     assert_ok(world_read(snapshot->data, snapshot->len, &w, &err), &err);
-    bool holds = world_survives(&w, w.n_plus);
+    bool holds = world_survives(&w, w.n_plus, true);
     world_done(&w);
     return holds;
 }
@@ -228,6 +230,90 @@ static void both_say_the_same(void **state)
     }
     printf("%d of %d clusters survive what they are asked to\n", held, (int)CLUSTERS);
     assert_true(held > (int)CLUSTERS / 10 && held < (int)CLUSTERS);
+}
+
+/* ---- must rules ---- */
+
+/* h1 runs a and b, h2 runs c, and h3 and h4 are empty. Each host has room for all three VMs. */
+static void expect_survives(bool expected, const char *h3_state, const char *h4_state,
+                            const char *rule)
+{
+    _cleanup_(buf_done) struct buf b = {0};
+    const char *const states[] = {"up", "up", h3_state, h4_state};
+    buf_adds(&b, "{'schema':'skein.snapshot/"
+                 "1','taken_at':'2026-11-22T01:30:00Z','limits':{'n_plus':1},'hosts':[");
+    for (int h = 0; h < 4; h++)
+        buf_addf(&b, "%s{'name':'h%d','state':'%s','cpu':{'cores':8},'memory':{'total_mib':8192}}",
+                 h > 0 ? "," : "", h + 1, states[h]);
+    buf_adds(&b, "],'vms':[");
+    for (int v = 0; v < 3; v++)
+        buf_addf(&b, "%s{'name':'%c','host':'h%d','state':'running','vcpus':1,'memory_mib':1024}",
+                 v > 0 ? "," : "", 'a' + v, 1 + v / 2);
+    buf_addf(&b, "],'rules':[{'name':'r',%s}]}", rule);
+    for (char *quote; (quote = strchr(b.data, '\'')) != NULL;)
+        *quote = '"';
+    if (planner_says(&b) != expected || checker_says(&b) != expected)
+        fail_msg("%s with h3 %s: expected %d, planner %d, checker %d", rule, h3_state, expected,
+                 planner_says(&b), checker_says(&b));
+}
+
+static void must_rules_restrict_restarts(void **state)
+{
+    (void)state;
+    const char *licence = "'type':'run-on','vms':['a'],'hosts':['h1','h3']";
+    const char *apart = "'type':'anti-affinity','vms':['a','c']";
+    const char *alone = "'type':'exclusive','vms':['c']";
+    expect_survives(true, "up", "up", licence);
+    expect_survives(false, "standby", "up", licence);
+    expect_survives(true, "up", "standby", apart);
+    expect_survives(false, "standby", "standby", apart);
+    expect_survives(true, "up", "standby", alone);
+    expect_survives(false, "standby", "standby", alone);
+    expect_survives(true, "standby", "up",
+                    "'type':'run-on','enforcement':'should','vms':['a'],'hosts':['h1','h3']");
+    /* No placement could keep these after a loss, so they do not count. */
+    expect_survives(true, "up", "up", "'type':'run-on','vms':['a'],'hosts':['h1']");
+    expect_survives(true, "draining", "up", licence);
+    expect_survives(true, "maintenance", "maintenance", apart);
+}
+
+/* Random moves, with the margins kept from step to step. */
+static void margins_follow_the_moves(void **state)
+{
+    (void)state;
+    int lost = 0, held = 0;
+    for (uint64_t seed = 1; seed <= (uint64_t)CLUSTERS; seed++) {
+        struct dice d = {.state = seed * 2654435761U + 1};
+        struct cluster c;
+        struct model *m;
+        struct verdicts none;
+        struct err err;
+        cluster_make(&d, &c);
+        _cleanup_(freep) char *text = cluster_snapshot(&c, NULL);
+        assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+        struct planner_problem p = {.model = m, .mode = PLANNER_MOVES, .now = m->taken_at};
+        verdicts_init(&none, &p);
+        struct lower *l = lower_new(&p, &none);
+        struct state *s = search_state_new(&l->in);
+        struct survive *x = survive_look(l, s, 1);
+        for (int i = 0; i < 10 && m->n_vms > 0; i++) {
+            int vm = (int)roll(&d, (uint64_t)m->n_vms), host = (int)roll(&d, (uint64_t)m->n_hosts);
+            if (s->at[vm] >= 0 && s->at[vm] != host)
+                state_move(s, vm, host);
+            bool holds = survive_step(x);
+            if (holds != (survive_most_with_rules(l, s, 1) == 1))
+                fail_msg("seed %d, move %d: a fresh look disagrees", (int)seed, i);
+            held += holds;
+            lost += !holds;
+        }
+        survive_free(x);
+        search_state_free(s);
+        lower_free(l);
+        verdicts_done(&none);
+        model_free(m);
+        cluster_done(&c);
+    }
+    assert_true(held > 0 && lost > 0);
 }
 
 /* ---- room for a lost host is made where there is none ---- */
@@ -336,6 +422,8 @@ int main(void)
         cmocka_unit_test(both_say_the_same),
         cmocka_unit_test(what_is_shown_of_all_pairs_holds_for_each),
         cmocka_unit_test(what_is_survivable_stays_so),
+        cmocka_unit_test(must_rules_restrict_restarts),
+        cmocka_unit_test(margins_follow_the_moves),
         cmocka_unit_test(room_is_made),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

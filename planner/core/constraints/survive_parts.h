@@ -1,0 +1,71 @@
+/* survive_parts.h - the state that survive.c shares with its two shortcuts. */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
+
+#include "planner/core/constraints/survive.h"
+#include "planner/core/constraints/survive_rules.h"
+
+#define MARGIN_HOSTS 16
+
+struct survive {
+    struct lower *l;
+    const struct state *s;
+    int k;
+    bool few;         /* so few sets that each can be looked at */
+    unsigned ways;    /* bits of those that suffice */
+    bool steps;       /* asked of steps: all of them must */
+    int64_t *left;    /* [host * R + r] */
+    bool *up, *lost;  /* [host] */
+    bool *near;       /* [host] see survive_is_near() */
+    int *order;       /* hosts, those with most memory left first */
+    bool sorted;      /* order is up to date */
+    int *seen_at;     /* [vm] its host when stock was last taken */
+    int *head, *next; /* [host], [vm] lists of the VMs by host; -1 ends a list */
+    bool *changed;    /* [host] since its margin was last looked at */
+    int *margin;      /* [host * (MARGIN_HOSTS + 1)] see survive_margin.c; NULL: not kept */
+    struct restart_rules *rules; /* NULL: none count */
+    int *restarted;              /* [vm] new host of a lost VM, or -1 */
+    int *by_size;                /* all VMs, the largest first */
+    int *vms;                    /* of the lost hosts, the largest first */
+    int n_vms;
+    int *placed;       /* [n_vms of vms] the host, to be taken back */
+    int *used, n_used; /* hosts that took some */
+    int *took;         /* [host] how many */
+    int64_t turns;
+    int *chosen;             /* [k] hosts lost just now */
+    int *worst, n_worst;     /* [k] whose loss was last found too much: looked at first */
+    struct answers *answers; /* [vm]; NULL: too many */
+    uint8_t *answer;         /* their memory */
+};
+
+static inline int64_t demand(const struct survive *x, int vm, size_t r)
+{
+    return x->s->in->demand[(size_t)vm * (size_t)x->s->in->n_resources + r];
+}
+
+static inline bool counts(const struct survive *x, size_t r)
+{
+    return r == LOWER_MEMORY || r == LOWER_VCPUS || x->l->page_kib[r] > 0;
+}
+
+static inline int64_t memory_left(const struct survive *x, int host)
+{
+    return x->left[(size_t)host * (size_t)x->s->in->n_resources + LOWER_MEMORY];
+}
+
+/* Is the VM compatible with the host, and do run-on and not-on allow it there? */
+bool survive_may_run(const struct survive *x, int vm, int host);
+
+/* With x->lost lost and x->restarted placed, can the VM restart on the host? */
+bool survive_can_take(const struct survive *x, int vm, int host);
+
+/* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
+bool survive_is_plenty(const struct survive *x);
+
+/* survive_margin.c: drop the margins that depend on a host in x->changed, and clear x->changed. */
+void survive_margins_expire(struct survive *x);
+
+/* With only this host lost, is every way of packing its VMs certain to succeed? */
+bool survive_has_margin(struct survive *x, int host);
+
+#endif

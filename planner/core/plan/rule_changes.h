@@ -1,0 +1,16 @@
+/* rule_changes.h - the effect of a plan on placement rules, for the plan's document. Pure. */
+#ifndef SKEIN_PLANNER_CORE_PLAN_RULE_CHANGES_H
+#define SKEIN_PLANNER_CORE_PLAN_RULE_CHANGES_H
+
+#include <jansson.h>
+
+#include "planner/core/constraints/problem.h"
+
+/* The rules that the plan changes, as a new reference: [{rule, enforcement, effect, vms}]. The
+ * effect is "breaks", "worsens", "improves" or "repairs". vms names the rule's VMs that move. */
+json_t *rule_changes_json(const struct model *m, const struct planner_result *r);
+
+/* r->n_plus_kept, or less if must rules prevent a restart for which there is capacity. */
+int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *r);
+
+#endif
