@@ -45,7 +45,8 @@ enum refusal_by {
 #define REFUSALS(X)                                                                                \
     X(OK, OF_VM, PASSES, 0, "allowed", "")                                                         \
     X(VM_NOT_RUNNING, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                       \
-      "the VM is not running; only running VMs can be migrated", "start the VM")                   \
+      "the VM is neither running nor paused by a user",                                            \
+      "start or resume the VM, or migrate a shut-off VM with --mode offline")                      \
     X(UNKNOWN_VM_STATE, OF_VM, PASSES, BY_PLANNER | BY_DOCTOR, "the VM's state is unknown",        \
       "wait until the VM's host reports its state")                                                \
     X(UNKNOWN_VM_HOST, OF_VM, PASSES, BY_PLANNER, "the VM's current host is unknown",              \
@@ -54,13 +55,13 @@ enum refusal_by {
       "wait until the VM's host reports its size")                                                 \
     X(IN_FLIGHT, OF_VM, PASSES, BY_PLANNER | PASSED_ON, "the VM is already being migrated",        \
       "wait for the migration to finish")                                                          \
-    X(JOB_RUNS, OF_VM, PASSES, BY_SOURCE,                                                          \
+    X(JOB_RUNS, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                             \
       "another job (a migration, backup or dump) is running on the VM",                            \
       "wait for the job to finish, or abort it (virsh domjobabort)")                               \
     X(BLOCK_JOB, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                            \
       "a block job is running on one of the VM's disks",                                           \
       "wait for the block job to finish, or abort it (virsh blockjob --abort)")                    \
-    X(BACKUP, OF_VM, PASSES, BY_SOURCE, "a backup of the VM is in progress",                       \
+    X(BACKUP, OF_VM, PASSES, BY_PLANNER | BY_SOURCE, "a backup of the VM is in progress",          \
       "wait for the backup to finish, or abort it (virsh domjobabort)")                            \
     X(BLOCKED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a migration blocker",             \
       "remove the blocker")                                                                        \
@@ -81,8 +82,8 @@ enum refusal_by {
     X(DEVICE, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a device that cannot be migrated", \
       "detach the device")                                                                         \
     X(SNAPSHOTS, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                             \
-      "the VM has snapshots, and libvirt does not migrate VMs with snapshots",                     \
-      "delete the snapshots (virsh snapshot-delete)")                                              \
+      "the VM has snapshots that depend on files on its host's own storage",                       \
+      "delete the snapshots (virsh snapshot-delete), or use --accept-loss snapshots")              \
     X(CHECKPOINTS, OF_VM, ADVICE, BY_DOCTOR,                                                       \
       "the VM has backup checkpoints, and their metadata is not migrated",                         \
       "take a full backup after the migration")                                                    \
@@ -199,6 +200,34 @@ enum refusal_by {
     X(NAME_TAKEN, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                         \
       "another VM on the destination has the same name",                                           \
       "rename one of the two VMs (virsh domrename)")                                               \
+    X(STALE_DEFINITION, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                    \
+      "the destination has an old definition of the VM with another name, or with snapshots, "     \
+      "checkpoints or saved state",                                                                \
+      "remove the old definition from the destination (virsh undefine)")                           \
+    X(STALE_STATE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                        \
+      "the destination has an old managed save image that libvirt would restore at the VM's next " \
+      "start",                                                                                     \
+      "delete the image from /var/lib/libvirt/qemu/save on the destination")                       \
+    X(NVRAM_IN_USE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
+      "another VM on the destination keeps its UEFI variables at the same path",                   \
+      "give one of the two VMs another <nvram> path")                                              \
+    X(SAME_HOST_UUID, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
+      "both hosts have the same host UUID, so libvirt treats them as one host",                    \
+      "set a unique host_uuid in libvirtd.conf (or virtqemud.conf), and restart the daemon")       \
+    X(LOCK_MANAGER, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
+      "the two hosts use different lock managers",                                                 \
+      "set the same lock_manager in qemu.conf on both hosts, and restart libvirt")                 \
+    X(NEXT_START, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                          \
+      "the VM's persistent definition needs something that the destination lacks, so its next "    \
+      "start would fail",                                                                          \
+      "provide it, edit the definition (virsh edit), or use --accept-loss next-start")             \
+    X(NWFILTER_DIFFERS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                    \
+      "a network filter of the VM, or a filter that it refers to, has other rules on the "         \
+      "destination",                                                                               \
+      "make the filters equal (virsh nwfilter-define), or use --accept-loss network-filters")      \
+    X(NETWORK_DIFFERS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                     \
+      "a virtual network of the VM has other VLAN tags or isolation on the destination",           \
+      "make the networks equal (virsh net-edit), or use --accept-loss networks")                   \
     X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL,                                                          \
       "the VM listens on a fixed port that is in use on the destination",                          \
       "give the VM another port, or let libvirt choose one")                                       \

@@ -117,7 +117,9 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
 {
     const struct w_vm *vm = &c->w.vms[v];
     const char *state = vm->at < 0 ? NULL : c->w.hosts[vm->at].state;
-    if (strcmp(text(vm->json, "state"), offline ? "stopped" : "running") != 0)
+    bool paused = strcmp(text(vm->json, "state"), "paused") == 0 &&
+                  json_is_true(json_object_get(vm->json, "paused_by_user"));
+    if (strcmp(paused ? "running" : text(vm->json, "state"), offline ? "stopped" : "running") != 0)
         return offline ? "the VM is not shut off" : "the VM is not running";
     if (!offline && (vm->memory < 0 || vm->vcpus < 0))
         return "the VM's memory or vCPUs are not known";
@@ -126,7 +128,7 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
         return "nothing can leave its host";
     if (text(vm->json, "manager")[0] != '\0')
         return "another manager runs the VM";
-    if (json_array_size(json_object_get(vm->json, "blockers")) > 0)
+    if (world_is_blocked(vm))
         return "the VM has a blocker";
     if (!offline && has_fixed_device(vm->json))
         return "the VM holds a device that cannot move";
@@ -176,6 +178,7 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
         find(c, id, FIT_PLACE, "%s is not on %s then", name, c->w.hosts[from].name);
     if (vm->at < 0)
         return;
+    vm->accepted = json_object_get(parameters, "accept_loss");
     const char *fixed = why_fixed(c, v, offline);
     if (fixed != NULL)
         find(c, id, FIT_MOVABLE, "%s: %s", name, fixed);

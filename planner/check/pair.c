@@ -1,5 +1,6 @@
 /* pair.c - one VM, one host: state and compatibility. What a VM needs and the host does not state
  * is a refusal. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -322,16 +323,93 @@ static bool is_offered(const json_t *offers, const char *need)
     return !listed;
 }
 
-static bool needs_met(const json_t *vm, const json_t *host)
+static bool begins(const char *s, const char *start)
+{
+    return s != NULL && strncmp(s, start, strlen(start)) == 0;
+}
+
+/* "rules:NAME DIGEST": the host has that digest for NAME, or does not have NAME. */
+static bool digest_agrees(const json_t *offers, const char *need)
+{
+    char want[512];
+    size_t i;
+    const json_t *v;
+    snprintf(want, sizeof want, "%.*s%s", (int)strcspn(need, "@:"), need, strchrnul(need, ':'));
+    const char *digest = strrchr(want, ' ');
+    json_array_foreach(offers, i, v)
+    {
+        const char *have = json_string_value(v);
+        if (have != NULL && digest != NULL && strlen(have) == strlen(want) &&
+            strncmp(have, want, (size_t)(digest - want) + 1) == 0)
+            return strcmp(have, want) == 0;
+    }
+    return true;
+}
+
+static bool need_met(const struct w_vm *vm, const json_t *host, const char *need)
+{
+    const json_t *offers = json_object_get(host, "offers");
+    const char *colon = strchr(need, ':'), *name = text(host, "name");
+    if (begins(need, "stale/"))
+        return colon == NULL || name == NULL || strcmp(colon + 1, name) != 0;
+    bool next_start = begins(need + strcspn(need, "@:"), "@+");
+    if (next_start && lists(vm->accepted, "next-start"))
+        return true;
+    if (begins(need, "rules"))
+        return (!next_start && lists(vm->accepted, "network-filters")) ||
+               digest_agrees(offers, need);
+    if (begins(need, "segment"))
+        return (!next_start && lists(vm->accepted, "networks")) || digest_agrees(offers, need);
+    return is_offered(offers, need);
+}
+
+static bool needs_met(const struct w_vm *vm, const json_t *host)
 {
     size_t i;
     const json_t *v;
-    json_array_foreach(json_object_get(vm, "needs"), i, v)
+    json_array_foreach(json_object_get(vm->json, "needs"), i, v)
     {
-        if (json_is_string(v) && !is_offered(json_object_get(host, "offers"), json_string_value(v)))
+        if (json_is_string(v) && !need_met(vm, host, json_string_value(v)))
             return false;
     }
     return true;
+}
+
+/* The code "NEXT_START" belongs to the item "next-start". */
+static bool is_accepted(const struct w_vm *vm, const char *blocker)
+{
+    char item[64];
+    snprintf(item, sizeof item, "%.*s", (int)strcspn(blocker, ":"), blocker);
+    for (char *c = item; *c != '\0'; c++)
+        *c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
+    return lists(vm->accepted, item);
+}
+
+bool world_is_blocked(const struct w_vm *vm)
+{
+    size_t i;
+    const json_t *v;
+    json_array_foreach(json_object_get(vm->json, "blockers"), i, v)
+    {
+        if (!json_is_string(v) || !is_accepted(vm, json_string_value(v)))
+            return true;
+    }
+    return false;
+}
+
+static const char *libvirt_problem(const json_t *vm, const json_t *host, const json_t *from)
+{
+    const char *uuid = text(host, "host_uuid"), *uuid_from = text(from, "host_uuid");
+    const char *locks = text(host, "lock_manager"), *locks_from = text(from, "lock_manager");
+    if (text(vm, "carrier") != NULL)
+        return NULL;
+    if (uuid != NULL && uuid_from != NULL && strcmp(uuid, uuid_from) == 0)
+        return "both hosts have the same host UUID";
+    if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
+        return "the hosts use different lock managers";
+    if (text(vm, "name") != NULL && lists(json_object_get(host, "saved_images"), text(vm, "name")))
+        return "the host has an old managed save image of the VM";
+    return NULL;
 }
 
 static const char *version_problem(const json_t *host, const json_t *from)
@@ -387,6 +465,8 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
         return "the VM and the host do not belong to the same manager";
     const char *problem = version_problem(there, from);
     if (problem == NULL)
+        problem = libvirt_problem(o, there, from);
+    if (problem == NULL)
         problem = storage_problem(o, there, from, copy);
     if (problem != NULL)
         return problem;
@@ -402,7 +482,7 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
         return "the machine type is missing";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";
-    if (!needs_met(o, there))
+    if (!needs_met(vm, there))
         return "something else that the VM wants of its host is missing";
     if (stopped) /* it takes no memory of any kind */
         return NULL;

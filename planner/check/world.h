@@ -26,6 +26,7 @@ struct w_vm {
     bool started;                           /* by the plan: it held nothing at home */
     int64_t memory, vcpus, page_kib, pages; /* pages: then memory is not plain */
     const json_t *json;
+    const json_t *accepted; /* "accept_loss" of the action that is being checked, or NULL */
 };
 
 struct w_rule {
@@ -88,5 +89,8 @@ bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int
  * many sets of k to look at each and it cannot be shown of all at once. with_rules: within the must
  * rules (restart_limits.h). */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
+
+/* Does the VM have a blocker that its accepted losses do not lift? */
+bool world_is_blocked(const struct w_vm *vm);
 
 #endif

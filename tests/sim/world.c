@@ -633,6 +633,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
         disks_call(s, h, job, r);
         break;
     case HV_BASELINE:  /* its hypervisors do not say */
+    case HV_TRANSFER:  /* its VMs have no such state */
     case HV_AUTOSTART: /* its VMs do not */
     case HV_TUNE:
     case HV_POSTCOPY: /* its plans do not allow it */

@@ -51,6 +51,7 @@ function cautions({ parameters: how = {}, overrides = [], carrier }) {
     !carrier && how.tls === false && 'Not encrypted.',
     how.mode?.startsWith('postcopy') && 'Post-copy: if a host is lost after the switch, the VM is too.',
     !carrier && how.copy_storage && 'Its local disks are copied.',
+    how.accept_loss && `The request accepts the loss of: ${how.accept_loss.join(', ')}.`,
     ...overrides.map((what) => `It moves in spite of its ${what}.`),
   ].filter(Boolean).join(' ')
 }

@@ -43,7 +43,7 @@
  * @property {{ms: number, downtime_ms: number, mib: number}} [estimate]
  * @property {{host: string, cost?: number, message?: string}[]} [alternatives]
  * @property {number} [hosts_fit]
- * @property {{downtime_ms?: number | null, tls?: boolean, mode?: string, copy_storage?: string | null}} [parameters]
+ * @property {{downtime_ms?: number | null, tls?: boolean, mode?: string, copy_storage?: string | null, accept_loss?: string[]}} [parameters]
  * @property {string[]} [overrides]
  *
  * @typedef {{vms: number, used_cores: number | null, memory_mib: number, vcpus: number}} Load

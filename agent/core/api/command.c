@@ -227,6 +227,9 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
                        vote->vm[0] != '\0' ? vote->vm : "?", vote->uuid);
     struct migration_choice how;
     gate_how(vote->parameters, &how);
+    if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support --accept-loss yet; upgrade their agents");
     if (how.mode == MIGRATE_STORAGE)
         return check_copy(vote, &how, from, err);
     if (how.plain &&

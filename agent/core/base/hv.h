@@ -85,6 +85,8 @@ enum hv_kind {
                    * likewise */
     HV_AUTOSTART, /* destination: a VM that arrived starts with its host, as it did where it came
                    * from: libvirt does not carry that over. Refuses unless it is active here */
+    HV_TRANSFER,  /* source: finish the transfer of the VM's state that HV_MIGRATE began: deliver it
+                   * to move.to if move.arrived, otherwise restore it here. Blocks until done */
     HV_SHUTDOWN,  /* source: ask the guest to shut down. OK: it was asked */
     HV_SUSPEND, /* source: save the VM's memory to disk, and stop it: it goes on from there when it
                  * is started. Blocks until done */
@@ -134,6 +136,7 @@ struct hv_move {
     struct migration_choice how;
     bool unlocked;            /* an admin's exception: it leaves though no lock guards its disks */
     bool recover;             /* goes on with a post-copy that broke */
+    bool arrived;             /* TRANSFER: the VM is at the destination */
     uint32_t bandwidth_mib_s; /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
     uint32_t timeout_ms;        /* abort after this; 0: never */
@@ -168,10 +171,12 @@ struct hv_seen {
     bool present;
     Skein__VmState state;
     bool persistent;
-    bool autostart;  /* starts with this host; false where it is not asked */
-    bool job;        /* a migration job runs on it */
-    msec job_ms;     /* for so long, in real time; 0: not known */
-    char reason[64]; /* the hypervisor's reason for the state, "migrated" and the like */
+    bool autostart;        /* starts with this host; false where it is not asked */
+    bool job;              /* a migration job runs on it */
+    msec job_ms;           /* for so long, in real time; 0: not known */
+    char job_name[16];     /* "backup", "dump" and so on; "": the job is a migration */
+    bool transfer_pending; /* HV_TRANSFER is needed; also if the VM is not present */
+    char reason[64];       /* the hypervisor's reason for the state, "migrated" and the like */
 };
 
 struct hv_progress {

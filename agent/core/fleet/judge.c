@@ -55,6 +55,7 @@ int judge_pair(const struct judge_pair *pair, judge_found found, void *arg, stru
         return rc;
     int from = model_find_host(m, "(source)"), to = model_find_host(m, pair->to_name);
     for (enum fit_code c; (c = fit_next(m, 0, from, to, pair->copy_storage, &at, &why)) != FIT_OK;)
-        found(arg, fit_code_name(c), why.message, why.relax);
+        if (!inventory_lifts(pair->accepted, c))
+            found(arg, fit_code_name(c), why.message, why.relax);
     return 0;
 }

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "planner/core/model/inventory.h"
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
 
@@ -15,7 +16,8 @@ struct judge_pair {
     const Skein__HostCapability *to;
     const char *to_name;
     bool copy_storage;
-    bool offline; /* only its definition goes */
+    bool offline;           /* only its definition goes */
+    inventory_set accepted; /* refusals that these accepted losses lift are not reported */
 };
 
 /* One thing that the other host lacks; all text is borrowed for the call. */

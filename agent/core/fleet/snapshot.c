@@ -216,6 +216,9 @@ void snapshot_put_capability(json_t *o, const Skein__HostCapability *c)
     put_texts(o, "machines", c->machines, c->n_machines);
     put_text(o, "qemu", c->qemu);
     put_text(o, "libvirt", c->libvirt);
+    put_text(o, "host_uuid", c->hypervisor_uuid);
+    put_text(o, "lock_manager", c->lock_manager);
+    put_texts(o, "saved_images", c->saved_images, c->n_saved_images);
 }
 
 /* Heard of lately, and nobody has buried it since. */

@@ -1,4 +1,5 @@
 /* snapshot_vms.c - the snapshot's VMs, and where they are. */
+#include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
@@ -49,6 +50,8 @@ void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm)
     put_number(o, "local_disk_mib", vm->has_local_disk_mib, vm->local_disk_mib);
     put_texts(o, "networks", vm->networks, vm->n_networks);
     put_texts(o, "needs", vm->needs, vm->n_needs);
+    put_bool(o, "managed_save",
+             hv_has(vm->state_items, vm->n_state_items, inventory_name(ITEM_MANAGED_SAVE)), true);
     put_text(o, "machine", vm->machine);
     put_text(o, "cpu_model", vm->cpu_model);
     put_texts(o, "cpu_features", vm->cpu_features, vm->n_cpu_features);
@@ -194,6 +197,7 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     put_text(o, "uuid", vm->uuid);
     put_text(o, "host", host->name);
     put_text(o, "state", vm_state_text(vm));
+    put_bool(o, "paused_by_user", vm->paused_by_user, true);
     put_text(o, "owner", vm->owner);
     put_text(o, "manager", vm->carried ? NULL : vm->manager);
     put_number(o, "priority", vm->has_priority, vm->priority);
@@ -218,6 +222,76 @@ struct placed {
     const Skein__VmDetail *vm;
 };
 
+/* Definitions that may be in the way of a VM. Both lists are usually short. */
+struct obstacles {
+    struct placed *stale; /* shut-off definitions of VMs that count on another host */
+    size_t n_stale, cap_stale;
+    struct placed *nvram; /* VMs whose NVRAM path another VM uses, too */
+    size_t n_nvram;
+};
+
+static void add_stale(struct obstacles *o, struct placed copy)
+{
+    if (copy.vm->state != SKEIN__VM_STATE__VM_STOPPED)
+        return;
+    ARRAY_RESERVE(o->stale, o->cap_stale, o->n_stale + 1);
+    o->stale[o->n_stale++] = copy;
+}
+
+static int by_nvram_path(const void *a, const void *b)
+{
+    const struct placed *x = a, *y = b;
+    int order = strcmp(x->vm->nvram_path, y->vm->nvram_path);
+    return order != 0 ? order : strcmp(x->vm->uuid, y->vm->uuid);
+}
+
+static void find_nvram_conflicts(struct obstacles *o, const struct placed *vms, size_t n_vms)
+{
+    _cleanup_(freep) struct placed *all = xcalloc(n_vms + 1, sizeof *all);
+    size_t n = 0;
+    for (size_t i = 0; i < n_vms; i++)
+        if (vms[i].vm->nvram_path != NULL)
+            all[n++] = vms[i];
+    qsort(all, n, sizeof *all, by_nvram_path);
+    o->nvram = xcalloc(n + 1, sizeof *o->nvram);
+    for (size_t i = 0; i < n; i++) {
+        const char *path = all[i].vm->nvram_path;
+        if ((i > 0 && strcmp(path, all[i - 1].vm->nvram_path) == 0) ||
+            (i + 1 < n && strcmp(path, all[i + 1].vm->nvram_path) == 0))
+            o->nvram[o->n_nvram++] = all[i];
+    }
+}
+
+/* Adds a need that every host meets but this one (planner/core/constraints/needs.h). */
+static void exclude_host(json_t *object, const char *kind, const char *of, const char *host)
+{
+    _cleanup_(freep) char *label = xstrdup(of != NULL ? of : "?");
+    for (char *colon = label; (colon = strchr(colon, ':')) != NULL;)
+        *colon = '?'; /* a colon would end the field */
+    if (json_object_get(object, "needs") == NULL)
+        json_object_set_new(object, "needs", json_array());
+    json_array_append_new(json_object_get(object, "needs"),
+                          json_sprintf("stale/%s@%s:%s", kind, label, host));
+}
+
+static void put_obstacles(json_t *object, const Skein__VmDetail *vm, const struct obstacles *o)
+{
+    for (size_t i = 0; i < o->n_stale; i++) {
+        const Skein__VmDetail *old = o->stale[i].vm;
+        if (strcmp(old->uuid, vm->uuid) != 0)
+            continue;
+        if (old->name != NULL && vm->name != NULL && strcmp(old->name, vm->name) != 0)
+            exclude_host(object, "name", old->name, o->stale[i].host->name);
+        else if (old->n_state_items > 0)
+            exclude_host(object, "state", old->state_items[0], o->stale[i].host->name);
+    }
+    for (size_t i = 0; vm->nvram_path != NULL && i < o->n_nvram; i++) {
+        const Skein__VmDetail *other = o->nvram[i].vm;
+        if (other != vm && strcmp(other->nvram_path, vm->nvram_path) == 0)
+            exclude_host(object, "nvram", other->name, o->nvram[i].host->name);
+    }
+}
+
 static int by_vm_uuid(const void *a, const void *b)
 {
     const struct placed *x = a, *y = b;
@@ -226,7 +300,7 @@ static int by_vm_uuid(const void *a, const void *b)
 }
 
 /* Every VM once, where its copy that counts is. */
-static struct placed *place_vms(const struct view *view, size_t *ret_n)
+static struct placed *place_vms(const struct view *view, struct obstacles *obstacles, size_t *ret_n)
 {
     struct placed *all = NULL;
     size_t n = 0, cap = 0;
@@ -245,11 +319,16 @@ static struct placed *place_vms(const struct view *view, size_t *ret_n)
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
         bool again = kept > 0 && strcmp(all[kept - 1].vm->uuid, all[i].vm->uuid) == 0;
-        if (!again)
+        if (!again) {
             all[kept++] = all[i];
-        else if (view_prefers(all[i].vm, all[i].host, all[kept - 1].vm, all[kept - 1].host))
+        } else if (view_prefers(all[i].vm, all[i].host, all[kept - 1].vm, all[kept - 1].host)) {
+            add_stale(obstacles, all[kept - 1]);
             all[kept - 1] = all[i];
+        } else {
+            add_stale(obstacles, all[i]);
+        }
     }
+    find_nvram_conflicts(obstacles, all, kept);
     *ret_n = kept;
     return all;
 }
@@ -272,14 +351,20 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
     struct history h = {0};
     history_make(&h, state, now);
     size_t n;
-    _cleanup_(freep) struct placed *vms = place_vms(view, &n);
+    struct obstacles obstacles = {0};
+    _cleanup_(freep) struct placed *vms = place_vms(view, &obstacles, &n);
     json_t *list = json_array();
     for (size_t i = 0; i < n; i++) {
         const struct moved *moved = history_find(&h, vms[i].vm->uuid);
         const struct view_host *host = where_now(view, &vms[i], moved, now);
-        if (only == NULL || strcmp(host->name, only) == 0)
-            json_array_append_new(list, vm_object(host, vms[i].vm, moved, state, now));
+        if (only != NULL && strcmp(host->name, only) != 0)
+            continue;
+        json_t *object = vm_object(host, vms[i].vm, moved, state, now);
+        put_obstacles(object, vms[i].vm, &obstacles);
+        json_array_append_new(list, object);
     }
+    free(obstacles.stale);
+    free(obstacles.nvram);
     free(h.items);
     return list;
 }

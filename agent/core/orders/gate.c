@@ -61,7 +61,7 @@ static int read_how(const json_t *command, struct gate_vote *v, struct err *err)
         return err_set(err, ERR_INVALID, "command: \"parameters\" is not an object");
     if (command_part(command, "parameters",
                      "mode tls auto_converge parallel bandwidth_mib_s downtime_ms deadline_s "
-                     "compression copy_storage pool disks",
+                     "compression copy_storage pool disks accept_loss",
                      err) < 0 ||
         migration_read(parameters, "parameters", &how, err) < 0)
         return -(int)err->code;
@@ -153,7 +153,7 @@ bool gate_same_how(const char *parameters, const struct migration_choice *how)
 {
     struct migration_choice asked;
     if (parameters == NULL || parameters[0] == '\0')
-        return how->mode != MIGRATE_STORAGE;
+        return how->mode != MIGRATE_STORAGE && how->accepted == 0;
     gate_how(parameters, &asked);
     return migration_keeps_to(how, &asked);
 }

@@ -121,6 +121,11 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
 {
     if (strcmp(o->policy, body->policy) != 0)
         return err_set(err, ERR_DENIED, "standing order %s is for policy %s", o->name, o->policy);
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (body->moves[i].how.accepted != 0)
+            return err_set(err, ERR_DENIED,
+                           "standing order %s cannot approve a migration that accepts a loss",
+                           o->name);
     if (o->rolled[0] != '\0')
         return roll_covers(o, body, err);
     if (strcmp(o->policy_digest, body->policy_digest) != 0)

@@ -21,10 +21,9 @@ Skein__Vote *state_vote_record(const struct gate_vote *v, const ProtobufCBinaryD
 /* The request that came with a plan was compared with it then (state/plans.c). */
 static void set_how(struct gate_vote *v, const struct migration_choice *how)
 {
-    if (v->verb != GATE_MIGRATE || how->mode != MIGRATE_STORAGE)
+    if (v->verb != GATE_MIGRATE || gate_same_how(NULL, how))
         return;
-    _cleanup_json_ json_t *o = json_pack("{s:s}", "mode", migrate_mode_name(how->mode));
-    migration_write(how, o);
+    _cleanup_json_ json_t *o = migration_request(how);
     _cleanup_(freep) char *text = json_dumps(o, JSON_COMPACT);
     set_text(v->parameters, sizeof v->parameters, text);
 }

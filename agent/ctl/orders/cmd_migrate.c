@@ -16,42 +16,37 @@
 static const char help[] =
     "usage: skein migrate --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
     "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
-    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
-    "                     [--copy-storage[=WHICH]] [--disks LIST] VM HOST\n"
+    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
+    "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM HOST\n"
     "       skein migrate --key FILE [...] --storage DISK=POOL VM\n"
     "\n"
-    "Ask for one move: sign the request and print the id of the plan that answers it, or why "
-    "there\n"
-    "is none. The plan is held to every rule, and waits for somebody else's approval. Operators "
-    "and\nadmins may. VM is a name or a UUID.\n"
-    "How it is moved is the planner's choice, unless one of these is given:\n"
-    "  --mode MODE             precopy; postcopy: switched when pre-copy does not converge;\n"
-    "                          postcopy-after-precopy: switched after the first round; offline: "
-    "only\n"
-    "                          the definition of a VM that is shut off. Post-copy only where the "
-    "VM\n"
-    "                          allows it\n"
-    "  --xbzrle                send pages that are sent again as differences\n"
-    "  --parallel N            over N connections\n"
-    "  --no-auto-converge      do not slow the guest\n"
-    "  --bandwidth MIB         take no more of the link than so many MiB a second\n"
-    "  --downtime MS           let the guest stand still no longer than so many milliseconds at "
-    "the\n"
-    "                          end; a limit that the VM has itself holds besides\n"
-    "  --deadline TIME         so long after it begins (30s, 5m, 2h) it has ended, or is taken "
-    "back "
-    "and\n"
-    "                          the VM stays; what cannot end by then is not begun\n"
-    "  --copy-storage[=WHICH]  copy disks that are on its host only: all, or incremental\n"
-    "  --disks LIST            only these: vda,vdb\n"
-    "  --no-tls                send the VM's memory in the clear; only where an admin has excepted "
-    "it\n"
-    "What does not go together is refused.\n"
-    "  --storage DISK=POOL     the VM stays and runs on, its disk goes to another storage pool of "
-    "its\n"
-    "                          host; the old file is removed when nothing is seen to use it\n"
+    "Request the migration of one VM, and print the ID of the resulting plan or the reason for\n"
+    "the refusal. The plan must satisfy every rule, and waits for another user's approval.\n"
+    "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
+    "\n"
+    "The planner chooses how to migrate the VM, unless you give one of these options:\n"
+    "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"
+    "                          converge; postcopy-after-precopy: switch after the first pass;\n"
+    "                          offline: migrate a VM that is shut off. Post-copy requires\n"
+    "                          postcopy_allowed in the VM's metadata\n"
+    "  --xbzrle                compress pages that are sent more than once\n"
+    "  --parallel N            use N connections\n"
+    "  --no-auto-converge      do not throttle the guest's CPUs\n"
+    "  --bandwidth MIB         limit the bandwidth to MIB MiB/s\n"
+    "  --downtime MS           limit the downtime to MS milliseconds; the VM's own limit also\n"
+    "                          applies\n"
+    "  --deadline TIME         abort the migration after TIME (30s, 5m, 2h), and do not start it\n"
+    "                          if it is predicted to take longer\n"
+    "  --copy-storage[=WHICH]  copy the VM's local disks: all (default) or incremental\n"
+    "  --disks LIST            copy only these disks, for example vda,vdb\n"
+    "  --no-tls                send the VM's memory unencrypted; requires an admin's exception\n"
+    "  --accept-loss LIST      migrate although these items are lost, for example snapshots;\n"
+    "                          a refusal names the item. The plan shows the list to the approver\n"
+    "  --storage DISK=POOL     move one disk of a running VM to another storage pool on the same\n"
+    "                          host; the old file is deleted if nothing else uses it\n"
+    "Incompatible options are refused.\n"
     "\n" SIGN_HELP WAIT_HELP
-    "  -o json                 the agent's answer, or with --wait the plan at its end\n"
+    "  -o json                 print the agent's response, or with --wait the finished plan\n"
     "\n"
     "Examples:\n"
     "  skein migrate --key olga.key web1 hv3\n"
@@ -60,10 +55,12 @@ static const char help[] =
     "  skein migrate --key olga.key --bandwidth 50 --downtime 100 db1 hv3\n"
     "  skein migrate --key olga.key --deadline 5m --wait db1 hv3\n"
     "  skein migrate --key olga.key --copy-storage --disks vdb web1 hv3\n"
+    "  skein migrate --key olga.key --copy-storage --accept-loss snapshots web1 hv3\n"
     "  skein migrate --key olga.key --storage vda=ceph-ssd --wait web1\n";
 
 struct how_args {
     const char *mode, *parallel, *bandwidth, *downtime, *deadline, *storage, *disks, *place;
+    const char *losses;
     bool xbzrle, steady, copies, plain;
 };
 
@@ -143,6 +140,21 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
     return migration_check(c, err);
 }
 
+/* "snapshots, next-start" */
+static int losses_read(const char *list, struct migration_choice *c, struct err *err)
+{
+    if (list == NULL)
+        return 0;
+    _cleanup_(freep) char *copy = xstrdup(list);
+    char *rest = NULL;
+    const char *name = strtok_r(copy, ", ", &rest);
+    do {
+        if (inventory_accept(name != NULL ? name : "", &c->accepted, err) < 0)
+            return err_wrap(err, "--accept-loss");
+    } while ((name = strtok_r(NULL, ", ", &rest)) != NULL);
+    return 0;
+}
+
 static int request(const struct cli *cli, const struct sign_args *args, json_t *how, json_t **ret,
                    struct err *err)
 {
@@ -184,6 +196,7 @@ int cmd_migrate(int argc, char **argv)
         {"disks", '\0', NULL, &args.disks},
         {"no-tls", '\0', &args.plain, NULL},
         {"storage", '\0', NULL, &args.place},
+        {"accept-loss", '\0', NULL, &args.losses},
         {0},
     };
     struct cli cli = {.command = "migrate", .help = help, .formats = CLI_JSON};
@@ -192,13 +205,14 @@ int cmd_migrate(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 1, 2);
     if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 || (rc = sign_check(&cli, &sign)) != 0)
         return rc;
-    if (how_read(&args, &how, &err) < 0)
+    if (how_read(&args, &how, &err) < 0 || losses_read(args.losses, &how, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if ((cli.n_operands == 1) != (args.place != NULL))
         return cli_usage(&cli, args.place != NULL ? "a VM whose disk moves stays on its host"
                                                   : "which host is it to move to?");
-    _cleanup_json_ json_t *parameters =
-        way_given(&args) || args.place != NULL ? migration_request(&how) : NULL;
+    _cleanup_json_ json_t *parameters = way_given(&args) || args.place != NULL || how.accepted != 0
+                                            ? migration_request(&how)
+                                            : NULL;
     if (request(&cli, &sign, parameters, &answer, &err) < 0)
         return cli_failed(&err);
     return wait_answered(&cli, answer, true, &wait);

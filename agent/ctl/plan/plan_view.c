@@ -149,6 +149,21 @@ static void add_parameters(struct table *t, const json_t *action)
     table_set(t, MOVE_REASON, b.data);
 }
 
+/* "ACCEPTS LOSS OF a, b ", or "". The caller frees it. */
+static char *accepted_losses(const json_t *action)
+{
+    struct buf b = {0};
+    const json_t *item;
+    size_t i;
+    json_array_foreach(json_at(action, "parameters.accept_loss"), i, item)
+    {
+        buf_addf(&b, "%s%s", i == 0 ? "ACCEPTS LOSS OF " : ", ",
+                 json_is_string(item) ? json_string_value(item) : "?");
+    }
+    buf_adds(&b, b.len > 0 ? " " : "");
+    return buf_take(&b);
+}
+
 static void add_action(struct table *t, const json_t *doc, const json_t *action, bool full)
 {
     const char *type = text_or(action, "type", "?");
@@ -162,9 +177,10 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     bool plain = json_is_false(json_at(action, "parameters.tls"));
     _cleanup_(freep) char *asks =
         plan_asks_of(json_object_get(doc, "body"), text_or(action, "id", ""));
-    _cleanup_(freep) char *reason =
-        xasprintf("%s%s%s%s%s%s", plain ? "NOT ENCRYPTED " : "", why[0] != '\0' ? "(" : "", why,
-                  why[0] != '\0' ? ")" : "", asks[0] != '\0' ? " " : "", asks);
+    _cleanup_(freep) char *losses = accepted_losses(action);
+    _cleanup_(freep) char *reason = xasprintf(
+        "%s%s%s%s%s%s%s", losses, plain ? "NOT ENCRYPTED " : "", why[0] != '\0' ? "(" : "", why,
+        why[0] != '\0' ? ")" : "", asks[0] != '\0' ? " " : "", asks);
     table_line(t);
     table_set(t, MOVE_VM, vm);
     table_set(t, MOVE_WAY, text_at(action, "to") != NULL ? way : text_or(action, "from", ""));

@@ -227,6 +227,8 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
     _cleanup_(freep) struct planner_move *moves = NULL;
     if ((rc = find_moves(model, e, &moves, &n_moves, err)) < 0)
         return rc;
+    if (how.accepted != 0) /* only a request for one VM has parameters */
+        fit_accept_losses(&model->vms[moves[0].vm], how.accepted);
     if (goes_back_offline(e, model, moves, n_moves))
         how = (struct migration_choice){.mode = MIGRATE_OFFLINE};
     if (how.mode == MIGRATE_OFFLINE)

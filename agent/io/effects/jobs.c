@@ -216,6 +216,7 @@ static const char *kind_name(enum hv_kind kind)
         [HV_PROGRESS] = "asking for progress",
         [HV_TUNE] = "allowing a longer pause or another bandwidth",
         [HV_AUTOSTART] = "letting it start with the host",
+        [HV_TRANSFER] = "transferring the VM's state",
         [HV_POSTCOPY] = "switching to post-copy",
         [HV_ABORT] = "aborting the migration",
         [HV_TIDY] = "removing the definition",
@@ -634,7 +635,8 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     t->job = hv_job_take(job);
     uv_update_time(jobs->loop);
     bool takes_long = t->job.kind == HV_MIGRATE || t->job.kind == HV_SUSPEND ||
-                      t->job.kind == HV_STANDBY || t->job.kind == HV_WAKE;
+                      t->job.kind == HV_TRANSFER || t->job.kind == HV_STANDBY ||
+                      t->job.kind == HV_WAKE;
     enum lane_id id = takes_long                  ? LANE_MIGRATE
                       : t->job.kind == HV_MANAGER ? LANE_MANAGER
                                                   : LANE_QUERY;

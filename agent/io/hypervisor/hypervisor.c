@@ -219,6 +219,8 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return ops->discard(hv, move->uuid, err);
     case HV_AUTOSTART:
         return ops->autostart(hv, move->uuid, err);
+    case HV_TRANSFER:
+        return ops->transfer != NULL ? ops->transfer(hv, move, err) : 0;
     case HV_SHUTDOWN:
         return ops->shutdown(hv, move->uuid, err);
     case HV_SUSPEND:

@@ -29,7 +29,8 @@ struct hypervisor_conf {
     /* Not NULL: uri leads to another host, which is only looked at, without any right to change
      * it: its table of mounts, "" where that is not known. Nothing of this machine is read. */
     const char *far_mounts;
-    const char *hooks;          /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
+    const char *hooks;     /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
+    const char *state_dir; /* for the records of unfinished transfers; NULL: none can be kept */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
     struct power_driver
@@ -85,6 +86,8 @@ struct hypervisor_ops {
     int (*shutdown)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*suspend)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
+    /* NULL: this hypervisor never reports a pending transfer. */
+    int (*transfer)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     /* One of HV_DISK_*, of the disk that move.how names; ret: of HV_DISK_LOOK. */
     int (*disk)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                 struct hv_disk *ret, struct err *err);

@@ -49,6 +49,7 @@ static int admit_needs(Skein__HostCapability *cap, const Skein__VmDetail *vm,
                                     .to = cap,
                                     .to_name = "this host",
                                     .copy_storage = move->how.storage != MIGRATE_STORAGE_NONE,
+                                    .accepted = move->how.accepted,
                                     .offline = move->how.mode == MIGRATE_OFFLINE};
     if (judge_pair(&pair, first_found, &first, err) < 0)
         return -(int)err->code;

@@ -181,6 +181,7 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
                                     .to = there,
                                     .to_name = move->to,
                                     .copy_storage = true,
+                                    .accepted = move->how.accepted,
                                     .offline = !s->d.active};
     struct finder finder = {f};
     rc = judge_pair(&pair, found, &finder, err);

@@ -55,7 +55,7 @@ static enum fit_code check_vm_state(const struct model_vm *vm, struct fit_refusa
         return fit_refuse(ret, FIT_UNKNOWN_VM_STATE, "the state of %s is not known", name);
     if (vm->in_flight)
         return fit_refuse(ret, FIT_IN_FLIGHT, "%s is being moved already", name);
-    if (vm->state != VM_RUNNING)
+    if (!vm_can_migrate_live(vm))
         return fit_refuse(ret, FIT_VM_NOT_RUNNING, "%s is %s", name, vm_state_name(vm->state));
     if (vm->host == MODEL_NONE)
         return fit_refuse(ret, FIT_UNKNOWN_VM_HOST, "it is not known where %s is", name);
@@ -80,6 +80,36 @@ static bool is_block_job(const char *blocker)
     return strncmp(blocker, MODEL_BLOCK_JOB, strlen(MODEL_BLOCK_JOB)) == 0;
 }
 
+static bool is_job(const char *blocker)
+{
+    enum fit_code code = fit_blocker_code(blocker);
+    return code == FIT_BLOCK_JOB || code == FIT_BACKUP || code == FIT_JOB_RUNS;
+}
+
+enum fit_code fit_blocker_code(const char *blocker)
+{
+    struct blocker b;
+    if (is_block_job(blocker))
+        return FIT_BLOCK_JOB;
+    blocker_read(blocker, "", &b);
+    enum fit_code code = fit_code_from_name(b.code);
+    return code == FIT_COUNT ? FIT_BLOCKED : code;
+}
+
+void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
+{
+    int kept = 0;
+    for (int i = 0; i < vm->blockers.n; i++)
+        if (!inventory_lifts(accepted, fit_blocker_code(vm->blockers.items[i])))
+            vm->blockers.items[kept++] = vm->blockers.items[i];
+    vm->blockers.n = kept;
+    kept = 0;
+    for (int i = 0; i < vm->n_needs; i++)
+        if (!inventory_lifts(accepted, needs_code(&vm->needs[i])))
+            vm->needs[kept++] = vm->needs[i];
+    vm->n_needs = kept;
+}
+
 /* What stays comes before what passes. */
 static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusal *ret)
 {
@@ -89,14 +119,13 @@ static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusa
     if (vm->blockers.n == 0)
         return FIT_OK;
     int i = 0;
-    while (i + 1 < vm->blockers.n && is_block_job(vm->blockers.items[i]))
+    while (i + 1 < vm->blockers.n && is_job(vm->blockers.items[i]))
         i++;
     const char *text = vm->blockers.items[i];
     if (is_block_job(text))
         return fit_refuse(ret, FIT_BLOCK_JOB, "%s: %s", vm_label(vm), text);
     blocker_read(text, vm_label(vm), &b);
-    enum fit_code c = fit_code_from_name(b.code);
-    c = fit_refuse(ret, c == FIT_COUNT ? FIT_BLOCKED : c, "%s: %s", vm_label(vm), b.said);
+    enum fit_code c = fit_refuse(ret, fit_blocker_code(text), "%s: %s", vm_label(vm), b.said);
     if (b.remedy[0] != '\0')
         return fit_relax(ret, c, "blocker", QUANTITY_UNKNOWN, text, "%s", b.remedy);
     return fit_relax(ret, c, "blocker", QUANTITY_UNKNOWN, text, "remove from %s: %s", vm_label(vm),
@@ -273,7 +302,7 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
 static enum fit_code check_networks(const struct model_vm *vm, const struct model_host *h,
                                     int *item, struct fit_refusal *ret)
 {
-    if (vm->state == VM_STOPPED) /* its definition goes; it wants its networks when it starts */
+    if (vm_boots_afresh(vm)) /* its definition goes; it wants its networks when it starts */
         *item = vm->networks.n;
     if (*item < vm->networks.n && !h->networks.known) {
         *item = vm->networks.n;
@@ -529,6 +558,40 @@ static enum fit_code check_name(const struct model *m, const struct model_vm *vm
     return FIT_OK;
 }
 
+/* libvirt restores NAME.save at the next start of any VM of that name, whatever its disks contain
+ * by then (qemuDomainObjStart). */
+static enum fit_code check_saved_image(const struct model_vm *vm, const struct model_host *h,
+                                       struct fit_refusal *ret)
+{
+    if (vm->carried || !contains(&h->saved_images, vm->name))
+        return FIT_OK;
+    enum fit_code c = fit_refuse(ret, FIT_STALE_STATE,
+                                 "%s has an old managed save image named after %s, which libvirt "
+                                 "would restore at the VM's next start",
+                                 h->name, vm->name);
+    return fit_relax(ret, c, "saved_image", QUANTITY_UNKNOWN, vm->name,
+                     "delete /var/lib/libvirt/qemu/save/%s.save on %s", vm->name, h->name);
+}
+
+/* The destination's libvirt rejects the migration cookie in both cases, also offline
+ * (qemuMigrationCookieXMLParse, qemuMigrationCookieParse). */
+static enum fit_code check_daemons(const struct model_vm *vm, const struct model_host *h,
+                                   const struct model_host *from, struct fit_refusal *ret)
+{
+    if (vm->carried || h == from)
+        return FIT_OK;
+    if (h->host_uuid != NULL && h->host_uuid == from->host_uuid)
+        return fit_refuse(
+            ret, FIT_SAME_HOST_UUID,
+            "%s and %s have the same host UUID (%s), so libvirt treats them as one host",
+            from->name, h->name, h->host_uuid);
+    if (h->lock_manager != NULL && from->lock_manager != NULL &&
+        h->lock_manager != from->lock_manager)
+        return fit_refuse(ret, FIT_LOCK_MANAGER, "the lock manager is %s on %s, but %s on %s",
+                          from->lock_manager, from->name, h->lock_manager, h->name);
+    return FIT_OK;
+}
+
 /* A manager moves VMs between its own hosts, and counts on their room being its own. */
 static enum fit_code check_carrier(const struct model_vm *vm, const struct model_host *h,
                                    const struct model_host *from, struct fit_refusal *ret)
@@ -575,6 +638,10 @@ static enum fit_code check_pair(const struct model *m, const struct model_vm *vm
         return needs_check(vm, h, &at->item, ret);
     case 12:
         return check_name(m, vm, h, ret);
+    case 13:
+        return check_saved_image(vm, h, ret);
+    case 14:
+        return check_daemons(vm, h, from, ret);
     default:
         return FIT_COUNT;
     }

@@ -4,6 +4,7 @@
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_H
 
+#include "planner/core/model/inventory.h"
 #include "planner/core/model/model.h"
 #include "proto/refusals.h"
 
@@ -61,6 +62,12 @@ const struct model_storage *fit_copy_target(const struct model_vm *vm, const str
 
 /* "CODE: message (possible if: relax)"; to be freed. */
 char *fit_sentence(const char *code, const struct fit_refusal *why);
+
+/* The reason code of one of a VM's blockers (model/blocker.h). */
+enum fit_code fit_blocker_code(const char *blocker);
+
+/* Removes from the VM the blockers and needs that the accepted losses lift. */
+void fit_accept_losses(struct model_vm *vm, inventory_set accepted);
 
 /* Fill a refusal (NULL allowed) and return the code; then, where it is known, how to allow it. */
 enum fit_code fit_refuse(struct fit_refusal *ret, enum fit_code code, const char *fmt, ...)

@@ -64,12 +64,60 @@ static bool lists(const struct model_host *h, const char *kind, const char *valu
     return false;
 }
 
+static bool is_digest(const char *kind)
+{
+    return strcmp(kind, "rules") == 0 || strcmp(kind, "segment") == 0;
+}
+
+/* Does the host list the "KIND:NAME" of this offer with another digest? */
+static bool has_other_digest(const struct model_host *h, const char *offer)
+{
+    const char *digest = strrchr(offer, ' ');
+    for (int i = 0; digest != NULL && i < h->offers.n; i++) {
+        const char *have = h->offers.items[i];
+        if (strncmp(have, offer, (size_t)(digest - offer) + 1) == 0 &&
+            strrchr(have, ' ') - have == digest - offer)
+            return have != offer;
+    }
+    return false;
+}
+
+static bool has_or_unknown(const struct model_strings *list, const char *value)
+{
+    for (int i = 0; i < list->n; i++)
+        if (strcmp(list->items[i], value) == 0)
+            return true;
+    return list->n == 0;
+}
+
+static bool has_shared_storage(const struct model_host *h, const char *name)
+{
+    for (int i = 0; i < h->n_storage; i++)
+        if (h->storage[i].shared != TRI_NO && strcmp(h->storage[i].name, name) == 0)
+            return true;
+    return !h->storage_known;
+}
+
 /* Is it there, or does the host not say anything of the kind? */
 static bool is_met(const struct model_need *need, const struct model_host *h)
 {
     size_t kind = strcspn(need->offer, ":") + 1;
     bool listed = false, amount = is_amount(need->kind);
     bool clock = strcmp(need->kind, "clock") == 0;
+    if (is_digest(need->kind))
+        return !has_other_digest(h, need->offer);
+    if (strncmp(need->offer, "stale:", kind) == 0)
+        return strcmp(h->name, need->offer + kind) != 0;
+    if (need->of[0] == NEED_NEXT_START) { /* a running VM has these in fields of their own */
+        if (strcmp(need->kind, "network") == 0)
+            return has_or_unknown(&h->networks, need->offer + kind);
+        if (strcmp(need->kind, "machine") == 0)
+            return has_or_unknown(&h->machines, need->offer + kind);
+        if (strcmp(need->kind, "model") == 0)
+            return has_or_unknown(&h->usable_models, need->offer + kind);
+        if (strcmp(need->kind, "storage") == 0)
+            return has_shared_storage(h, need->offer + kind);
+    }
     if (strcmp(need->kind, "vacant") == 0)
         return !lists(h, "busy:", need->offer + kind);
     if (strcmp(need->kind, "present") == 0)
@@ -111,6 +159,16 @@ static void expand(const char *text, const struct names *names, char ret[FIT_TEX
     }
 }
 
+static bool is_of_next_start(const struct model_need *need)
+{
+    return need->of[0] == NEED_NEXT_START && strncmp(need->kind, "stale", 5) != 0;
+}
+
+enum fit_code needs_code(const struct model_need *need)
+{
+    return is_of_next_start(need) ? FIT_NEXT_START : find_kind(need->kind)->code;
+}
+
 static enum fit_code refuse(const struct model_vm *vm, const struct model_host *h,
                             const struct model_need *need, struct fit_refusal *ret)
 {
@@ -118,18 +176,24 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     const struct kind *kind = find_kind(need->kind);
     const char *value = need->offer + strcspn(need->offer, ":") + 1;
     /* a file's size stands behind its path: it tells it from others, and is nothing to read */
-    bool file = strncmp(need->kind, "file", 4) == 0;
+    bool file = strncmp(need->kind, "file", 4) == 0 || is_digest(need->kind);
+    bool next = is_of_next_start(need);
+    enum fit_code code = needs_code(need);
     size_t len =
         file && strrchr(value, ' ') != NULL ? (size_t)(strrchr(value, ' ') - value) : strlen(value);
     _cleanup_(freep) char *shown = xasprintf("%.*s", (int)len, value);
-    struct names names = {vm_label(vm), h->name, need->of, shown};
+    struct names names = {vm_label(vm), h->name, need->of + next, shown};
     if (ret == NULL)
-        return kind->code;
+        return code;
     expand(kind->said, &names, said);
     names.vm = blocker_quote(names.vm, quoted);
-    expand(kind->remedy, &names, remedy);
-    fit_refuse(ret, kind->code, "%s", said);
-    return fit_relax(ret, kind->code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
+    expand(next
+               ? "provide it on {host}, change the persistent definition (virsh edit {vm}), or use "
+                 "--accept-loss next-start"
+               : kind->remedy,
+           &names, remedy);
+    fit_refuse(ret, code, "%s%s", next ? "the next start would fail: " : "", said);
+    return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
 }
 
 enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h, int *item,

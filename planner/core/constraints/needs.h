@@ -7,11 +7,17 @@
  * definition and host. A host that has more of what is an amount ("mtu:br0 9000") has enough. A
  * host that lists nothing of a kind ("KIND:" alone would say: none) is not held to it: it checks by
  * itself when the VM is to arrive. Two kinds are the other way round: "vacant:5901" is met unless
- * the host lists "busy:5901", and "present:PATH" unless it lists "absent:PATH". */
+ * the host lists "busy:5901", and "present:PATH" unless it lists "absent:PATH".
+ *
+ * "rules:NAME DIGEST" and "segment:NAME DIGEST" compare content: they are met unless the host lists
+ * NAME with another digest. "stale:HOST" is met on every host but HOST. If OF begins with
+ * NEED_NEXT_START, only the persistent definition has the need. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_NEEDS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_NEEDS_H
 
 #include "planner/core/constraints/fit.h"
+
+#define NEED_NEXT_START '+'
 
 /* kind, code, what is said, the remedy: {vm}, {host}, {of} and {value} stand for the names. */
 #define NEED_KINDS(X)                                                                              \
@@ -52,6 +58,31 @@
       "define it there too (virsh secret-define, secret-set-value)")                               \
     X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} wants",                 \
       "define it there too (virsh nwfilter-define)")                                               \
+    X("rules", NWFILTER_DIFFERS,                                                                   \
+      "network filter {value} of {vm}, or a filter that it refers to, has other rules on {host}",  \
+      "make the filters equal (virsh nwfilter-dumpxml, nwfilter-define), or use --accept-loss "    \
+      "network-filters")                                                                           \
+    X("segment", NETWORK_DIFFERS,                                                                  \
+      "network {value} of {vm} has other VLAN tags or isolation on {host}",                        \
+      "make the networks equal (virsh net-edit), or use --accept-loss networks")                   \
+    X("network", NETWORK, "{host} lacks network {value}, which {vm} needs",                        \
+      "create the network on {host}")                                                              \
+    X("storage", STORAGE, "{host} lacks storage {value}, which holds disk {of} of {vm}",           \
+      "attach the storage to {host}")                                                              \
+    X("machine", MACHINE, "{host} lacks machine type {value}, which {vm} needs",                   \
+      "upgrade QEMU on {host}")                                                                    \
+    X("model", CPU_MODEL, "{host} cannot run CPU model {value}, which {vm} needs",                 \
+      "choose an older CPU model (virsh edit {vm})")                                               \
+    X("stale/name", STALE_DEFINITION,                                                              \
+      "{host} has an old definition of {vm} with the same UUID and the name {of}",                 \
+      "remove the old definition on {host} (virsh undefine --keep-nvram)")                         \
+    X("stale/state", STALE_DEFINITION,                                                             \
+      "{host} has an old definition of {vm} with outdated state ({of})",                           \
+      "remove the old definition on {host} (virsh undefine {vm} --keep-nvram --managed-save "      \
+      "--snapshots-metadata --checkpoints-metadata)")                                              \
+    X("stale/nvram", NVRAM_IN_USE,                                                                 \
+      "VM {of} on {host} keeps its UEFI variables at the same path as {vm}",                       \
+      "give one of the two VMs another <nvram> path (virsh edit)")                                 \
     X("label", SECURITY_MODEL, "the label of {vm} is one of {value}, which {host} does not use",   \
       "set security_driver in its qemu.conf, or choose a host that uses it")                       \
     X("pool", STORAGE, "{host} has no active pool {value}, from which {vm} has disk {of}",         \
@@ -66,6 +97,9 @@
       "choose a host with as many, or change its <numatune> (virsh numatune {vm})")                \
     X("mtu", MTU, "{vm} uses packets as large as {value}, {host} takes smaller ones there",        \
       "raise the MTU there: larger packets would be lost")
+
+/* The code with which a host that does not meet the need is refused. */
+enum fit_code needs_code(const struct model_need *need);
 
 /* The first need from *item on that is not met; *item is then behind it. */
 enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h, int *item,

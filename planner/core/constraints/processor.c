@@ -199,7 +199,7 @@ enum fit_code processor_check(const struct model *m, const struct model_vm *vm,
     const struct model_host *home = vm->home != MODEL_NONE ? &m->hosts[vm->home] : from;
     if (vm->cpu_model == NULL)
         return check_features(vm, h, ret);
-    if (vm->state == VM_STOPPED && processor_is_hosts(vm->cpu_model))
+    if (vm_boots_afresh(vm) && processor_is_hosts(vm->cpu_model))
         return FIT_OK; /* it is given that of the host where it is started */
     if (h->cpu_class != MODEL_NONE && h->cpu_class == from->cpu_class)
         return FIT_OK; /* a processor like the one that it runs on */

@@ -194,6 +194,15 @@ int migration_check(const struct migration_choice *c, struct err *err)
     return 0;
 }
 
+enum inventory_mode migration_inventory_mode(const struct migration_choice *c)
+{
+    if (c->mode == MIGRATE_STORAGE)
+        return INVENTORY_POOL;
+    if (c->mode == MIGRATE_OFFLINE)
+        return INVENTORY_OFFLINE;
+    return c->storage == MIGRATE_STORAGE_NONE ? INVENTORY_LIVE : INVENTORY_COPY;
+}
+
 static bool within(uint32_t limit, uint32_t asked)
 {
     return asked == 0 || (limit > 0 && limit <= asked);
@@ -204,7 +213,7 @@ bool migration_keeps_to(const struct migration_choice *c, const struct migration
     return c->mode == asked->mode && c->storage == asked->storage &&
            c->auto_converge == asked->auto_converge && c->xbzrle == asked->xbzrle &&
            c->parallel == asked->parallel && c->plain == asked->plain &&
-           within(c->bandwidth_mib_s, asked->bandwidth_mib_s) &&
+           c->accepted == asked->accepted && within(c->bandwidth_mib_s, asked->bandwidth_mib_s) &&
            within(c->downtime_ms, asked->downtime_ms) && within(c->deadline_s, asked->deadline_s) &&
            strcmp(c->disks, asked->disks) == 0 && strcmp(c->pool, asked->pool) == 0;
 }
@@ -276,6 +285,25 @@ static int read_answers(const json_t *o, const char *place, struct migration_cho
     return 0;
 }
 
+static int read_accepted(const json_t *o, const char *place, struct migration_choice *c,
+                         struct err *err)
+{
+    const json_t *list = json_object_get(o, "accept_loss"), *item;
+    size_t i;
+    if (list == NULL || json_is_null(list))
+        return 0;
+    if (!json_is_array(list))
+        return err_set(err, ERR_INVALID, "%s.accept_loss: must be a list of item names", place);
+    c->accepted = 0;
+    json_array_foreach(list, i, item)
+    {
+        const char *name = json_string_value(item);
+        if (inventory_accept(name != NULL ? name : "", &c->accepted, err) < 0)
+            return err_wrap(err, "%s.accept_loss[%zu]", place, i);
+    }
+    return 0;
+}
+
 static int read_number(const json_t *o, const char *place, const char *key, uint32_t max,
                        uint32_t *ret, struct err *err)
 {
@@ -343,7 +371,9 @@ int migration_read(const json_t *parameters, const char *place, struct migration
     c.plain = json_is_false(tls);
     if (read_words(parameters, place, &c, err) < 0 ||
         read_numbers(parameters, place, &c, err) < 0 ||
-        read_disks(parameters, place, &c, err) < 0 || read_answers(parameters, place, &c, err) < 0)
+        read_disks(parameters, place, &c, err) < 0 ||
+        read_answers(parameters, place, &c, err) < 0 ||
+        read_accepted(parameters, place, &c, err) < 0)
         return -(int)err->code;
     if (migration_check(&c, err) < 0)
         return err_wrap(err, "%s", place);
@@ -370,6 +400,17 @@ static void put_list(json_t *parameters, const char *key, const char *text, cons
     put(parameters, key, list);
 }
 
+static void put_accepted(json_t *parameters, inventory_set accepted)
+{
+    if (accepted == 0)
+        return;
+    json_t *list = json_array();
+    for (enum inventory_item i = 0; i < ITEM_COUNT; i++)
+        if (inventory_has(accepted, i))
+            REQUIRE(json_array_append_new(list, json_string(inventory_name(i))) == 0);
+    put(parameters, "accept_loss", list);
+}
+
 void migration_write(const struct migration_choice *c, json_t *parameters)
 {
     if (c->xbzrle)
@@ -382,6 +423,7 @@ void migration_write(const struct migration_choice *c, json_t *parameters)
         put(parameters, "pool", json_string(c->pool));
     put_list(parameters, "disks", c->disks, ",");
     put_list(parameters, "answers", c->answers, " ");
+    put_accepted(parameters, c->accepted);
 }
 
 json_t *migration_request(const struct migration_choice *c)

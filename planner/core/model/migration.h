@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "planner/core/model/inventory.h"
 #include "proto/base/err.h"
 
 #define MIGRATE_MODES(X)                                                                           \
@@ -68,6 +69,7 @@ struct migration_choice {
     /* Where the guest accepts TCP connections, separated by blanks (proto/base/endpoint.h): tried
      * before and after. Beside what the VM's own metadata says. */
     char answers[MIGRATION_ANSWERS_SIZE];
+    inventory_set accepted; /* the items whose loss the requester accepts: "accept_loss" */
 };
 
 /* The table's rows and columns. */
@@ -98,12 +100,13 @@ const char *migration_conflict(enum migration_feature a, enum migration_feature 
  * and none is copied, or they are not named as disks are; storage alone wants one disk and a pool,
  * and has no deadline. */
 int migration_check(const struct migration_choice *c, struct err *err);
+enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
 /* Adds one to answers. ERR_INVALID: it is no address with a port; ERR_LIMIT. */
 int migration_add_answer(struct migration_choice *c, const char *endpoint, struct err *err);
 
 /* Reads mode, tls, auto_converge, compression, parallel, bandwidth_mib_s, downtime_ms, deadline_s,
- * copy_storage, disks, pool and answers of an action's parameters, and checks them. What is absent
- * is as in *ret. place is for messages. */
+ * copy_storage, disks, pool, answers and accept_loss of an action's parameters, and checks them.
+ * What is absent is as in *ret. place is for messages. */
 int migration_read(const json_t *parameters, const char *place, struct migration_choice *ret,
                    struct err *err);
 /* Does a migration done like this keep to what was asked for? It may take less bandwidth, a shorter

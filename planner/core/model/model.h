@@ -153,6 +153,8 @@ struct model_host {
     int64_t measured_out_mbps, measured_in_mbps; /* where moves found the link slower */
     int64_t measured_setup_ms;                   /* of a move that leaves: all but its copying */
     const char *arch, *qemu, *libvirt;
+    const char *host_uuid, *lock_manager; /* as libvirt has them; NULL: unknown */
+    struct model_strings saved_images;    /* names of VMs that have a managed save image here */
 
     int *vms; /* indices of the VMs on it (stopped ones too), in the model's order */
     int n_vms;
@@ -183,6 +185,8 @@ struct model_vm {
     int64_t priority;    /* 50 where absent */
     struct model_tags tags;
     enum tri persistent, autostart;
+    enum tri paused_by_user; /* TRI_YES: it can be migrated although it is paused */
+    enum tri managed_save;   /* TRI_YES: it is stopped, and resumes from its saved memory */
 
     int64_t vcpus;
     milli cpu_used_cores;
@@ -296,6 +300,18 @@ static inline const char *vm_label(const struct model_vm *vm)
 static inline bool vm_takes_resources(const struct model_vm *vm)
 {
     return vm->state != VM_STOPPED && vm->state != VM_CRASHED;
+}
+
+/* Is the VM in a state that allows a live migration? */
+static inline bool vm_can_migrate_live(const struct model_vm *vm)
+{
+    return vm->state == VM_RUNNING || (vm->state == VM_PAUSED && vm->paused_by_user == TRI_YES);
+}
+
+/* Is the VM stopped without saved memory? It then adapts to the host where it next starts. */
+static inline bool vm_boots_afresh(const struct model_vm *vm)
+{
+    return vm->state == VM_STOPPED && vm->managed_save != TRI_YES;
 }
 
 /* What a host offers: memory for VMs and vCPUs, after reserve, huge-page pools and overcommit.

@@ -275,6 +275,9 @@ static const struct field host_fields[] = {
     {"machines", FIELD_STRINGS, HOST(machines), NULL},
     {"qemu", FIELD_STRING, HOST(qemu), NULL},
     {"libvirt", FIELD_STRING, HOST(libvirt), NULL},
+    {"host_uuid", FIELD_STRING, HOST(host_uuid), NULL},
+    {"lock_manager", FIELD_STRING, HOST(lock_manager), NULL},
+    {"saved_images", FIELD_STRINGS, HOST(saved_images), NULL},
     {0},
 };
 
@@ -501,6 +504,8 @@ static const struct field vm_fields[] = {
     {"tags", FIELD_CALL, 0, read_vm_tags},
     {"persistent", FIELD_BOOL, VM(persistent), NULL},
     {"autostart", FIELD_BOOL, VM(autostart), NULL},
+    {"paused_by_user", FIELD_BOOL, VM(paused_by_user), NULL},
+    {"managed_save", FIELD_BOOL, VM(managed_save), NULL},
     {"vcpus", FIELD_CEIL, VM(vcpus), NULL},
     {"cpu_used_cores", FIELD_MILLI, VM(cpu_used_cores), NULL},
     {"memory_mib", FIELD_CEIL, VM(memory_mib), NULL},
@@ -537,6 +542,8 @@ static const struct model_vm vm_unknown = {
     .priority = 50,
     .persistent = TRI_UNKNOWN,
     .autostart = TRI_UNKNOWN,
+    .paused_by_user = TRI_UNKNOWN,
+    .managed_save = TRI_UNKNOWN,
     .vcpus = QUANTITY_UNKNOWN,
     .cpu_used_cores = QUANTITY_UNKNOWN,
     .memory_mib = QUANTITY_UNKNOWN,

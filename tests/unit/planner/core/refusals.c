@@ -28,6 +28,27 @@ static const struct {
 } cases[] = {
     {"", "{}"},
     {"VM_NOT_RUNNING", "{'v':{'state':'stopped'}}"},
+    {"VM_NOT_RUNNING", "{'v':{'state':'paused'}}"},
+    {"", "{'v':{'state':'paused','paused_by_user':true}}"},
+    {"SAME_HOST_UUID", "{'a':{'host_uuid':'1'},'b':{'host_uuid':'1'}}"},
+    {"", "{'a':{'host_uuid':'1','lock_manager':'lockd'},'b':{'host_uuid':'2'}}"},
+    {"LOCK_MANAGER", "{'a':{'lock_manager':'lockd'},'b':{'lock_manager':'none'}}"},
+    {"STALE_STATE", "{'b':{'saved_images':['v']}}"},
+    {"", "{'b':{'saved_images':['w']}}"},
+    {"STALE_DEFINITION", "{'v':{'needs':['stale/name@+old:b']}}"},
+    {"STALE_DEFINITION", "{'v':{'needs':['stale/state@checkpoints:b']}}"},
+    {"", "{'v':{'needs':['stale/name@old:c']}}"},
+    {"NVRAM_IN_USE", "{'v':{'needs':['stale/nvram@w:b']}}"},
+    {"NWFILTER_DIFFERS", "{'v':{'needs':['rules:web 11']},'b':{'offers':['rules:web 22']}}"},
+    {"", "{'v':{'needs':['rules:web 11']},'b':{'offers':['rules:web 2 22','rules:web 11']}}"},
+    {"NETWORK_DIFFERS", "{'v':{'needs':['segment:lan 11']},'b':{'offers':['segment:lan 22']}}"},
+    {"NEXT_START", "{'v':{'needs':['network@+:dmz']}}"},
+    {"NEXT_START", "{'v':{'needs':['storage@+vdb:nas']}}"},
+    {"NEXT_START", "{'v':{'needs':['secret@+vdb:s']},'b':{'offers':['secret:']}}"},
+    {"", "{'v':{'needs':['network@+:lan','storage@+vdb:san','machine@+:q35']}}"},
+    {"SNAPSHOTS", "{'v':{'blockers':['BACKUP: a backup','SNAPSHOTS: local files']}}"},
+    {"BACKUP", "{'v':{'blockers':['BACKUP: a backup']}}"},
+    {"JOB_RUNS", "{'v':{'blockers':['JOB_RUNS: a dump']}}"},
     {"UNKNOWN_VM_STATE", "{'v':{'state':'unknown'}}"},
     {"UNKNOWN_VM_HOST", "{'v':{'host':null}}"},
     {"UNKNOWN_VM_SIZE", "{'v':{'memory_mib':null}}"},
@@ -84,6 +105,8 @@ static const struct {
     {"OTHER_MANAGER", "{'b':{'carrier':'KubeVirt'}}"},
     {"", "{'v':{'carrier':'KubeVirt'},'b':{'carrier':'KubeVirt'}}"},
     {"SNAPSHOTS", "{'v':{'blockers':['SNAPSHOTS: 2 snapshots; delete them']}}"},
+    {"BACKUP", "{'v':{'blockers':['BACKUP: a backup']}}"},
+    {"JOB_RUNS", "{'v':{'blockers':['JOB_RUNS: a dump']}}"},
     {"DEVICE_UNNAMED", "{'v':{'blockers':['DEVICE_UNNAMED: disk vda; name it']}}"},
     {"CACHE_MODE", "{'v':{'blockers':['CACHE_MODE: disk vda is cached; set cache=none on {vm}']}}"},
     {"LISTEN_ADDRESS", "{'v':{'needs':['address@vnc:192.0.2.1']},'b':{'offers':['address:']}}"},
@@ -290,6 +313,44 @@ static void a_vm_that_is_shut_off_wants_no_network(void **state _unused_)
     assert_int_equal(fit_offline(m, v, b, &why), FIT_OK);
 }
 
+static void saved_memory_needs_its_cpu_and_networks(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *cpu =
+        model_with("{'v':{'state':'stopped','managed_save':true},'b':{'cpu':{'model':'Haswell'}}}");
+    _cleanup_(model_freep) struct model *net =
+        model_with("{'v':{'state':'stopped','managed_save':true},'b':{'networks':['wan']}}");
+    int v = model_find_vm(cpu, "v"), b = model_find_host(cpu, "b");
+    assert_int_equal(fit_offline(cpu, v, b, NULL), FIT_CPU_MODEL);
+    assert_int_equal(fit_offline(net, v, b, NULL), FIT_NETWORK);
+}
+
+static void an_accepted_loss_lifts_only_its_own_refusal(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'v':{'blockers':['SNAPSHOTS: local files'],'needs':['network@+:dmz']}}");
+    int v = model_find_vm(m, "v"), b = model_find_host(m, "b");
+    assert_int_equal(fit_may_leave(m, v, NULL), FIT_SNAPSHOTS);
+    fit_accept_losses(&m->vms[v], inventory_bit(ITEM_SNAPSHOTS));
+    assert_int_equal(fit_may_leave(m, v, NULL), FIT_OK);
+    assert_int_equal(fit_compatible(m, v, b, false, NULL), FIT_NEXT_START);
+    fit_accept_losses(&m->vms[v], inventory_bit(ITEM_NEXT_START));
+    assert_int_equal(fit_compatible(m, v, b, false, NULL), FIT_OK);
+}
+
+static void accepted_losses_are_part_of_the_signed_parameters(void **state _unused_)
+{
+    struct err err = {0};
+    struct migration_choice asked = {0}, read = {0}, plain = {0};
+    assert_int_equal(inventory_accept("tpm-state", &asked.accepted, &err), -ERR_INVALID);
+    assert_non_null(strstr(err.msg, "snapshots"));
+    assert_ok(inventory_accept("snapshots", &asked.accepted, &err), &err);
+    _cleanup_json_ json_t *parameters = migration_request(&asked);
+    assert_ok(migration_read(parameters, "parameters", &read, &err), &err);
+    assert_int_equal(read.accepted, inventory_bit(ITEM_SNAPSHOTS));
+    assert_true(migration_keeps_to(&read, &asked));
+    assert_false(migration_keeps_to(&read, &plain));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -297,6 +358,9 @@ int main(void)
         cmocka_unit_test(what_is_asked_is_wrong),
         cmocka_unit_test(a_local_disk_stays_unless_it_may_be_copied),
         cmocka_unit_test(a_vm_that_is_shut_off_wants_no_network),
+        cmocka_unit_test(saved_memory_needs_its_cpu_and_networks),
+        cmocka_unit_test(an_accepted_loss_lifts_only_its_own_refusal),
+        cmocka_unit_test(accepted_losses_are_part_of_the_signed_parameters),
         cmocka_unit_test(two_cannot_change_places),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

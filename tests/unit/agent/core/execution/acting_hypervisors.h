@@ -336,6 +336,7 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
         break;
     case HV_MIGRATE:
     case HV_EXAMINE:
+    case HV_TRANSFER:
         break;
     case HV_AUTOSTART:
         w->autostarts++;
