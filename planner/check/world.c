@@ -274,24 +274,28 @@ static void read_all(struct world *w)
     w->n_plus = limit(limits, "n_plus", 0);
 }
 
+int world_open(json_t *doc, struct world *ret, struct err *err)
+{
+    if (!json_is_array(json_object_get(doc, "hosts")) ||
+        !json_is_array(json_object_get(doc, "vms")))
+        return err_set(err, ERR_INVALID, "snapshot: hosts and vms must be lists");
+    *ret = (struct world){.doc = json_incref(doc)};
+    read_all(ret);
+    return 0;
+}
+
 int world_read(const char *json, size_t len, struct world *ret, struct err *err)
 {
     struct world w = {0};
-    int rc = canon_parse(json, len, "snapshot", &w.doc, err);
-    if (rc < 0)
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = canon_parse(json, len, "snapshot", &doc, err);
+    if (rc < 0 || (rc = world_open(doc, &w, err)) < 0)
         return rc;
-    if (!json_is_array(json_object_get(w.doc, "hosts")) ||
-        !json_is_array(json_object_get(w.doc, "vms")))
-        rc = err_set(err, ERR_INVALID, "snapshot: hosts and vms must be lists");
-    if (rc == 0)
-        rc = read_digest(&w, err);
-    if (rc < 0) {
-        json_decref(w.doc);
-        return rc;
-    }
-    read_all(&w);
-    *ret = w;
-    return 0;
+    if ((rc = read_digest(&w, err)) < 0)
+        world_done(&w);
+    else
+        *ret = w;
+    return rc;
 }
 
 void world_done(struct world *w)

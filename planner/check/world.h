@@ -52,6 +52,8 @@ struct world {
 };
 
 int world_read(const char *text, size_t len, struct world *ret, struct err *err);
+/* The same from a parsed snapshot, which must not change meanwhile. The digest stays empty. */
+int world_open(json_t *doc, struct world *ret, struct err *err);
 void world_done(struct world *w);
 
 int world_host(const struct world *w, const char *name);                 /* -1: none */

@@ -74,6 +74,7 @@ static void read_request(const struct request_header *h, size_t len, struct work
                                    .params = texts[TEXT_PARAMS],
                                    .test = texts[TEXT_TEST],
                                    .test_name = texts[TEXT_TEST_NAME],
+                                   .moves = texts[TEXT_MOVES],
                                    .explain_vm = texts[TEXT_EXPLAIN_VM],
                                    .explain_host = texts[TEXT_EXPLAIN_HOST],
                                    .has_seed = h->has_seed,

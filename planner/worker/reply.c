@@ -123,6 +123,8 @@ static int check_body(const struct worker_result *r, enum worker_task task, stru
 {
     if (task == WORKER_TEST)
         return r->tests != NULL ? 0 : err_set(err, ERR_POLICY, "the worker ran no tests");
+    if (task == WORKER_VALIDATE)
+        return r->pairs != NULL ? 0 : err_set(err, ERR_POLICY, "the worker validated no moves");
     if (task == WORKER_CHECK)
         return r->manifest != NULL ? 0 : err_set(err, ERR_POLICY, "the worker described no policy");
     if (r->body == NULL)

@@ -24,6 +24,7 @@ enum request_text {
     TEXT_PARAMS,
     TEXT_TEST,
     TEXT_TEST_NAME,
+    TEXT_MOVES,
     TEXT_EXPLAIN_VM,
     TEXT_EXPLAIN_HOST,
     N_TEXTS

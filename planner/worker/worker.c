@@ -120,6 +120,7 @@ static int write_request(const struct worker_request *req, const struct worker_l
                                         [TEXT_PARAMS] = text_of(req->params),
                                         [TEXT_TEST] = {req->test, req->test_len},
                                         [TEXT_TEST_NAME] = text_of(display_name(req->test_name)),
+                                        [TEXT_MOVES] = text_of(req->moves),
                                         [TEXT_EXPLAIN_VM] = text_of(req->explain_vm),
                                         [TEXT_EXPLAIN_HOST] = text_of(req->explain_host)};
     struct request_header h = {.magic = WORKER_MAGIC,

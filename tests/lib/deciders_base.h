@@ -94,7 +94,8 @@ struct world {
     const char *held_up;         /* sources begin nothing, and say this of it; NULL: they do */
     bool views_frozen;           /* hosts tell the voters nothing */
     bool checker_refuses;
-    unsigned agreement; /* what the policies ask for */
+    const char *refusals; /* the answer to validations; NULL: all moves are allowed */
+    unsigned agreement;   /* what the policies ask for */
     msec hold;
     struct buf audit;          /* "event event ..." of the leaders */
     char yielded[HV_NAME_MAX]; /* whom a planner asked last to plan */

@@ -178,6 +178,11 @@ static void evaluated(struct world *w, struct message *m)
     if (m->voter != w->leader || m->term != w->term)
         return;
     struct err err = {0};
+    if (m->eval->validate != NULL) {
+        struct evaluated said = {.refusals = (char *)(w->refusals != NULL ? w->refusals : "[]")};
+        WITH_STEP(w, m->voter, leader_evaluated(me->d, s, me->view, me->st, m->token, &err, &said));
+        return;
+    }
     const char *nothing = NULL;
     size_t len = 0;
     _cleanup_(freep) char *body = w->worker(w, m->eval, &len, &nothing);

@@ -295,6 +295,8 @@ static void evaluated(struct sim *s, struct later *l)
     struct evaluated answer = {0};
     if (s->faults && sim_chance(s, 5000))
         err_set(&event.err, ERR_TIMEOUT, "the worker took too long");
+    else if (e->validate != NULL)
+        answer.refusals = (char *)"[]";
     else if (e->policy != NULL && (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");
     else

@@ -265,6 +265,16 @@ static json_t *plan_progress(const struct api_context *c, const struct plan *pla
     return o;
 }
 
+/* What has changed since the plan was made, as far as it affects the plan. */
+static json_t *differences(const struct api_context *c, const struct plan *plan)
+{
+    json_t *list = plan_drift_facts(plan, c->view, state_admin(c->state), c->step->now.wall);
+    _cleanup_json_ json_t *more = leader_objections(c->duty, c->step, c->view, c->state, plan);
+    for (size_t i = 0; i < json_array_size(more) && json_array_size(list) < PLAN_DRIFT_MAX; i++)
+        json_array_append(list, json_array_get(more, i));
+    return list;
+}
+
 int api_show_plan(const struct api_context *c, const struct api_request *r, json_t **ret,
                   struct err *err)
 {
@@ -276,9 +286,7 @@ int api_show_plan(const struct api_context *c, const struct api_request *r, json
     if (!plan_state_ended(plan->state))
         json_object_set_new(o, "gate", gate_json(c, plan));
     if (!plan_state_ended(plan->state) && !plan_state_running(plan->state))
-        json_object_set_new(
-            o, "differs",
-            plan_drift_facts(plan, c->view, state_admin(c->state), c->step->now.wall));
+        json_object_set_new(o, "differs", differences(c, plan));
     *ret = o;
     return 0;
 }

@@ -52,6 +52,7 @@ void evaluation_free(struct evaluation *e)
     free(e->source);
     free(e->moves);
     free(e->parameters);
+    free(e->validate);
     free(e->reason);
     free(e);
 }

@@ -184,6 +184,7 @@ struct evaluation {
     bool drill;                    /* no move: the host `to` is to sleep, and to wake */
     struct evaluation_move *moves; /* several, as far as they are possible; owned */
     size_t n_moves;
+    char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
     char *parameters;  /* one explicit move: how, as JSON; NULL: as is best; owned */
     const char *class; /* of explicit moves: "user", "restore", "rollback" */
     char *reason;      /* explicit moves: who asked */
@@ -267,8 +268,9 @@ enum event_kind {
 struct evaluated {
     char *body; /* canonical plan body, or NULL */
     size_t body_len;
-    char *nothing; /* why there is no plan */
-    char *health;  /* JSON of the policy's health, or NULL */
+    char *nothing;  /* why there is no plan */
+    char *refusals; /* of evaluation.validate: JSON [{"action", "code", "message"}] */
+    char *health;   /* JSON of the policy's health, or NULL */
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;
     msec hold;

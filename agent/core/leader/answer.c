@@ -453,7 +453,8 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
 {
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
-    if (token == 0 || q->token != token || !d->leads)
+    if (leader_validation_heard(d, s, state, token, err, answer) || token == 0 ||
+        q->token != token || !d->leads)
         return;
     d->explain_at = 0;
     json_decref(TAKE_PTR(q->refused));

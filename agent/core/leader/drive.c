@@ -372,8 +372,7 @@ static const char *runs_at_last(const struct leader *d, const struct step *s,
     const struct plan_move *m = item->move;
     const struct view_host *host;
     const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
-    bool runs = vm != NULL && vm->has_state && vm->state == SKEIN__VM_STATE__VM_RUNNING &&
-                view_fresh(host, s->now, LEADER_SEEN_MS);
+    bool runs = leader_vm_is_live(vm) && view_fresh(host, s->now, LEADER_SEEN_MS);
     if (m->type != PLAN_MIGRATE || !runs)
         return NULL;
     bool at_source = strcmp(host->name, m->from) == 0, arrived = strcmp(host->name, m->to) == 0;

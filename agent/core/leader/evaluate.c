@@ -92,9 +92,9 @@ static void limit_drain(json_t *doc, const struct state *state)
 }
 
 /* Who asks for a move by name knows that the last one failed. */
-static void drop_back_off(json_t *doc)
+void leader_drop_back_off(json_t *snapshot)
 {
-    json_t *rules = json_object_get(doc, "rules");
+    json_t *rules = json_object_get(snapshot, "rules");
     for (size_t i = json_array_size(rules); i-- > 0;) {
         const char *name = json_string_value(json_object_get(json_array_get(rules, i), "name"));
         if (name != NULL && strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) == 0)
@@ -110,7 +110,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     _cleanup_json_ json_t *doc = snapshot_make(view, state, s, e->seed);
     leader_guards(d, state, doc);
     if (asked)
-        drop_back_off(doc);
+        leader_drop_back_off(doc);
     if (policy != NULL)
         snapshot_put_alerts(doc, state, policy, &s->now);
     if (policy != NULL && strcmp(policy, ADMIN_DRAIN_POLICY) == 0) {

@@ -50,6 +50,13 @@ static void return_instead(const struct plan *p, const struct plan_item *item,
         report->state = PENDING;
 }
 
+bool leader_vm_is_live(const Skein__VmDetail *vm)
+{
+    return vm != NULL && vm->has_state &&
+           (vm->state == SKEIN__VM_STATE__VM_RUNNING ||
+            (vm->state == SKEIN__VM_STATE__VM_PAUSED && vm->paused_by_user));
+}
+
 const char *leader_runs_elsewhere(const struct step *s, const struct view *view,
                                   const struct plan_move *m)
 {
@@ -64,8 +71,7 @@ const char *leader_runs_elsewhere(const struct step *s, const struct view *view,
             view_vm_on(view, ends[i], m->uuid) != NULL)
             return NULL;
     }
-    bool runs = vm != NULL && vm->has_state && vm->state == SKEIN__VM_STATE__VM_RUNNING;
-    return runs && view_fresh(host, s->now, LEADER_SEEN_MS) ? host->name : NULL;
+    return leader_vm_is_live(vm) && view_fresh(host, s->now, LEADER_SEEN_MS) ? host->name : NULL;
 }
 
 /* What its source cannot know and the planner does: an operator has moved it by hand meanwhile. */
@@ -139,7 +145,10 @@ static void hear_seen(struct side *side, const Skein__Reply *reply)
     bool incoming = seen->has_state && seen->state == SKEIN__VM_STATE__VM_INCOMING;
     side->known = seen->has_present;
     side->present = seen->present;
-    side->running = seen->has_state && seen->state == SKEIN__VM_STATE__VM_RUNNING;
+    bool paused_by_user = seen->state == SKEIN__VM_STATE__VM_PAUSED && seen->reason != NULL &&
+                          strcmp(seen->reason, HV_REASON_USER) == 0;
+    side->running =
+        seen->has_state && (seen->state == SKEIN__VM_STATE__VM_RUNNING || paused_by_user);
     side->persistent = seen->persistent;
     side->job = seen->job || incoming;
 }

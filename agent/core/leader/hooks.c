@@ -152,7 +152,7 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
             return -(int)err->code;
         }
     }
-    return 0;
+    return leader_validation_holds(d, p, err);
 }
 
 void leader_hv(struct leader *d, struct step *s, const struct hv_result *result)

@@ -48,10 +48,11 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
     for (size_t i = 0; i < n && !frozen; i++) {
         bool approved = plans[i]->state == SKEIN__PLAN_STATE__PLAN_APPROVED;
         bool later = approved && leader_hour_allows(d, s, view, state, plans[i], &open) < 0;
+        later = later || leader_validation_holds(d, plans[i], &open) < 0;
         if (later)
             buf_addf(&text, "%splan %s waits: %s", text.len > 0 ? "; " : "", plans[i]->body->id,
                      open.msg);
-        running = running || plan_state_running(plans[i]->state) || (approved && !later);
+        running = running || ((plan_state_running(plans[i]->state) || approved) && !later);
         if (plan_state_waits(plans[i]->state))
             buf_addf(&text, "%splan %s waits for an approval", text.len > 0 ? "; " : "",
                      plans[i]->body->id);

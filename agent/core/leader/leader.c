@@ -20,10 +20,12 @@ void leader_free(struct leader *d)
         return;
     leader_runs_clear(d);
     leader_hooks_clear(d);
+    leader_validations_forget(d, NULL);
     leader_evaluators_free(d);
     leader_told_clear(d);
     leader_roll_clear(d);
     free(d->runs);
+    free(d->validations);
     free(d->proposals);
     free(d);
 }
@@ -57,6 +59,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
     d->n_proposals = 0;
     leader_runs_clear(d);
     leader_hooks_clear(d);
+    leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
     leader_evaluators_reset(d, s);
@@ -285,6 +288,8 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
         tend_approved(d, s, view, state, p);
     else if (plan_state_running(p->state))
         leader_drive(d, s, view, state, p);
+    if (!plan_state_running(p->state) && !leader_busy(d, p->body->id))
+        leader_preview(d, s, view, state, p);
 }
 
 /* The more urgent class first: it gets the VM that two plans want, and the places for moves at the
@@ -354,6 +359,8 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     agree_on_roots(d, s, view, state);
     leader_runs_forget_ended(d, state);
     leader_hooks_forget_ended(d, state);
+    leader_validations_forget(d, state);
+    d->ticks++;
     tend_all(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);

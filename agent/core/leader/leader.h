@@ -33,7 +33,10 @@ struct leader;
 #define LEADER_STAND_MS 30000 /* ... and so much time between the first and the last of them */
 /* until hosts have told where VMs are after a plan: policies wait for it */
 #define LEADER_SEEN_MS 6000
-#define LEADER_SETTLE_MS 30000  /* of the world: a policy rests after its plan was carried out */
+#define LEADER_SETTLE_MS 30000 /* of the world: a policy rests after its plan was carried out */
+/* An action that validation refuses for this long is cancelled. Five observations of a host: one
+ * outlying measurement must not cost an approval. */
+#define LEADER_INVALID_MS 15000
 #define LEADER_CHECK_FINDINGS 3 /* of a body that the checker refused, in the audit */
 
 struct leader *leader_new(const struct node_conf *conf); /* borrows conf */
@@ -84,6 +87,11 @@ const char *leader_idle_reason(const struct leader *d);
 /* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.
  */
 json_t *leader_status(const struct leader *d);
+
+/* Why actions of a plan that has not started would be refused now: a list of sentences, a new
+ * reference. */
+json_t *leader_objections(const struct leader *d, const struct step *s, const struct view *view,
+                          const struct state *state, const struct plan *p);
 
 /* Why moves of a plan that people approved do not begin yet: a canary that rests, a hook that has
  * not said yes, as many moves in this hour as may be. 0: nothing holds them back. */

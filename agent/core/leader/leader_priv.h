@@ -24,6 +24,7 @@ struct proposal {
     uint64_t reply_id;                      /* ... and the request's id */
     char request[HASH_HEX_SIZE];            /* a plan for this request */
     char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
+    bool permit;                            /* the proposal is a permit of any kind */
 };
 
 /* What one side of a move says of the VM. */
@@ -64,6 +65,9 @@ struct run {
     msec astray_since;         /* mono; 0: it is in its place */
     msec blocked_since;        /* mono; 0: nothing is in the way */
     msec manager_since;        /* mono: it first waited for its VM's manager; 0: never */
+    struct err invalid;        /* why validation holds the action back; ERR_OK: it does not */
+    msec invalid_since;        /* mono; 0: not refused */
+    msec next_validation;      /* mono */
     Skein__Progress *progress; /* owned */
 };
 
@@ -186,6 +190,9 @@ struct leader {
     size_t n_runs, cap_runs;
     struct inquiry *inquiries;
     size_t n_inquiries, cap_inquiries;
+    struct validation *validations; /* one per plan; see leader/validate.c */
+    size_t n_validations, cap_validations;
+    uint64_t ticks; /* counts the calls of leader_tick() */
     struct evaluator *evaluators;
     size_t n_evaluators, cap_evaluators;
     struct requests requests;
@@ -270,6 +277,8 @@ void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
 struct evaluation *leader_question_make(const struct leader *d, struct question *q, struct step *s,
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked);
+/* Removes the rules that keep VMs in place after a failed migration. */
+void leader_drop_back_off(json_t *snapshot);
 /* Asks, and remembers what. Takes question. */
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question);
 void leader_question_forget(struct question *q); /* no answer is awaited any more */
@@ -368,6 +377,22 @@ int leader_hooks_vetoed(const struct leader *d, const struct plan *p, struct err
 void leader_hooks_forget_ended(struct leader *d, const struct state *state);
 void leader_hooks_clear(struct leader *d);
 
+/* ---- leader/validate.c ---- */
+
+/* True if the action may have a permit now. Otherwise it waits, and is cancelled if it stays
+ * refused. */
+bool leader_validate(const struct drive *v);
+/* Keeps the policy's opinion of a plan that has not started up to date, for its approver. */
+void leader_preview(struct leader *d, struct step *s, const struct view *view,
+                    const struct state *state, const struct plan *p);
+/* True if the evaluation with this token was a validation. */
+bool leader_validation_heard(struct leader *d, const struct step *s, const struct state *state,
+                             uint64_t token, const struct err *err, const struct evaluated *answer);
+/* ERR_CONFLICT if validation is holding back an action of this plan. */
+int leader_validation_holds(const struct leader *d, const struct plan *p, struct err *err);
+/* Drops the records of plans that have ended; all records if state is NULL. */
+void leader_validations_forget(struct leader *d, const struct state *state);
+
 /* ---- leader/tell.c ---- */
 
 void leader_tell_others(struct leader *d, struct step *s, const struct view *view,
@@ -422,6 +447,8 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
 
 /* ---- leader/hear.c ---- */
 
+/* True if the VM runs, or a user has paused it. vm may be NULL. */
+bool leader_vm_is_live(const Skein__VmDetail *vm);
 /* The host where a VM runs that is on neither end of its migration, as all three say; NULL: none.
  */
 const char *leader_runs_elsewhere(const struct step *s, const struct view *view,

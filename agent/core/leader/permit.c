@@ -216,6 +216,7 @@ static void propose_permit(const struct drive *v)
     entry.permit = &t;
     leader_action_key(key, v->p->body->id, m->id);
     struct proposal *p = leader_propose(v->d, v->s, key, &entry);
+    p->permit = true;
     /* A further permit of a live one keeps its place; only moves take one. */
     if (!plan_item_live(v->i) && m->type == PLAN_MIGRATE) {
         snprintf(p->out, sizeof p->out, "%s", m->from);
@@ -405,7 +406,7 @@ void leader_drive_pending(const struct drive *v)
         wait_for_hosts(v);
     else {
         v->run->blocked_since = 0;
-        if (!waits_for_manager(v) && has_room(v) && hooks_allow(v))
+        if (!waits_for_manager(v) && has_room(v) && hooks_allow(v) && leader_validate(v))
             propose_permit(v);
     }
 }
@@ -440,6 +441,6 @@ void leader_retry(const struct drive *v)
         return; /* until the window opens again, or the approvals end */
     else if (is_forbidden(v, &closed))
         leader_found(v, CANCELLED, ERR_CANCELLED, closed.msg, "the source never started it");
-    else
+    else if (leader_validate(v))
         propose_permit(v);
 }

@@ -128,10 +128,12 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
         strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 &&
         admin_is_taken(state_admin(state), move->from, ADMIN_SHUTDOWN))
         return err_set(err, ERR_CANCELLED, "%s does not shut down", move->from);
-    return rc < 0 && s->conf->seated && state_permit(state, permit->id, &term) == NULL
-               ? err_set(err, ERR_UNAVAILABLE, "%s does not know yet what was agreed on last",
-                         s->conf->host)
-               : rc;
+    if (rc == 0 || (s->conf->seated && state_permit(state, permit->id, &term) != NULL))
+        return rc;
+    /* This host has not seen the log up to the permit, so the order may have been lifted before it.
+     * The action does not start, and the host is asked again for as long as the permit lasts. */
+    return err_set(err, ERR_UNAVAILABLE, "%s (as far as %s knows; it is asked again)", err->msg,
+                   s->conf->host);
 }
 
 msec verify_start_by(const struct step *s, const Skein__Permit *permit)

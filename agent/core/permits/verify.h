@@ -30,8 +30,8 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                   const struct plan_move **ret_move, struct err *err);
 
-/* Do people's orders, as this host knows them, allow the move? A voter that has not heard of its
- * permit has just begun, and knows them as they were: ERR_UNAVAILABLE. */
+/* Do the operators' orders, as this host knows them, allow the move? Only a voter that has seen the
+ * permit refuses for good. Any other host may be behind, and answers ERR_UNAVAILABLE. */
 int verify_orders(const struct step *s, const struct state *state, const struct plan_body *body,
                   const struct plan_move *move, const Skein__Permit *permit, struct err *err);
 

@@ -5,6 +5,7 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
+#define N_PLUS_MAX 1000          /* the most that an objective may ask for */
 #define MS_MAX (30LL * 86400000) /* a prediction longer than a month is nonsense */
 
 /* A place in the body, for messages: "plan: steps[0].actions[2]". */
@@ -272,6 +273,11 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
             return -(int)err->code;
     }
     b->n_steps = (unsigned)i;
+    /* Not strict: voters of all versions must accept the same bodies. */
+    const json_t *reserve = json_object_get(json_object_get(json, "predicted"), "n_plus");
+    b->n_plus = MIN(MAX(json_integer_value(json_object_get(reserve, "kept")), 0), N_PLUS_MAX);
+    b->n_plus_asked =
+        MIN(MAX(json_integer_value(json_object_get(reserve, "asked")), 0), N_PLUS_MAX);
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */
         b->moves = xrealloc(b->moves, b->n_moves, sizeof *b->moves);
     return 0;

@@ -56,7 +56,9 @@ struct plan_body {
     unsigned n_steps;
     struct plan_ask *asks; /* one of each approvers */
     size_t n_asks;
-    msec patience; /* how long the policy waits for them; 0: as long as for any plan */
+    int64_t n_plus;       /* host failures that the fleet survives after each step, as planned */
+    int64_t n_plus_asked; /* and those that the policy asked for */
+    msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
 };
 
 /* Strict: a field that is missing, of another type or out of range, an action of an unknown type,

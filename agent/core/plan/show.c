@@ -249,7 +249,9 @@ static void set_failure(const struct plan_item *i, json_t *o)
     Skein__ActionState state = plan_item_state(i);
     bool failed = state == SKEIN__ACTION_STATE__ACTION_FAILED ||
                   state == SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR;
-    if (!failed || i->report == NULL) {
+    bool invalid = i->report != NULL && i->report->cause != NULL &&
+                   strcmp(i->report->cause, CAUSE_NO_LONGER_VALID) == 0;
+    if ((!failed && !invalid) || i->report == NULL) {
         json_object_set_new(o, "failure", json_null());
         return;
     }

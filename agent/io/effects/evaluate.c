@@ -318,7 +318,7 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
 {
     char digest[HASH_HEX_SIZE];
     *ret_introduced = true;
-    if (e->policy == NULL)
+    if (e->policy == NULL || e->validate != NULL)
         return &ev->lanes[URGENT];
     if (e->shadow || e->source == NULL)
         return &ev->lanes[PATIENT];
@@ -330,7 +330,7 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
 static bool same_question(const struct evaluation *a, const struct evaluation *b)
 {
     return a->policy != NULL && b->policy != NULL && strcmp(a->policy, b->policy) == 0 &&
-           a->shadow == b->shadow;
+           a->shadow == b->shadow && a->validate == NULL && b->validate == NULL;
 }
 
 /* A policy is asked anew when nobody waits for the old answer any more: where that question has not
@@ -376,6 +376,10 @@ static void worker_ended(struct lane *l)
     int rc = worker_finish(TAKE_PTR(l->worker), &result, &err);
     if (!l->queue[0].introduced) {
         introduced(l, &result);
+    } else if (l->queue[0].evaluation->validate != NULL) {
+        if (rc == 0)
+            canon_dump(result.pairs, &evaluated.refusals, NULL, &err);
+        answer(l, &err, &evaluated);
     } else {
         if (rc == 0) /* again: a version may run well and not have been able to say what it is */
             learn_class(l->ev, l->queue[0].evaluation, result.manifest);
@@ -387,6 +391,7 @@ static void worker_ended(struct lane *l)
     free(evaluated.body);
     free(evaluated.nothing);
     free(evaluated.health);
+    free(evaluated.refusals);
     begin_next(l);
 }
 
@@ -469,6 +474,7 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         .policy = e->source,
         .policy_len = e->source_len,
         .policy_name = file,
+        .moves = e->validate,
         .has_seed = true,
         .seed = e->seed,
         .has_at = true,
@@ -476,6 +482,8 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         .power = true,
         .limits = {.lua_ms = l->ev->conf.lua_ms},
     };
+    if (e->validate != NULL)
+        request.task = WORKER_VALIDATE;
     if ((rc = worker_start(&request, &l->worker, err)) < 0)
         return rc;
     uv_poll_init(l->ev->conf.loop, &l->poll, worker_fd(l->worker));

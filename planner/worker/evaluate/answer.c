@@ -2,6 +2,7 @@
 #include "planner/worker/evaluate/evaluate.h"
 #include "planner/worker/evaluate/testing.h"
 #include "planner/worker/evaluate/trial.h"
+#include "planner/worker/evaluate/validate.h"
 #include "proto/canon.h"
 
 static json_t *error_answer(const struct err *err)
@@ -55,6 +56,8 @@ static json_t *answer_task(const struct worker_request *req, struct sandbox_cloc
         return answer_plan(req, clock);
     case WORKER_CHECK:
         return policy_trial(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_VALIDATE:
+        return policy_validate(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
     case WORKER_TEST:
         return testing_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
     }

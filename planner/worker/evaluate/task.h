@@ -21,9 +21,10 @@ struct worker_limits {
 };
 
 enum worker_task {
-    WORKER_PLAN,  /* evaluate: snapshot and policy -> plan body */
-    WORKER_CHECK, /* load the policy only and describe it; no snapshot */
-    WORKER_TEST,  /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
+    WORKER_PLAN,     /* evaluate: snapshot and policy -> plan body */
+    WORKER_CHECK,    /* load the policy only and describe it; no snapshot */
+    WORKER_TEST,     /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
+    WORKER_VALIDATE, /* does the policy still allow these moves? See validate.h */
 };
 
 struct fork_server;
@@ -50,6 +51,7 @@ struct worker_request {
     const char *test;                      /* WORKER_TEST: Lua source */
     size_t test_len;
     const char *test_name;
+    const char *moves; /* WORKER_VALIDATE: JSON */
     struct worker_limits limits;
 };
 

@@ -33,6 +33,13 @@ int leader_held_back(const struct leader *d _unused_, const struct step *s _unus
     return 0;
 }
 
+json_t *leader_objections(const struct leader *d _unused_, const struct step *s _unused_,
+                          const struct view *view _unused_, const struct state *state _unused_,
+                          const struct plan *p _unused_)
+{
+    return json_array();
+}
+
 const char *leader_idle_reason(const struct leader *d _unused_)
 {
     return "nothing is hot";

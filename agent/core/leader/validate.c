@@ -1,0 +1,438 @@
+/* leader/validate.c - validation of an action immediately before its permit, and of waiting plans
+ * for their approvers (docs/concepts/validation.md).
+ *
+ * Placement rules and N+1 are checked here, in the tick that proposes the permit. The policy's
+ * filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an answer, nothing
+ * starts. */
+#include <stdio.h>
+
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/leader_priv.h"
+#include "planner/check/recheck.h"
+#include "planner/core/model/blocker.h"
+
+#define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
+#define RETRY_MS 1000        /* between two validations of an action that must wait */
+/* A waiting plan is validated for its approver this often. A snapshot costs more in a large fleet,
+ * so the period grows with the number of hosts. */
+#define PREVIEW_MS 3000
+#define PREVIEW_MS_PER_HOST 20
+#define PREVIEW_MOVES_MAX 50 /* later migrations are not shown to the filter until their turn */
+
+struct validation {
+    char plan[PLAN_ID_SIZE];
+    struct question q;
+    msec answered;      /* mono; 0: never */
+    size_t ended;       /* actions of the plan that had ended when the policy was asked */
+    json_t *vetoes;     /* {action: sentence}; owned; NULL: the last question failed */
+    struct err failure; /* of the last question */
+    uint64_t tick;      /* in which the verdicts were made */
+    struct recheck_action *verdicts; /* the plan's actions first, in their order; owned */
+};
+
+/* ---- records ---- */
+
+static struct validation *find_validation(const struct leader *d, const char *plan)
+{
+    for (size_t i = 0; i < d->n_validations; i++)
+        if (strcmp(d->validations[i].plan, plan) == 0)
+            return &d->validations[i];
+    return NULL;
+}
+
+static struct validation *validation_of(struct leader *d, const struct plan *p)
+{
+    struct validation *x = find_validation(d, p->body->id);
+    if (x != NULL)
+        return x;
+    ARRAY_RESERVE(d->validations, d->cap_validations, d->n_validations + 1);
+    x = &d->validations[d->n_validations++];
+    *x = (struct validation){0};
+    memcpy(x->plan, p->body->id, sizeof x->plan);
+    return x;
+}
+
+void leader_validations_forget(struct leader *d, const struct state *state)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < d->n_validations; i++) {
+        struct validation *x = &d->validations[i];
+        const struct plan *p = state != NULL ? state_plan(state, x->plan) : NULL;
+        if (p != NULL && !plan_state_ended(p->state)) {
+            d->validations[kept++] = *x;
+            continue;
+        }
+        leader_question_done(&x->q);
+        json_decref(x->vetoes);
+        free(x->verdicts);
+    }
+    d->n_validations = kept;
+}
+
+/* ---- the actions to validate ---- */
+
+static size_t count_ended(const struct plan *p)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        n += plan_action_ended(plan_item_state(&p->items[i]));
+    return n;
+}
+
+/* A permit that is proposed counts as given. A permit that expired unused does not. */
+static bool is_under_way(const struct leader *d, const struct plan *p, const struct plan_item *item)
+{
+    char key[LEADER_KEY_SIZE];
+    leader_action_key(key, p->body->id, item->move->id);
+    for (size_t i = 0; i < d->n_proposals; i++)
+        if (d->proposals[i].permit && strcmp(d->proposals[i].key, key) == 0)
+            return true;
+    const struct run *r = leader_run((struct leader *)d, p->body->id, item->move->id);
+    bool unused = r != NULL && r->not_started && item->permit != NULL &&
+                  strcmp(r->permit, item->permit->id) == 0;
+    return plan_item_live(item) && !unused;
+}
+
+/* Other actions, and those that failed, are passed as done and without a VM: they change nothing.
+ */
+static struct recheck_action action_of(const struct leader *d, const struct plan *p,
+                                       const struct plan_item *item)
+{
+    const struct plan_move *m = item->move;
+    Skein__ActionState state = plan_item_state(item);
+    struct recheck_action a = {.phase = RECHECK_DONE, .step = m->step};
+    bool failed = plan_action_ended(state) && state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+    if (failed || plan_move_is_in_place(m) ||
+        (plan_state_running(p->state) && m->step > plan_step(p)))
+        return a;
+    if (plan_move_is_power(m))
+        a.type = m->type == PLAN_WAKE ? RECHECK_WAKE : RECHECK_STANDBY;
+    if (!plan_action_ended(state))
+        a.phase = is_under_way(d, p, item) ? RECHECK_UNDER_WAY : RECHECK_OPEN;
+    a.vm = m->vm;
+    a.uuid = m->uuid;
+    a.from = m->from;
+    a.to = m->to;
+    a.copies_storage = m->how.storage != MIGRATE_STORAGE_NONE;
+    a.accepts_losses = m->how.accepted != 0;
+    return a;
+}
+
+/* The plan's actions, then those of other plans that are under way. To be freed. */
+static struct recheck_action *list_actions(const struct leader *d, const struct state *state,
+                                           const struct plan *p, size_t *ret_n)
+{
+    size_t n = p->body->n_moves, cap = n + 1;
+    struct recheck_action *list = xcalloc(cap, sizeof *list);
+    struct plan *const *plans;
+    for (size_t i = 0; i < n; i++)
+        list[i] = action_of(d, p, &p->items[i]);
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan *o = plans[i];
+        for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
+            if (!is_under_way(d, o, &o->items[k]))
+                continue;
+            ARRAY_RESERVE(list, cap, n + 1);
+            list[n] = action_of(d, o, &o->items[k]);
+            list[n++].of_other_plan = true;
+        }
+    }
+    *ret_n = n;
+    return list;
+}
+
+/* ---- the policy's filter ---- */
+
+static const char *version_text(const Skein__PolicyVersion *v, size_t *ret_len)
+{
+    *ret_len = v->source.len;
+    return (const char *)v->source.data;
+}
+
+/* The version that made the plan or, if the cluster no longer has it, the nearest. NULL: the plan
+ * has no policy. */
+static const char *policy_text(const struct leader *d, const struct state *state,
+                               const struct plan_body *body, size_t *ret_len)
+{
+    const Skein__PolicyRecord *r = library_find(state_library(state), body->policy);
+    if (r != NULL && r->previous != NULL &&
+        (r->active == NULL || strcmp(r->previous->digest, body->policy_digest) == 0))
+        return version_text(r->previous, ret_len);
+    if (r != NULL && r->active != NULL)
+        return version_text(r->active, ret_len);
+    for (size_t i = 0; i < d->conf->n_sources; i++)
+        if (strcmp(d->conf->sources[i].name, body->policy) == 0) {
+            *ret_len = d->conf->sources[i].source_len;
+            return d->conf->sources[i].source;
+        }
+    return NULL;
+}
+
+static bool has_policy(const struct leader *d, const struct state *state, const struct plan *p)
+{
+    size_t len;
+    return policy_text(d, state, p->body, &len) != NULL;
+}
+
+/* As planner/worker/evaluate/validate.h describes them. To be freed. */
+static char *moves_text(const struct leader *d, const struct state *state, const struct plan *p)
+{
+    size_t n, asked = 0;
+    _cleanup_(freep) struct recheck_action *a = list_actions(d, state, p, &n);
+    _cleanup_json_ json_t *list = json_array();
+    for (size_t i = 0; i < n; i++)
+        if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_UNDER_WAY)
+            json_array_append_new(list, json_pack("{s:s, s:s}", "vm", a[i].uuid, "to", a[i].to));
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_OPEN &&
+            (asked++ < PREVIEW_MOVES_MAX || a[i].step == plan_step(p)))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "vm", a[i].uuid, "to", a[i].to,
+                                                  "action", p->body->moves[i].id));
+    return json_dumps(list, JSON_COMPACT);
+}
+
+static void question_failed(struct validation *x, const struct step *s, const char *why)
+{
+    leader_question_forget(&x->q);
+    json_decref(TAKE_PTR(x->vetoes));
+    err_set(&x->failure, ERR_POLICY, "%s", why);
+    x->answered = MAX(s->now.mono, (msec)1);
+}
+
+static void ask_policy(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, const struct plan *p, struct validation *x)
+{
+    if (x->q.token != 0) {
+        if (s->now.mono - x->q.asked >= LEADER_EVALUATION_MS)
+            question_failed(x, s, "the worker did not answer");
+        return;
+    }
+    struct evaluation *e = leader_question_make(d, &x->q, s, view, state, p->body->policy, true);
+    x->ended = count_ended(p);
+    if (e == NULL) {
+        question_failed(x, s, x->q.outcome);
+        return;
+    }
+    const char *source = policy_text(d, state, p->body, &e->source_len);
+    e->policy = xstrdup(p->body->policy);
+    e->source = xmemdup(source, e->source_len);
+    e->validate = moves_text(d, state, p);
+    x->q.asked = s->now.mono;
+    x->q.token = effect_evaluate(s, OWNER_LEADER, e);
+}
+
+static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
+{
+    json_t *vetoes = json_object();
+    for (size_t i = 0; i < json_array_size(refusals); i++) {
+        const json_t *o = json_array_get(refusals, i);
+        const char *action = json_string_value(json_object_get(o, "action"));
+        const char *code = json_string_value(json_object_get(o, "code"));
+        const char *message = json_string_value(json_object_get(o, "message"));
+        const struct plan_move *m = action != NULL ? plan_body_move(p->body, action) : NULL;
+        struct err line;
+        if (m == NULL)
+            continue;
+        err_set(&line, ERR_POLICY, "policy %s no longer allows moving VM %s to %s: %s (%s)",
+                p->body->policy, m->vm, m->to, message != NULL ? message : "refused",
+                code != NULL ? code : "POLICY");
+        json_object_set_new(vetoes, action, json_string(line.msg));
+    }
+    return vetoes;
+}
+
+bool leader_validation_heard(struct leader *d, const struct step *s, const struct state *state,
+                             uint64_t token, const struct err *err, const struct evaluated *answer)
+{
+    for (struct validation *x = d->validations; x < d->validations + d->n_validations; x++) {
+        if (token == 0 || x->q.token != token)
+            continue;
+        const struct plan *p = state_plan(state, x->plan);
+        bool answered = err->code == ERR_OK && answer != NULL && answer->refusals != NULL;
+        _cleanup_json_ json_t *refusals = answered ? json_loads(answer->refusals, 0, NULL) : NULL;
+        question_failed(x, s, err->code != ERR_OK ? err->msg : "the worker's answer is malformed");
+        if (p != NULL && json_is_array(refusals))
+            x->vetoes = read_vetoes(p, refusals);
+        return true;
+    }
+    return false;
+}
+
+static bool answer_is_current(const struct validation *x, const struct step *s,
+                              const struct plan *p)
+{
+    return x->answered != 0 && x->q.token == 0 && s->now.mono - x->answered <= ANSWER_FRESH_MS &&
+           x->ended == count_ended(p);
+}
+
+/* ---- rules and N+1 ---- */
+
+/* The verdicts of the plan's actions, in their order; to be freed. */
+static struct recheck_action *recheck(const struct leader *d, const struct step *s,
+                                      const struct view *view, const struct state *state,
+                                      const struct plan *p, const json_t *vetoes)
+{
+    const struct recheck_options options = {.n_plus = p->body->n_plus,
+                                            .n_plus_asked = p->body->n_plus_asked,
+                                            .needs_full_reserve =
+                                                strcmp(p->body->class, "optimise") == 0,
+                                            .with_fit = !plan_state_running(p->state)};
+    size_t n;
+    struct err err;
+    struct recheck_action *list = list_actions(d, state, p, &n);
+    _cleanup_json_ json_t *snapshot = snapshot_make(view, state, s, 0);
+    leader_drop_back_off(snapshot);
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
+    int rc = plan_recheck(snapshot, &options, list, n, &err);
+    REQUIRE(rc == 0); /* our own snapshot always has its lists */
+    return list;
+}
+
+/* A new leader does not know the VMs of a host until that host has reported to it. */
+static bool knows_the_fleet(const struct drive *v)
+{
+    if (!leader_time_known(v->d, v->s))
+        return false;
+    if (v->s->now.mono - v->d->began >= 2 * LEADER_SEEN_MS)
+        return true;
+    for (size_t i = 0; i < view_count(v->view); i++) {
+        const struct view_host *h = view_at(v->view, i);
+        if (view_reachable(h) && (h->detail_mono == 0 || h->detail_mono < v->d->trusted_since))
+            return false;
+    }
+    return true;
+}
+
+/* ---- before a permit ---- */
+
+/* A migration loads both hosts, so their measurements may recover when it has ended. */
+static bool destination_is_migrating(const struct drive *v)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
+        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
+             k++) {
+            const struct plan_item *o = &plans[i]->items[k];
+            if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
+                (strcmp(o->move->to, v->i->move->to) == 0 ||
+                 strcmp(o->move->from, v->i->move->to) == 0))
+                return true;
+        }
+    return false;
+}
+
+/* The action waits. It is cancelled when it has been refused for LEADER_INVALID_MS. */
+static void hold_back(const struct drive *v, enum recheck_verdict verdict, const char *why)
+{
+    struct run *r = v->run;
+    msec now = MAX(v->s->now.mono, (msec)1);
+    if (r->invalid.code == ERR_OK)
+        effect_audit(v->s, "action.held", "{s:s, s:s, s:s}", "plan", r->plan, "action", r->action,
+                     "reason", why);
+    err_set(&r->invalid, ERR_CONFLICT, "%s", why);
+    r->next_validation = now + RETRY_MS;
+    if (r->invalid_since == 0 || verdict == RECHECK_WAIT || destination_is_migrating(v))
+        r->invalid_since = now;
+    if (now - r->invalid_since >= LEADER_INVALID_MS)
+        leader_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CONFLICT,
+                           CAUSE_NO_LONGER_VALID, r->invalid.msg, "");
+    else if (plan_item_live(v->i)) /* its permit expired unused: free its place in the limits */
+        leader_found(v, SKEIN__ACTION_STATE__ACTION_PENDING, ERR_UNAVAILABLE, r->invalid.msg, "");
+}
+
+/* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
+ * are valid, and uses up no attempts. */
+static bool waits_for_job(const struct drive *v)
+{
+    static const char *const temporary[] = {"BACKUP", "BLOCK_JOB", "JOB_RUNS", "STALE_STATE"};
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
+        struct blocker b;
+        struct err why;
+        blocker_read(vm->blockers[i], m->vm, &b);
+        for (size_t k = 0; k < ARRAY_SIZE(temporary); k++) {
+            if (strcmp(b.code, temporary[k]) != 0)
+                continue;
+            err_set(&why, ERR_UNAVAILABLE, "VM %s on %s cannot be migrated yet: %s (%s)", m->vm,
+                    m->from, b.said, b.code);
+            hold_back(v, RECHECK_WAIT, why.msg);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool leader_validate(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY)
+        return true;
+    if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) || !knows_the_fleet(v))
+        return false;
+    if (m->type == PLAN_MIGRATE && waits_for_job(v))
+        return false;
+    struct validation *x = validation_of(v->d, v->p);
+    bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
+    if (filtered && !answer_is_current(x, v->s, v->p)) {
+        ask_policy(v->d, v->s, v->view, v->state, v->p, x);
+        return false;
+    }
+    if (filtered && x->vetoes == NULL) {
+        struct err why = x->failure;
+        err_wrap(&why, "policy %s could not validate moving VM %s to %s", v->p->body->policy, m->vm,
+                 m->to);
+        hold_back(v, RECHECK_REFUSED, why.msg);
+        return false;
+    }
+    if (x->verdicts == NULL || x->tick != v->d->ticks) {
+        free(x->verdicts);
+        x->verdicts = recheck(v->d, v->s, v->view, v->state, v->p, x->vetoes);
+        x->tick = v->d->ticks;
+    }
+    const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
+    if (a->verdict != RECHECK_ALLOWED) {
+        hold_back(v, a->verdict, a->message);
+        return false;
+    }
+    v->run->invalid.code = ERR_OK;
+    v->run->invalid_since = 0;
+    return true;
+}
+
+int leader_validation_holds(const struct leader *d, const struct plan *p, struct err *err)
+{
+    for (size_t i = 0; i < d->n_runs; i++)
+        if (d->runs[i].invalid.code != ERR_OK && strcmp(d->runs[i].plan, p->body->id) == 0)
+            return err_set(err, ERR_CONFLICT, "%s", d->runs[i].invalid.msg);
+    return 0;
+}
+
+/* ---- for the approver ---- */
+
+void leader_preview(struct leader *d, struct step *s, const struct view *view,
+                    const struct state *state, const struct plan *p)
+{
+    if (!has_policy(d, state, p) || !leader_time_known(d, s))
+        return;
+    struct validation *x = validation_of(d, p);
+    msec period = MAX((msec)PREVIEW_MS, (msec)view_count(view) * PREVIEW_MS_PER_HOST);
+    if (s->now.mono - x->answered >= period && s->now.wall - p->made_at >= period)
+        ask_policy(d, s, view, state, p, x);
+}
+
+json_t *leader_objections(const struct leader *d, const struct step *s, const struct view *view,
+                          const struct state *state, const struct plan *p)
+{
+    json_t *list = json_array();
+    if (!d->leads)
+        return list;
+    const struct validation *x = find_validation(d, p->body->id);
+    _cleanup_(freep) struct recheck_action *verdicts =
+        recheck(d, s, view, state, p, x != NULL ? x->vetoes : NULL);
+    for (size_t i = 0; i < p->body->n_moves; i++)
+        if (verdicts[i].verdict == RECHECK_REFUSED)
+            json_array_append_new(list, json_string(verdicts[i].message));
+    return list;
+}

@@ -1,0 +1,17 @@
+/* validate.h - does a policy still allow the migrations that it planned earlier? Inside the worker
+ * only. The policy's trigger may be false by now: that alone refuses nothing. */
+#ifndef SKEIN_PLANNER_WORKER_EVALUATE_VALIDATE_H
+#define SKEIN_PLANNER_WORKER_EVALUATE_VALIDATE_H
+
+#include <jansson.h>
+
+#include "planner/worker/evaluate/task.h"
+#include "proto/base/err.h"
+
+/* req->moves is [{"vm": UUID, "to": HOST, "action": ID}], in the order of their starts. A move
+ * without "action" is under way and is not judged. Each move is judged as if the allowed moves
+ * before it had arrived. *ret is {"pairs": [{"action", "code", "message"}]}, of the refused. */
+int policy_validate(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
+                    struct err *err);
+
+#endif

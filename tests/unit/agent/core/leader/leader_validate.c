@@ -1,0 +1,113 @@
+/* The leader validates each action again before it proposes a permit. */
+#include "tests/unit/agent/core/leader/leader_fixture.h"
+
+#define TOO_HOT "[{\"action\":\"%s\",\"code\":\"NO_HEADROOM\",\"message\":\"hv3 is too hot\"}]"
+
+/* The plan of vm0 to hv3 waits for approval, and its policy has a text that can be asked. */
+static void plan_with_policy(struct world *w)
+{
+    static const struct node_policy alpha = {"alpha", "return P", 8};
+    want_one(w);
+    run_until(w, S(PENDING_APPROVAL), 10000);
+    for (int v = 0; v < VOTERS; v++) {
+        w->voters[v].conf.sources = &alpha;
+        w->voters[v].conf.n_sources = 1;
+    }
+    approve(w);
+    w->n_wanted = 0;
+}
+
+static void keep_apart(struct world *w, int a, int b)
+{
+    char first[UUID_SIZE], second[UUID_SIZE];
+    say(w, "olga", TRUST_OPERATOR,
+        json_pack("{s:s, s:{s:s, s:s, s:[s, s]}}", "type", "rule-add", "rule", "name", "apart",
+                  "type", "anti-affinity", "vms", test_uuid(a, first), test_uuid(b, second)));
+}
+
+static void a_vm_that_starts_after_planning_stops_the_migration(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.vm_at[1] = 2;
+    w.stopped[1] = true;
+    keep_apart(&w, 0, 1);
+    world_run(&w, 2000);
+    want_one(&w);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    w.stopped[1] = false;
+    world_run(&w, 2000);
+    approve(&w);
+    w.n_wanted = 0;
+    run_until(&w, S(FAILED), MINUTE);
+    assert_int_equal(w.starts, 0);
+    assert_int_equal(plan_item_state(first_item(&w)), A(CANCELLED));
+    assert_string_equal(first_item(&w)->report->cause, CAUSE_NO_LONGER_VALID);
+    assert_string_equal(first_item(&w)->report->message,
+                        "moving VM vm0 to hv3 would break placement rule apart (anti-affinity)");
+}
+
+static void a_lasting_refusal_by_the_policy_cancels(void **state _unused_)
+{
+    WITH_WORLD(10);
+    plan_with_policy(&w);
+    _cleanup_(freep) char *refusals = xasprintf(TOO_HOT, first_item(&w)->move->id);
+    w.refusals = refusals;
+    run_until(&w, S(FAILED), MINUTE);
+    assert_int_equal(w.starts, 0);
+    assert_string_equal(
+        first_item(&w)->report->message,
+        "policy alpha no longer allows moving VM vm0 to hv3: hv3 is too hot (NO_HEADROOM)");
+}
+
+static void a_brief_refusal_only_delays(void **state _unused_)
+{
+    WITH_WORLD(10);
+    plan_with_policy(&w);
+    _cleanup_(freep) char *refusals = xasprintf(TOO_HOT, first_item(&w)->move->id);
+    w.refusals = refusals;
+    world_run(&w, LEADER_INVALID_MS / 2);
+    assert_int_equal(w.starts, 0);
+    assert_non_null(strstr(leader_idle_reason(w.voters[w.leader].d), "hv3 is too hot"));
+    w.refusals = NULL;
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    assert_int_equal(w.starts, 1);
+}
+
+static void a_policy_that_cannot_answer_allows_nothing(void **state _unused_)
+{
+    WITH_WORLD(10);
+    plan_with_policy(&w);
+    w.refusals = "not JSON";
+    run_until(&w, S(FAILED), MINUTE);
+    assert_int_equal(w.starts, 0);
+    assert_non_null(strstr(first_item(&w)->report->message, "policy alpha could not validate"));
+}
+
+static void a_backup_is_waited_for(void **state _unused_)
+{
+    WITH_WORLD(10);
+    want_one(&w);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    w.blocker[0] = "BACKUP: a backup of the VM is in progress; wait for it";
+    world_run(&w, 2000);
+    approve(&w);
+    w.n_wanted = 0;
+    world_run(&w, 2 * MINUTE);
+    assert_int_equal(w.starts, 0);
+    assert_non_null(strstr(leader_idle_reason(w.voters[w.leader].d), "a backup of the VM"));
+    w.blocker[0] = NULL;
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    assert_int_equal(first_item(&w)->permit->attempt, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_vm_that_starts_after_planning_stops_the_migration),
+        cmocka_unit_test(a_lasting_refusal_by_the_policy_cancels),
+        cmocka_unit_test(a_brief_refusal_only_delays),
+        cmocka_unit_test(a_policy_that_cannot_answer_allows_nothing),
+        cmocka_unit_test(a_backup_is_waited_for),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
