@@ -35,7 +35,7 @@ static double moves_of(const struct replay_row *row)
 
 static const struct panel panels[] = {
     {"hosts in use", "#1f6feb", hosts_of, false},
-    {"cores asked for", "#8250df", cores_of, false},
+    {"CPU demand (cores)", "#8250df", cores_of, false},
     {"watts", "#bf3989", watts_of, false},
     {"moves ended", "#1a7f37", moves_of, true},
 };

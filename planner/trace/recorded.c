@@ -1,8 +1,12 @@
+#include <math.h>
 #include <string.h>
 
 #include "planner/core/model/model.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
+
+/* Temperature lags behind power, so smaller changes of their ratio say nothing about the fans. */
+#define COOLING_TOLERANCE 0.2
 
 void trace_free(struct trace *t)
 {
@@ -12,6 +16,8 @@ void trace_free(struct trace *t)
     free(t->at);
     free(t->used);
     free(t->warming);
+    free(t->ordered);
+    free(t->first_celsius_per_watt);
     free(t);
 }
 
@@ -32,6 +38,7 @@ static int begin(struct trace **ret, const char *text, size_t len, const char *w
     t->base = base;
     t->n_hosts = (int)json_array_size(json_object_get(base, "hosts"));
     t->n_vms = (int)json_array_size(json_object_get(base, "vms"));
+    t->first_celsius_per_watt = xcalloc((size_t)t->n_hosts + 1, sizeof(double));
     *ret = t;
     return 0;
 }
@@ -49,6 +56,44 @@ static int take_sample(struct trace *t, const struct model *m)
         found += at != MODEL_NONE;
     }
     return m->n_vms - found;
+}
+
+static double celsius_per_watt(const struct model_host *h)
+{
+    if (h->cpu_celsius == QUANTITY_UNKNOWN || h->inlet_celsius == QUANTITY_UNKNOWN ||
+        h->watts == QUANTITY_UNKNOWN || h->watts <= 0 || h->cpu_celsius <= h->inlet_celsius)
+        return NAN;
+    return (double)(h->cpu_celsius - h->inlet_celsius) / (double)h->watts;
+}
+
+static bool is_ordered(enum host_state s)
+{
+    return s == HOST_CORDONED || s == HOST_DRAINING || s == HOST_MAINTENANCE ||
+           s == HOST_QUARANTINE;
+}
+
+/* What the sample does not say of a host stays as it was in the sample before. */
+static void take_hosts(struct trace *t, const struct model *m)
+{
+    size_t hosts = (size_t)t->n_hosts, row = (size_t)(t->n_samples - 1) * hosts;
+    t->ordered = xrealloc(t->ordered, row + hosts + 1, sizeof *t->ordered);
+    t->warming = xrealloc(t->warming, row + hosts + 1, sizeof *t->warming);
+    for (size_t h = 0; h < hosts; h++) {
+        const json_t *doc = json_array_get(json_object_get(t->base, "hosts"), h);
+        int at = model_find_host(m, json_string_value(json_object_get(doc, "name")));
+        t->ordered[row + h] = row > 0 ? t->ordered[row + h - hosts] : (uint8_t)HOST_UP;
+        t->warming[row + h] = row > 0 ? t->warming[row + h - hosts] : 1000;
+        if (at == MODEL_NONE)
+            continue;
+        const struct model_host *host = &m->hosts[at];
+        t->ordered[row + h] = (uint8_t)(is_ordered(host->state) ? host->state : HOST_UP);
+        if (row == 0)
+            t->first_celsius_per_watt[h] = celsius_per_watt(host);
+        double factor = celsius_per_watt(host) / t->first_celsius_per_watt[h];
+        if (!isnan(factor) && host->state != HOST_STANDBY)
+            t->warming[row + h] =
+                fabs(factor - 1) > COOLING_TOLERANCE ? llround(1000 * factor) : 1000;
+    }
 }
 
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
@@ -71,6 +116,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
         xrealloc(trace->used, MAX(n * (size_t)trace->n_vms, (size_t)1), sizeof *trace->used);
     trace->at[n - 1] = m->taken_at;
     trace->last = n > 1 ? trace->at[n - 1] - trace->at[n - 2] : 60000;
+    take_hosts(trace, m);
     *ret_left_out = take_sample(trace, m);
     return 0;
 }

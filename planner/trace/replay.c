@@ -10,7 +10,6 @@
 #define STANDBY_WATTS 4.0  /* memory is kept alive */
 #define WAKE_SECONDS 180   /* where the host does not say */
 #define HEAT_SECONDS 180.0 /* a processor with its heat sink and fan follows the power drawn */
-#define DAY 86400000
 
 static double number_at(const json_t *o, const char *part, const char *key, double otherwise)
 {
@@ -33,11 +32,15 @@ static void host_init(struct fleet_host *h, json_t *doc)
     h->inlet = number_at(doc, "temperature", "inlet_celsius", NAN);
     h->limit = number_at(doc, "temperature", "cpu_max_celsius", NAN);
     h->celsius_before = h->trend = NAN;
+    h->used_mib = number_at(doc, "memory", "used_mib", NAN);
+    h->capacity_mib =
+        (number_at(doc, "memory", "total_mib", 0) - number_at(doc, "memory", "reserved_mib", 0)) *
+        number_at(doc, "memory", "overcommit", 1);
     double watts = number_at(doc, "power", "watts", NAN);
     h->celsius_per_watt = watts > 0 ? (h->celsius - h->inlet) / watts : NAN;
 }
 
-static int host_named(const struct replay *r, const char *name)
+int fleet_host_named(const struct replay *r, const char *name)
 {
     for (int h = 0; name != NULL && h < r->t->n_hosts; h++)
         if (strcmp(r->hosts[h].name, name) == 0)
@@ -52,7 +55,7 @@ static int by_key(const void *a, const void *b)
 }
 
 /* UUID or name, as plans name VMs. */
-static int vm_named(const struct replay *r, const char *uuid, const char *name)
+int fleet_vm_named(const struct replay *r, const char *uuid, const char *name)
 {
     for (int i = 0; i < 2; i++) {
         struct fleet_key wanted = {.key = i == 0 ? uuid : name};
@@ -63,6 +66,12 @@ static int vm_named(const struct replay *r, const char *uuid, const char *name)
             return found->vm;
     }
     return -1;
+}
+
+const char *fleet_vm_id(const struct replay *r, int vm)
+{
+    const char *uuid = json_string_value(json_object_get(r->vms[vm].doc, "uuid"));
+    return uuid != NULL ? uuid : json_string_value(json_object_get(r->vms[vm].doc, "name"));
 }
 
 static void key_add(struct replay *r, const char *key, int vm)
@@ -77,6 +86,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
     _cleanup_(replay_freep) struct replay *owned = r;
     r->t = t;
     r->doc = json_deep_copy(t->base);
+    r->movers = json_array();
     r->hosts = xcalloc((size_t)MAX(t->n_hosts, 1), sizeof *r->hosts);
     r->vms = xcalloc((size_t)MAX(t->n_vms, 1), sizeof *r->vms);
     r->keys = xcalloc(2 * (size_t)MAX(t->n_vms, 1), sizeof *r->keys);
@@ -90,8 +100,10 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
     for (int v = 0; v < t->n_vms; v++) {
         struct fleet_vm *vm = &r->vms[v];
         vm->doc = json_array_get(json_object_get(r->doc, "vms"), (size_t)v);
-        vm->host = host_named(r, json_string_value(json_object_get(vm->doc, "host")));
+        vm->host = fleet_host_named(r, json_string_value(json_object_get(vm->doc, "host")));
         vm->left = -1;
+        vm->memory_mib = number_at(vm->doc, NULL, "memory_mib", 0);
+        vm->used_mib = number_at(vm->doc, NULL, "memory_used_mib", vm->memory_mib);
         vm->last_move = QUANTITY_UNKNOWN;
         key_add(r, json_string_value(json_object_get(vm->doc, "uuid")), v);
         key_add(r, json_string_value(json_object_get(vm->doc, "name")), v);
@@ -120,7 +132,7 @@ void replay_free(struct replay *r)
     free(r->past);
     free(r->acts);
     free(r->log);
-    json_decref(r->mover);
+    json_decref(r->movers);
     free(r);
 }
 
@@ -201,106 +213,6 @@ double fleet_asked(const struct replay *r, int vm)
     return used == QUANTITY_UNKNOWN ? 0 : (double)used / 1000;
 }
 
-/* ---- a plan carried out, step after step */
-
-static bool act_new(const struct replay *r, const struct plan_action *a, struct fleet_act *ret)
-{
-    *ret = (struct fleet_act){.type = a->type, .step = a->step, .vm = -1, .ends = -1};
-    if (a->type == PLAN_STANDBY || a->type == PLAN_WAKE) {
-        ret->to = host_named(r, a->host);
-        ret->takes = a->type == PLAN_WAKE && ret->to >= 0 ? r->hosts[ret->to].wake_ms : 0;
-        return ret->to >= 0;
-    }
-    ret->vm = vm_named(r, a->uuid, a->vm);
-    ret->to = host_named(r, a->to);
-    ret->takes = MAX(a->estimate.ms, (msec)1);
-    return a->type == PLAN_MIGRATE && ret->vm >= 0 && ret->to >= 0;
-}
-
-static void act_begin(struct replay *r, struct fleet_act *a)
-{
-    if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
-        a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
-    a->ends = r->now + a->takes;
-    if (a->type == PLAN_STANDBY)
-        r->hosts[a->to].power = FLEET_STANDBY;
-    else if (a->type == PLAN_WAKE)
-        r->hosts[a->to].power = FLEET_WAKING;
-    else
-        r->vms[a->vm].moving = true;
-}
-
-static void vm_arrived(struct replay *r, int v, int to)
-{
-    struct fleet_vm *vm = &r->vms[v];
-    ARRAY_RESERVE(r->log, r->cap_log, r->n_log + 1);
-    r->log[r->n_log++] = (struct replay_move){.at = r->now, .vm = v, .from = vm->host, .to = to};
-    bool back = to == vm->left && r->now - vm->last_move < DAY;
-    r->totals.pingpongs += back;
-    r->totals.migrations++;
-    vm->moves_24h =
-        vm->last_move != QUANTITY_UNKNOWN && r->now - vm->last_move < DAY ? vm->moves_24h + 1 : 1;
-    vm->left = vm->host;
-    vm->host = to;
-    vm->last_move = r->now;
-    vm->moving = false;
-    r->moves++;
-}
-
-static void act_end(struct replay *r, const struct fleet_act *a)
-{
-    if (a->type == PLAN_WAKE)
-        r->hosts[a->to].power = FLEET_ON;
-    else if (a->type == PLAN_MIGRATE)
-        vm_arrived(r, a->vm, a->to);
-}
-
-/* Steps are barriers: the next one's actions begin when the step before has ended. */
-static void begin_next_step(struct replay *r)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < r->n_acts; i++)
-        if (r->acts[i].ends >= 0)
-            return;
-    for (; n < r->n_acts && r->acts[n].step == r->acts[0].step; n++)
-        act_begin(r, &r->acts[n]);
-}
-
-static void end_due(struct replay *r)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < r->n_acts; i++) {
-        struct fleet_act a = r->acts[i];
-        if (a.ends >= 0 && a.ends <= r->now)
-            act_end(r, &a);
-        else
-            r->acts[kept++] = a;
-    }
-    r->n_acts = kept;
-    begin_next_step(r);
-}
-
-void replay_begin(struct replay *r, const struct plan_doc *plan)
-{
-    REQUIRE(!replay_busy(r));
-    json_decref(r->mover);
-    r->mover = json_pack("{s:s?, s:s?}", "policy", plan->policy_name, "class", plan->class);
-    r->acts = xrealloc(r->acts, (size_t)MAX(plan->n_actions, 1), sizeof *r->acts);
-    for (int i = 0; i < plan->n_actions; i++)
-        r->n_acts += act_new(r, &plan->actions[i], &r->acts[r->n_acts]);
-    begin_next_step(r);
-}
-
-void replay_begin_moves(struct replay *r, const struct replay_move *moves, size_t n)
-{
-    REQUIRE(r->t->cloudsim && !replay_busy(r));
-    r->acts = xrealloc(r->acts, n + 1, sizeof *r->acts);
-    for (size_t i = 0; i < n; i++)
-        r->acts[r->n_acts++] = (struct fleet_act){
-            .type = PLAN_MIGRATE, .vm = moves[i].vm, .to = moves[i].to, .ends = -1};
-    begin_next_step(r);
-}
-
 /* ---- time */
 
 static double watts_of(const struct replay *r, const struct fleet_host *h)
@@ -337,6 +249,12 @@ static void heat(struct replay *r, int host, double seconds)
     double before = h->celsius, target = h->inlet + fleet_celsius_per_watt(r, host) * h->watts;
     h->celsius += (target - before) * (1 - exp(-seconds / HEAT_SECONDS));
     r->totals.excursions += before <= h->limit && h->celsius > h->limit;
+    if (before > h->limit && h->celsius > h->limit) {
+        r->totals.overheated_s += seconds;
+    } else if (before > h->limit || h->celsius > h->limit) {
+        double crossing = HEAT_SECONDS * log((target - before) / (target - h->limit));
+        r->totals.overheated_s += before > h->limit ? crossing : seconds - crossing;
+    }
 }
 
 /* Nothing changes meanwhile. */
@@ -383,11 +301,16 @@ static double imbalance(const struct replay *r)
 static void row_add(struct replay *r)
 {
     struct replay_row *row = &r->rows[r->sample];
-    *row = (struct replay_row){.at = r->now, .moves = r->moves};
+    *row = (struct replay_row){.at = r->now, .moves = r->moves, .busiest = -1};
     r->moves = 0;
     fleet_count(r);
     row->imbalance = imbalance(r);
     for (int h = 0; h < r->t->n_hosts; h++) {
+        double pct = r->hosts[h].cores > 0 ? 100 * r->hosts[h].asked / r->hosts[h].cores : 0;
+        if (pct > row->busiest_pct) {
+            row->busiest = h;
+            row->busiest_pct = pct;
+        }
         row->active_hosts += r->hosts[h].n_vms > 0;
         row->asked += r->hosts[h].asked;
         row->watts += r->hosts[h].watts;
@@ -422,7 +345,7 @@ void replay_advance(struct replay *r)
         else if (r->sample + 1 < t->n_samples || next < until) /* it does not look at the end */
             cloudsim_pass(r, next);
         r->now = next;
-        end_due(r);
+        fleet_end_due(r);
     }
     if (t->cloudsim && r->sample + 1 < t->n_samples)
         cloudsim_end_idle(r);

@@ -26,15 +26,22 @@ static inline void replay_freep(struct replay **r)
 
 msec replay_now(const struct replay *r);
 bool replay_ended(const struct replay *r);
-/* A plan is being carried out: nothing new is decided meanwhile. */
+/* Is a plan being carried out? Of this policy? A policy is not evaluated while its plan runs. */
 bool replay_busy(const struct replay *r);
+bool replay_runs_plan_of(const struct replay *r, const char *policy);
+
+/* Put an entry into a list of every later snapshot ("guards", "policies"). It updates the entry
+ * with the same "name", if there is one. Steals the entry. */
+void replay_put_named(struct replay *r, const char *list, json_t *entry);
 
 /* skein.snapshot/1 as of now, to be freed. */
 int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *err);
 
 /* Begin a plan made from that snapshot; copies what it needs. Actions that do not fit the fleet are
- * skipped, as an agent's pre-check would. */
-void replay_begin(struct replay *r, const struct plan_doc *plan);
+ * skipped, as an agent's pre-check would. Plans of different policies run side by side, as in a
+ * cluster (agent/core/leader/compose.c): if two concern one VM, or one host in opposite directions,
+ * the plan that only optimises gives way. Returns whether the plan has begun. */
+bool replay_begin(struct replay *r, const struct plan_doc *plan);
 
 /* On to the next sample. */
 void replay_advance(struct replay *r);
@@ -43,6 +50,8 @@ struct replay_totals {
     double joules, asked, unmet, unmet_moving; /* core seconds */
     double active_s, overloaded_s;             /* of hosts */
     long migrations, pingpongs, excursions;    /* excursions: times a processor passed its limit */
+    double moved_mib;                          /* memory size of the VMs that moved */
+    double overheated_s;                       /* of hosts above their maximum CPU temperature */
     long vms_gone;                             /* that CloudSim takes for completed */
 };
 
@@ -66,6 +75,10 @@ double replay_vm_asked(const struct replay *r, int vm);
 struct replay_move {
     msec at;
     int vm, from, to;
+    const char *vm_name, *policy; /* the replay's; policy may be NULL */
+    double mib;
+    bool reverses; /* back to the host that the VM left within a day */
+    int mover;     /* private */
 };
 
 const struct replay_move *replay_moves(const struct replay *r, int *ret_n);
@@ -79,6 +92,8 @@ struct replay_row {
     int active_hosts, moves;
     double asked, watts; /* cores */
     double imbalance;    /* mean absolute deviation of the use of hosts that are awake, percent */
+    int busiest;         /* the host whose VMs ask for the largest share of its CPU, or -1 */
+    double busiest_pct;
 };
 
 const struct replay_row *replay_rows(const struct replay *r, int *ret_n);

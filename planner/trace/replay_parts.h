@@ -27,6 +27,8 @@ struct fleet_host {
     double asked, watts; /* cores */
     int n_vms;
     struct fleet_look look;
+    double capacity_mib; /* for VMs; 0: not known */
+    double used_mib;     /* follows the moves; NAN: not known */
 };
 
 struct fleet_vm {
@@ -37,6 +39,7 @@ struct fleet_vm {
     bool gone;      /* for good: no snapshot has it any more */
     msec last_move; /* wall, or QUANTITY_UNKNOWN */
     int moves_24h;
+    double memory_mib, used_mib;
 };
 
 /* A host during one sample; NAN: not known. */
@@ -46,10 +49,12 @@ struct fleet_past {
 
 #define FLEET_PAST 60 /* samples that are kept */
 
-/* One action of the plan under way. */
+/* One action of a plan under way. */
 struct fleet_act {
     enum plan_action_type type;
-    int step, vm, to; /* vm -1: concerns the host */
+    int mover;        /* whose plan it is: index of replay.movers */
+    int step, vm;     /* vm -1: concerns the host */
+    int from, to;     /* from -1: not known */
     msec takes, ends; /* ends -1: not begun */
 };
 
@@ -66,13 +71,14 @@ struct replay {
     struct fleet_key *keys; /* sorted */
     size_t n_keys;
     struct fleet_past *past; /* [FLEET_PAST][n_hosts], in turn */
-    struct fleet_act *acts;  /* left of the plan under way, in the order of its steps */
+    struct fleet_act *acts;  /* left of the plans under way, each in the order of its steps */
     size_t n_acts;
     msec now;
     int sample, moves;
     struct profile
-        profile;   /* learned since the beginning, and what the first snapshot had learned */
-    json_t *mover; /* {policy, class} of the newest plan; owned, or NULL */
+        profile;     /* learned since the beginning, and what the first snapshot had learned */
+    json_t *movers;  /* [{policy, class}] of all that have begun a plan; owned */
+    bool overlapped; /* the plans under way were made without knowing each other */
     struct replay_totals totals;
     struct replay_totals rates; /* what a second adds to them since CloudSim's last look */
     struct replay_row *rows;
@@ -83,6 +89,13 @@ struct replay {
 double fleet_asked(const struct replay *r, int vm); /* cores, now */
 double fleet_celsius_per_watt(const struct replay *r, int host);
 void fleet_count(struct replay *r); /* what each host is asked for */
+
+int fleet_host_named(const struct replay *r, const char *name); /* or -1 */
+int fleet_vm_named(const struct replay *r, const char *uuid, const char *name);
+const char *fleet_vm_id(const struct replay *r, int vm); /* its UUID, or else its name */
+
+/* End the actions that are due, and begin the steps that follow them. */
+void fleet_end_due(struct replay *r);
 
 /* Keep what the hosts are like in this sample; put what was kept into the snapshot's history. */
 void past_note(struct replay *r);

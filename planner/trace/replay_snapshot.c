@@ -2,6 +2,7 @@
  * changed is written into the first snapshot's document, the rest stays as it was. */
 #include <math.h>
 
+#include "planner/core/model/model.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/canon.h"
 
@@ -40,20 +41,29 @@ static const char *state_of(const struct fleet_host *h)
     return "up";
 }
 
-/* What people had set (cordoned, draining) stays. */
-static void set_state(struct fleet_host *h)
+/* What operators had set (cordoned, draining) applies to a host that is awake. */
+static void set_state(const struct replay *r, struct fleet_host *h)
 {
-    const char *was = json_string_value(json_object_get(h->doc, "state"));
+    const char *was = json_string_value(json_object_get(h->doc, "state")), *state = state_of(h);
     bool of_power = was == NULL || strcmp(was, "up") == 0 || strcmp(was, "standby") == 0 ||
                     strcmp(was, "offline") == 0;
-    if (of_power)
-        json_object_set_new(h->doc, "state", json_string(state_of(h)));
+    size_t row = (size_t)MIN(r->sample, r->t->n_samples - 1) * (size_t)r->t->n_hosts;
+    if (r->t->ordered == NULL && !of_power)
+        return;
+    if (r->t->ordered != NULL && h->power == FLEET_ON)
+        state = host_state_name(r->t->ordered[row + (size_t)(h - r->hosts)]);
+    json_object_set_new(h->doc, "state", json_string(state));
 }
 
 static void set_host(const struct replay *r, struct fleet_host *h)
 {
     double missing = MAX(h->asked - h->cores, 0.0);
-    set_state(h);
+    double total_mib =
+        json_number_value(json_object_get(json_object_get(h->doc, "memory"), "total_mib"));
+    set_state(r, h);
+    if (!isnan(h->used_mib) && total_mib > 0)
+        json_object_set_new(part(h->doc, "memory"), "used_mib",
+                            json_integer(llround(MIN(MAX(h->used_mib, 0.0), total_mib))));
     json_object_set_new(h->doc, "observed_at", time_of(r->now));
     json_object_set_new(part(h->doc, "cpu"), "used_cores", real(MIN(h->asked, h->cores)));
     if (h->asked > 0)
@@ -88,18 +98,46 @@ static void set_week(struct replay *r)
         json_object_set_new(part(r->doc, "history"), "week", week);
 }
 
-/* One policy lives through it: all moves are its own. */
 static void set_moves(struct replay *r)
 {
     json_t *list = json_array();
     for (size_t i = r->n_log; i-- > 0 && r->now - r->log[i].at < 3600000;) {
-        json_t *move = json_copy(r->mover);
+        json_t *move = json_copy(json_array_get(r->movers, (size_t)r->log[i].mover));
         json_object_set_new(move, "from", json_string(r->hosts[r->log[i].from].name));
         json_object_set_new(move, "to", json_string(r->hosts[r->log[i].to].name));
         json_object_set_new(move, "at", time_of(r->log[i].at));
         json_array_append_new(list, move);
     }
     json_object_set_new(part(r->doc, "decision_state"), "moves", list);
+}
+
+static void set_in_flight(struct replay *r)
+{
+    json_t *list = json_array();
+    for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
+        if (a->type == PLAN_MIGRATE && a->ends >= 0)
+            json_array_append_new(list, json_pack("{s:s, s:s}", "vm", fleet_vm_id(r, a->vm), "to",
+                                                  r->hosts[a->to].name));
+    if (json_array_size(list) > 0 || json_object_get(r->doc, "in_flight") != NULL)
+        json_object_set(r->doc, "in_flight", list);
+    json_decref(list);
+}
+
+void replay_put_named(struct replay *r, const char *list, json_t *entry)
+{
+    size_t i;
+    json_t *old;
+    if (!json_is_array(json_object_get(r->doc, list)))
+        json_object_set_new(r->doc, list, json_array());
+    json_array_foreach(json_object_get(r->doc, list), i, old)
+    {
+        if (!json_equal(json_object_get(old, "name"), json_object_get(entry, "name")))
+            continue;
+        json_object_update_recursive(old, entry);
+        json_decref(entry);
+        return;
+    }
+    json_array_append_new(json_object_get(r->doc, list), entry);
 }
 
 int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *err)
@@ -117,6 +155,7 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
     past_put(r, part(r->doc, "history"));
     set_week(r);
     set_moves(r);
+    set_in_flight(r);
     _cleanup_json_ json_t *doc = json_copy(r->doc);
     json_object_set_new(doc, "vms", vms);
     return canon_dump(doc, ret, ret_len, err);

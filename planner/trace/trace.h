@@ -24,14 +24,20 @@ struct trace {
     /* [n_samples * n_hosts] how much warmer a watt makes the processor than at the start (1000: no
      * warmer): a fan that fails. NULL: never. Owned. */
     milli *warming;
-    bool empty_takes_off; /* a host without VMs draws nothing and needs no waking */
-    bool cloudsim;        /* replays count as CloudSim does (replay_cloudsim.c) */
+    /* [n_samples * n_hosts] the state that operators had set, an enum host_state: HOST_UP if none.
+     * NULL: the states of the first snapshot hold. Owned. */
+    uint8_t *ordered;
+    double *first_celsius_per_watt; /* [n_hosts] while recorded snapshots are added; owned */
+    bool empty_takes_off;           /* a host without VMs draws nothing and needs no waking */
+    bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */
 };
 
 /* ---- recorded */
 
 /* Snapshots come in the order of their taken_at; VMs that the first does not know are left out
- * (counted in *ret_left_out). what names the text in messages. */
+ * (counted in *ret_left_out). Later snapshots give the VMs' CPU use, the hosts that are cordoned,
+ * draining, in maintenance or in quarantine, and large changes of a host's cooling.
+ * what names the text in messages. */
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
                        int *ret_left_out, struct err *err);
 

@@ -26,6 +26,37 @@ is one .pingpongs 0
 is one '[.day, .hosts] | @text' "[\"hour\",$(jq '.hosts | length' "$snapshots/hot-host.json")]"
 grep -q '</svg>' "$tmp/one.svg" || fail "no picture"
 
+# Several policies: a is drained from the second sample on, and a guard with a parameter steers an optimiser.
+mkdir "$tmp/drain"
+for i in 0 1 2 3; do
+    jq -n --argjson i "$i" '{schema: "skein.snapshot/1", taken_at: (1763773200 + 300 * $i | todate),
+        hosts: [("a", "b", "c", "d") | {name: ., state: (if . == "a" and $i > 0 then "draining" else "up" end),
+                cpu: {cores: 8, used_cores: 0}, memory: {total_mib: 16384}, migration_mbps: 10000}],
+        vms: [{name: "x", host: "a", state: "running", vcpus: 8, memory_mib: 4096, cpu_used_cores: (4 + $i)},
+              {name: "y", host: "b", state: "running", vcpus: 1, memory_mib: 2048, cpu_used_cores: 1}]}' >"$tmp/drain/$i.json"
+done
+cat >"$tmp/once.lua" <<'LUA'
+local P = policy { name = "once", api = 1, goal = "drain", cooldown = "1d" }
+function P.trigger(c) return c:vm("y").host.name == "b" end
+function P.sources(c) return c:host("b") end
+function P.filter(_, _, host) return #host.vms == 0 end
+return P
+LUA
+cat >"$tmp/keeper.lua" <<'LUA'
+local P = policy { name = "keeper", api = 1, guards = true, params = { closed = { type = "string", default = "" } } }
+function P.trigger() return false end
+function P.filter(c, _, host) return host.name ~= c.params.closed end
+return P
+LUA
+backtest both "$tmp/once.lua" "$tmp/keeper.lua" maintenance_drain --trace "$tmp/drain" --param closed=c --moves
+is both '[.moves[] | [.vm, .from, .policy]] | @text' '[["y","b","once"],["x","a","maintenance_drain"]]'
+is both '.moves[0].to' d
+is both '[.policies[] | [.name, .gib_moved]] == [["maintenance_drain", 4], ["keeper", 0], ["once", 2]]' true
+is both '.gib_moved == 6 and .migrations == 2 and .policy_errors == 0' true
+is both '.no_moves.busiest_host | .name == "a" and .peak_cpu_pct == 87.5 and .mean_cpu_pct == 68.75' true
+backtest other "$tmp/once.lua" "$tmp/keeper.lua" --trace "$tmp/drain" --param keeper.closed=d --moves
+is other '.moves[0].to' c
+
 # Eight VMs at a steady 20 %: packing them saves hosts and energy, and no VM goes without.
 for vm in 1 2 3 4 5 6 7 8; do
     for _ in $(seq 288); do echo 20; done >"$tmp/20110303/vm$vm"
@@ -61,12 +92,15 @@ says() { # STATUS PART COMMAND...
     [ $status -eq "$want" ] || fail "backtest $*: status $status, wanted $want"
     grep -qF -- "$part" <<<"$out" || fail "backtest $*: '$out' lacks '$part'"
 }
+says 0 "memory moved (GiB)" maintenance_drain --trace "$tmp/drain"
+says 1 "none of the given policies has this parameter" balance "$tmp/once.lua" --trace "$tmp/drain" --param closed=c
+says 1 'both declare the policy name "balance"' balance "$policies/balance.lua" --trace "$tmp/drain"
 says 0 "Examples:" --help
 says 2 "--trace is missing" "$tmp/pack.lua"
-says 2 "it wants one policy" --trace "$tmp/hour"
-says 2 "there is recorded and planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format csv
+says 2 "name at least one policy" --trace "$tmp/hour"
+says 2 "use recorded or planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format csv
 says 2 "--cloudsim is for --format planetlab" "$tmp/pack.lua" --trace "$tmp/hour" --format recorded --cloudsim
-says 1 "no file NAME.json in it" "$tmp/pack.lua" --trace "$tmp/empty"
+says 1 "contains no file named NAME.json" "$tmp/pack.lua" --trace "$tmp/empty"
 says 1 "nowhere" "$tmp/pack.lua" --trace "$tmp/nowhere"
 echo "5 five" >"$tmp/20110303/vm9"
 says 1 "vm9: number 2 of 288" "$tmp/pack.lua" --trace "$tmp/20110303" --format planetlab

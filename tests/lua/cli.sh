@@ -176,7 +176,7 @@ while IFS='|' read -r who status text; do
     says "$status" "$text" policy check --roster "$tmp/pki" "$tmp/a.lua"
 done <<'END'
 dbaa|1|did you mean 'dba'?
-network|1|a.lua:3: there is no gate rule and no person 'network'
+network|1|a.lua:3: there is no approval rule or user 'network'
 dba|0|a.lua: ok
 anna|0|a.lua: ok
 approver|0|a.lua: ok
@@ -189,7 +189,7 @@ says 0 "stay awake: the snapshot does not say power.standby_allowed" plan make -
     --policy "$policies/night_consolidation.lua"
 
 cp "$tmp/a.lua" "$tmp/b.lua"
-says 1 "its name \"a\" is that of" policy check "$tmp/a.lua" "$tmp/b.lua"
+says 1 "the policy name \"a\" is already used by" policy check "$tmp/a.lua" "$tmp/b.lua"
 says 0 "thermal" policy check "$thermal"
 
 # What can be set is listed, as it is declared.
@@ -216,12 +216,12 @@ sed 's/default = 75/default = 85/; s/default = 8,/default = 0,/' "$thermal" >"$t
 says 0 "- web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$tmp/milder.lua"
 says 0 "  web2  hv1 -> hv3" policy diff --snapshot "$hot" "$thermal" "$thermal"
 says 0 "plan     1 actions in 1 steps" policy eval --snapshot "$hot" "$thermal"
-says 0 "hook     trigger    asked 1 times" policy eval --snapshot "$hot" --policy "$thermal"
+says 0 "hook     trigger    called 1 times" policy eval --snapshot "$hot" --policy "$thermal"
 says 0 '"actions":1' policy eval --snapshot "$hot" "$thermal" -o json
 says 2 "one policy" policy eval --snapshot "$hot"
 says 2 "two policies" policy diff --snapshot "$hot" "$thermal"
 says 0 "hv2  thermal_relief 61.9   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
-says 0 "thermal_relief -           others move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
+says 0 "thermal_relief -           other VMs move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
 says 0 "thermal_relief hv3" policy explain --snapshot "$hot" "$thermal" web2
 # eval, explain and diff ask alike.
 says 0 "web1 brings 12.1 °C, hv2 has room for 10.0" policy explain --snapshot "$hot" --param limit=60 "$thermal" web1 hv2
@@ -232,14 +232,14 @@ says 2 "two policies" policy diff --snapshot "$hot" --policy "$thermal" "$therma
 says 1 "did you mean 'limit'?" policy explain --snapshot "$hot" --param limt=70 "$thermal" web1
 says 1 'no VM "web9"; did you mean "web1"' policy explain --snapshot "$hot" "$thermal" web9
 says 1 'no host "hv9"; did you mean "hv1"' policy explain --snapshot "$hot" "$thermal" web1 hv9
-says 2 "it wants a policy's file, a VM" policy explain --snapshot "$hot" web1
-says 2 "it wants a VM and perhaps a host" policy explain "$thermal" web1 hv2
+says 2 "name a policy, a VM" policy explain --snapshot "$hot" web1
+says 2 "name a VM, and optionally a host" policy explain "$thermal" web1 hv2
 # What the planner holds is said, too, whatever the policy thinks of the host.
 jq '.vms |= map(if .name == "web1" then .memory_mib = 500000 else . end)' "$hot" >"$tmp/large.json"
 says 0 "hv2  planner MEMORY web1 needs 500000 MiB" policy explain --snapshot "$tmp/large.json" "$thermal" web1
 says 1 "parameter 'limit' is 500" plan make --snapshot "$hot" --policy "$thermal" --param limit=500
 says 1 "unknown parameter 'limt'; did you mean 'limit'?" plan make --snapshot "$hot" --policy "$thermal" --param limt=70
-says 1 "a.lua has no tests: they would be in $tmp/a_test.lua" policy test "$tmp/a.lua"
+says 1 "a.lua has no tests; write them in $tmp/a_test.lua" policy test "$tmp/a.lua"
 says 2 'unknown command "chek"; did you mean "check"?' policy chek
 mkdir "$tmp/day"
 cp "$hot" "$tmp/day/1.json"

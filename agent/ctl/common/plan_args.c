@@ -3,9 +3,9 @@
 #include <limits.h>
 
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/shipped.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 #define DEADLINE_MAX_S (30 * 86400)
 
@@ -148,7 +148,7 @@ int plan_args_policy(const struct plan_args *a, struct worker_request *ret, char
                                    .has_at = a->has_at,
                                    .at = a->at,
                                    .limits = {.lua_ms = a->lua_ms}};
-    int rc = file_read_text(a->policy, POLICY_MAX, ret_policy, &ret->policy_len, err);
+    int rc = policy_source_read(a->policy, ret_policy, &ret->policy_len, err);
     if (rc == 0 && a->params != NULL)
         rc = canon_dump(a->params, ret_params, NULL, err);
     ret->policy = *ret_policy;

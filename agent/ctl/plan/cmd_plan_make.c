@@ -19,7 +19,7 @@ static const char make_help[] =
     "The same inputs always give the same plan.\n"
     "\n"
     "  --snapshot FILE      Read the snapshot (skein.snapshot/1) from FILE; - is standard input\n"
-    "  --policy FILE        Evaluate this Lua policy\n"
+    "  --policy FILE        Evaluate this Lua file, or the shipped policy of this name\n"
     "  --param NAME=VALUE   Set a parameter of the policy\n"
     "  --lua-ms N           Limit the CPU time of the policy's Lua code to N milliseconds\n"
     "  --seed N             Use this seed instead of the snapshot's\n"

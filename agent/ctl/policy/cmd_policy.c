@@ -4,12 +4,12 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 static const char help[] =
     "usage: skein policy check [--roster FILE] [-o json] FILE...\n"
@@ -17,23 +17,23 @@ static const char help[] =
     "       skein policy eval --snapshot FILE [OPTION]... FILE\n"
     "       skein policy explain [OPTION]... VM [HOST]\n"
     "       skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
-    "       skein policy backtest POLICY --trace DIR [OPTION]...\n"
-    "       skein policy record export --to DIR [OPTION]... [FOLDER]...\n"
+    "       skein policy backtest POLICY... --trace DIR [OPTION]...\n"
+    "       skein policy record export --to DIR [OPTION]... [DIRECTORY]...\n"
     "       skein policy list | shadow | promote | revert [OPTION]...\n"
     "\n"
-    "  check   is it a good policy: syntax, declaration, parameters, each hook's answer\n"
-    "  test    run the tests beside it (NAME_test.lua), and the checks that every policy gets\n"
-    "  eval    one run looked at from inside: trigger, hooks, notes\n"
-    "  explain why is a VM where it is, and why does it not go elsewhere?\n"
-    "  diff    the moves that a changed policy would drop (-), add (+) and keep on a snapshot\n"
-    "  backtest  what a policy would have done over a recorded time\n"
-    "  record  what agents recorded, as a folder for backtest\n"
-    "  list    the policies that the cluster holds, how each fares, what shadows would do\n"
-    "  shadow  give the cluster a version that is evaluated and proposes nothing\n"
-    "  promote make a version the active one\n"
-    "  revert  go back to the one before\n"
+    "  check     Check a policy's syntax, declaration, parameters and hooks\n"
+    "  test      Run a policy's tests (NAME_test.lua) and the built-in property checks\n"
+    "  eval      Evaluate a policy once, and show its trigger, hook calls and notes\n"
+    "  explain   Explain why a VM is on its host, and why it does not move\n"
+    "  diff      Compare the moves of two policies on one snapshot\n"
+    "  backtest  Replay recorded load with one or more policies in control\n"
+    "  record    Export the snapshots that the agents recorded, for a backtest\n"
+    "  list      List the cluster's policies, their state, and the results of shadow versions\n"
+    "  shadow    Evaluate a version on live data without proposing plans\n"
+    "  promote   Make a version the active one\n"
+    "  revert    Return to the previous version\n"
     "\n"
-    "skein policy COMMAND --help says more of each.\n"
+    "Run skein policy COMMAND --help for details.\n"
     "\n"
     "Examples:\n"
     "  skein policy check policies/thermal_relief.lua\n"
@@ -45,14 +45,14 @@ static const char help[] =
 static const char check_help[] =
     "usage: skein policy check [-o json] POLICY...\n"
     "\n"
-    "Load each policy in its sandbox and ask each hook once about a small fleet: syntax,\n"
-    "declaration, parameters, fields, answers. Its text is read for misspelt fields, states and\n"
-    "approvers, also in branches that do not run; the error says what was perhaps meant. Two\n"
-    "policies of one name are an error. Of a single one its parameters are listed.\n"
+    "Load each policy in the sandbox, and call each hook once on a small fleet.\n"
+    "Report errors in the syntax, declaration, parameters and hook results, and misspelt fields,\n"
+    "states and approvers, including those in branches that do not run.\n"
+    "Two policies with the same name are an error. For a single policy, list its parameters.\n"
     "\n"
-    "  --roster FILE  who may approve: a roster.json, or its folder (default, on a host:\n"
-    "                 " POLICY_HOST_ROSTER ")\n"
-    "  -o json        what they declare, as a document\n"
+    "  --roster FILE  Check approvers against this roster.json or its directory (default on a\n"
+    "                 host: " POLICY_HOST_ROSTER ")\n"
+    "  -o json        Print the declarations as JSON\n"
     "\n"
     "Examples:\n"
     "  skein policy check policies/thermal_relief.lua\n"
@@ -62,7 +62,7 @@ static int check_file(const char *path, const char *roster, json_t **ret, struct
 {
     _cleanup_(freep) char *text = NULL;
     struct worker_request req = {.task = WORKER_CHECK, .policy_name = path};
-    int rc = file_read_text(path, POLICY_MAX, &text, &req.policy_len, err);
+    int rc = policy_source_read(path, &text, &req.policy_len, err);
     if (rc < 0)
         return rc;
     req.policy = text;
@@ -164,8 +164,8 @@ static int check_all(int n, char **paths, const char *roster, bool json)
         int rc = check_file(paths[i], roster, &m, &err);
         const char *same = rc == 0 ? earlier(manifests, paths, m) : NULL;
         if (same != NULL)
-            rc = err_set(&err, ERR_EXISTS, "%s: its name \"%s\" is that of %s", paths[i],
-                         text_of(m, "name"), same);
+            rc = err_set(&err, ERR_EXISTS, "%s: the policy name \"%s\" is already used by %s",
+                         paths[i], text_of(m, "name"), same);
         if (rc < 0)
             status = cli_failed(&err);
         else if (!json)

@@ -26,9 +26,7 @@ int cmd_policy_revert(int argc, char **argv);
 
 /* --param NAME=VALUE, any number of times: {"param", CLI_MANY, NULL, P.texts} in the options. */
 #define POLICY_PARAM_HELP                                                                          \
-    "  --param NAME=VALUE      the version carries this parameter and keeps it wherever it "       \
-    "runs;\n"                                                                                      \
-    "                          any number of times\n"
+    "  --param NAME=VALUE      Store this parameter with the version; may be repeated\n"
 
 struct policy_params {
     const char *texts[CLI_MANY_MAX + 1];
@@ -58,14 +56,15 @@ int policy_version_of_file(const char *path, const struct policy_params *p,
 /* eval, explain and diff ask a policy the same question, and take the same options for it: see
  * plan_args.h. */
 extern const char *const policy_run_takes[];
-#define POLICY_FILE_HELP "  --policy FILE       instead of POLICY, as `skein plan make` has it\n"
+#define POLICY_FILE_HELP "  --policy FILE       Give POLICY as an option, as in skein plan make\n"
 #define POLICY_RUN_HELP                                                                            \
-    "  --snapshot FILE     skein.snapshot/1 (JSON)\n"                                              \
-    "  --at TIME           decide as of this time, 2026-11-22T01:30:00Z (default: taken_at)\n"     \
-    "  --param NAME=VALUE  a parameter, instead of its default or the snapshot's\n"                \
-    "  --seed N            instead of the snapshot's\n"                                            \
-    "  --lua-ms N          time the policy's Lua may take (default: 500)\n"                        \
-    "  -o json             a document instead of text\n"
+    "  --snapshot FILE     Read the snapshot (skein.snapshot/1) from FILE; - is standard input\n"  \
+    "  --at TIME           Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: "           \
+    "taken_at)\n"                                                                                  \
+    "  --param NAME=VALUE  Set a parameter of the policy; may be repeated\n"                       \
+    "  --seed N            Use this seed instead of the snapshot's\n"                              \
+    "  --lua-ms N          Limit the CPU time of the policy's Lua code to N milliseconds\n"        \
+    "  -o json             Print the result as JSON\n"
 
 int policy_print_json(const json_t *doc, struct err *err);
 

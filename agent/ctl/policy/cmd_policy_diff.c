@@ -10,9 +10,8 @@
 static const char help[] =
     "usage: skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
     "\n"
-    "The moves that a changed policy would drop (-), add (+) and keep on a snapshot. Both are "
-    "asked\n"
-    "the same: the same time, seed and parameters.\n"
+    "Compare the moves of two policies on one snapshot, with the same time, seed and parameters.\n"
+    "Moves that only OLD makes are marked -, and moves that only NEW makes are marked +.\n"
     "\n" POLICY_RUN_HELP "\n"
     "Examples:\n"
     "  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n"
@@ -132,6 +131,6 @@ int cmd_policy_diff(int argc, char **argv)
     if (status != CLI_GO)
         return status;
     if (a.cli.n_operands != 2 || a.policy != NULL)
-        return cli_usage(&a.cli, "it wants two policies' files, the old and the new");
+        return cli_usage(&a.cli, "name two policies: the old one and the new one");
     return diff(&a, &err) < 0 ? cli_failed(&err) : 0;
 }

@@ -11,11 +11,10 @@
 static const char help[] =
     "usage: skein policy eval --snapshot FILE [OPTION]... POLICY\n"
     "\n"
-    "One run of a policy over a snapshot, looked at from inside: what its trigger said, how often\n"
-    "each hook was asked and failed, what it noted and printed, and how many moves came of it. "
-    "The\n"
-    "plan itself is `skein plan make`'s, why one VM may not go somewhere `skein policy "
-    "explain`'s.\n"
+    "Evaluate a policy once on a snapshot. Show the result of its trigger, the number of calls "
+    "and\n"
+    "errors of each hook, its notes and printed lines, and the number of actions.\n"
+    "To see the plan, use skein plan make. To ask about one VM, use skein policy explain.\n"
     "\n" POLICY_FILE_HELP POLICY_RUN_HELP "\n"
     "Examples:\n"
     "  skein policy eval --snapshot now.json policies/balance.lua\n"
@@ -49,7 +48,7 @@ static void print_hooks(const json_t *health)
         long long errors = json_integer_value(json_object_get(h, "errors"));
         if (calls == 0)
             continue;
-        printf("hook     %-10s asked %lld times", name, calls);
+        printf("hook     %-10s called %lld times", name, calls);
         if (errors > 0)
             printf(", failed %lld times: %s", errors, text_of(h, "last_error"));
         printf("\n");
@@ -158,6 +157,6 @@ int cmd_policy_eval(int argc, char **argv)
         return status;
     plan_args_take_policy(&a);
     if (a.cli.n_operands > 0 || a.policy == NULL)
-        return cli_usage(&a.cli, "it wants one policy's file");
+        return cli_usage(&a.cli, "name exactly one policy");
     return eval(&a, &err) < 0 ? cli_failed(&err) : 0;
 }

@@ -16,19 +16,18 @@ static const char help[] =
     "usage: skein policy explain [OPTION]... VM [HOST]\n"
     "       skein policy explain --snapshot FILE [OPTION]... POLICY VM [HOST]\n"
     "\n"
-    "Why is a VM where it is, and why does it not go elsewhere? What the active policies want of "
-    "it\n"
-    "now; and what the planner and each of them say of it on every other host, or on one: "
-    "refused,\n"
-    "why and what would allow it, or how good it would be there (score 0 to 100).\n"
+    "Explain why a VM is on its host, and why it does not move.\n"
+    "Show what each active policy would do with the VM now. For every other host, or for HOST, "
+    "show\n"
+    "either the reason for a refusal and how to lift it, or the host's score from 0 to 100.\n"
     "\n"
-    "  --policy FILE       ask this policy alone, which need not be active\n"
-    "  --snapshot FILE     of this skein.snapshot/1 (JSON), not of the running cluster\n"
-    "  --at TIME           as of this time, 2026-11-22T01:30:00Z (default: the snapshot's)\n"
-    "  --param NAME=VALUE  a parameter of the policies, instead of their own; any number of times\n"
-    "  --seed N            instead of the snapshot's\n"
-    "  --lua-ms N          time that each policy's Lua may take (default: 500)\n"
-    "  -o json             a document instead of text\n"
+    "  --policy FILE       Evaluate only this policy, which need not be active\n"
+    "  --snapshot FILE     Use this snapshot instead of the running cluster; - is standard input\n"
+    "  --at TIME           Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)\n"
+    "  --param NAME=VALUE  Set a parameter of the policies; may be repeated\n"
+    "  --seed N            Use this seed instead of the snapshot's\n"
+    "  --lua-ms N          Limit the CPU time of each policy's Lua code to N milliseconds\n"
+    "  -o json             Print the result as JSON\n"
     "\n"
     "Examples:\n"
     "  skein policy explain web1\n"
@@ -91,7 +90,7 @@ static int add_held(const struct cli *cli, struct explain_vm *x, const char *nam
     const char *digest = text_or(record, "run.digest", text_or(record, "active.digest", ""));
     char *source = policy_held(record, digest, &len);
     if (source == NULL)
-        return err_set(err, ERR_NOT_FOUND, "policy %s has just been changed: ask again", name);
+        return err_set(err, ERR_NOT_FOUND, "policy %s changed during the request; try again", name);
     explain_vm_add(x, xstrdup(name), source, len);
     return 0;
 }
@@ -115,8 +114,8 @@ static int add_active(const struct cli *cli, struct explain_vm *x, const json_t 
     }
     if (x->n == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "no policy is active: nothing moves by itself; see: skein policy list, or "
-                       "ask one by --policy FILE");
+                       "no policy is active, so no VM moves automatically; see skein policy list, "
+                       "or name a policy with --policy FILE");
     return 0;
 }
 
@@ -305,8 +304,8 @@ int cmd_policy_explain(int argc, char **argv)
         return rc;
     int first = w.snapshot != NULL && w.policy == NULL; /* the policy's file */
     if (cli.n_operands < first + 1 || cli.n_operands > first + 2)
-        return cli_usage(&cli, first ? "it wants a policy's file, a VM and perhaps a host"
-                                     : "it wants a VM and perhaps a host");
+        return cli_usage(&cli, first ? "name a policy, a VM, and optionally a host"
+                                     : "name a VM, and optionally a host");
     if (first)
         w.policy = cli.operands[0];
     x.vm = cli.operands[first];

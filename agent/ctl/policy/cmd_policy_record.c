@@ -17,17 +17,16 @@
 
 static const char help[] =
     "usage: skein policy record export --to DIR [--from TIME] [--until TIME] [-o json]\n"
-    "                                  [FOLDER]...\n"
+    "                                  [DIRECTORY]...\n"
     "\n"
-    "Take the snapshots that policies were shown out of the files in which a planner's agent\n"
-    "keeps them, into a new folder, one NAME.json each in the order of their time. Every host\n"
-    "that may plan has such a FOLDER (default: " RING_DIRECTORY ");\n"
-    "where the planner changed, copy those of the voters to one host and name them all.\n"
+    "Export the snapshots that the leader recorded, as one NAME.json per snapshot in time order.\n"
+    "Each voter records into its own DIRECTORY (default: " RING_DIRECTORY ").\n"
+    "If the leader changed, copy the voters' directories to one host and name all of them.\n"
     "\n"
-    "  --to DIR       made where it is missing; without snapshots in it\n"
-    "  --from TIME    not those before it, as 2026-11-28T00:00:00Z\n"
-    "  --until TIME   not those from then on\n"
-    "  -o json        how many, and their times, as a document\n"
+    "  --to DIR       Write to DIR, which is created if needed and must not contain snapshots\n"
+    "  --from TIME    Skip snapshots before TIME, such as 2026-11-28T00:00:00Z\n"
+    "  --until TIME   Skip snapshots at or after TIME\n"
+    "  -o json        Print the number of snapshots and their time range as JSON\n"
     "\n"
     "Examples:\n"
     "  skein policy record export --from 2026-11-28T00:00:00Z --to day\n"
@@ -84,7 +83,7 @@ static int export_file(struct exporter *x, const char *path, struct err *err)
     while (rc == 0 && (more = ring_next(&r, &damage)) > 0)
         rc = export_one(x, &r, err);
     if (rc == 0 && more < 0)
-        fprintf(stderr, "warning: %s: %s; the rest of it is left out\n", path, damage.msg);
+        fprintf(stderr, "warning: %s: %s; the rest of this file is skipped\n", path, damage.msg);
     return rc < 0 ? err_wrap(err, "%s", path) : 0;
 }
 
@@ -132,7 +131,9 @@ static int make_folder(const char *to, struct err *err)
     if (n < 0)
         return err_set(err, ERR_IO, "%s: %m", to);
     free_list(list, n);
-    return n > 0 ? err_set(err, ERR_EXISTS, "%s: there are snapshots in it already", to) : 0;
+    return n > 0 ? err_set(err, ERR_EXISTS,
+                           "%s already contains snapshots; choose an empty directory", to)
+                 : 0;
 }
 
 static int tell(const struct exporter *x, struct err *err)
@@ -158,7 +159,7 @@ static int run(struct exporter *x, char **folders, int n, struct err *err)
     if (rc == 0 && n == 0)
         rc = export_folder(x, RING_DIRECTORY, err);
     if (rc == 0 && x->written == 0)
-        rc = err_set(err, ERR_NOT_FOUND, "no snapshot was recorded in that time");
+        rc = err_set(err, ERR_NOT_FOUND, "no snapshot was recorded in this time range");
     return rc < 0 ? rc : tell(x, err);
 }
 

@@ -1,6 +1,7 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_spelling.h"
@@ -8,9 +9,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
 #include "planner/worker/worker.h"
-#include "proto/base/installed.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 #define SOURCE_MAX (128u << 10) /* what the voters hold of one policy */
 
@@ -19,12 +18,18 @@
 static const char list_help[] =
     "usage: skein policy list [-o table|json] [--socket PATH]\n"
     "\n"
-    "The policies that the cluster holds. STATE: ok; errors (single hooks failed), fails (the "
-    "last\n"
-    "run did), broken (the active version never ran, the one before it does), resting, retired,\n"
-    "shadow only. Below: the parameters that versions carry, and what each one in shadow would "
-    "have\n"
-    "done, beside what the active one does, on the same snapshot.\n"
+    "List the cluster's policies, and the parameters stored with their versions.\n"
+    "For a shadow version, compare its moves with those of the active version on the same "
+    "snapshot.\n"
+    "\n"
+    "STATE is one of:\n"
+    "  ok           The last evaluation succeeded\n"
+    "  errors       Some hook calls failed\n"
+    "  fails        The last evaluation failed\n"
+    "  broken       The active version has never run, so the previous version runs instead\n"
+    "  resting      The policy is not evaluated until it is needed, for example by a drain\n"
+    "  retired      The policy has no active version\n"
+    "  shadow only  The policy has only a shadow version\n"
     "\n"
     "Examples:\n"
     "  skein policy list\n"
@@ -116,8 +121,8 @@ static void print_shadow(const json_t *p)
     printf(": %lld rounds, %lld with moves", (long long)number_at(run, "rounds"),
            (long long)number_at(run, "proposed"));
     if (json_is_object(json_object_get(p, "active")))
-        printf("; %lld as the active version, %lld otherwise", (long long)number_at(run, "agreed"),
-               (long long)number_at(run, "differed"));
+        printf("; %lld agreed with the active version, %lld differed",
+               (long long)number_at(run, "agreed"), (long long)number_at(run, "differed"));
     printf("\n  now: %s\n", text_or(run, "outcome", "-"));
     const json_t *active = json_at(p, "run.moves"), *shadow = json_object_get(run, "moves");
     print_moves(active, shadow, "-", NULL);
@@ -129,7 +134,7 @@ static void print_notes(const json_t *p)
     const char *name = text_or(p, "name", "?");
     const char *broken = text_at(p, "run.broken.reason");
     if (broken != NULL)
-        printf("\n%s: version %.12s does not run, %.12s does instead: %s\n", name,
+        printf("\n%s: version %.12s cannot run, so version %.12s runs instead: %s\n", name,
                text_or(p, "run.broken.digest", "?"), text_or(p, "run.digest", "?"), broken);
     const json_t *hook;
     const char *key;
@@ -187,8 +192,9 @@ static int check_version(const char *what, struct policy_version *v, struct err 
         .task = WORKER_CHECK, .policy_name = what, .policy = v->source, .policy_len = v->len};
     _cleanup_(worker_result_done) struct worker_result r = {0};
     if (v->len > SOURCE_MAX)
-        return err_set(err, ERR_LIMIT, "%s: %zu bytes, a cluster holds policies of %u at most",
-                       what, v->len, SOURCE_MAX);
+        return err_set(err, ERR_LIMIT,
+                       "%s has %zu bytes; the limit for a policy in a cluster is %u bytes", what,
+                       v->len, SOURCE_MAX);
     int rc = worker_run(&req, &r, err);
     if (rc < 0)
         return rc;
@@ -232,30 +238,37 @@ static int carry(const char *what, const struct policy_params *p, struct policy_
     return rc < 0 ? rc : check_version(what, v, err);
 }
 
-/* By its bare name, a policy that came with Skein will do, too. */
 int policy_version_of_file(const char *path, const struct policy_params *p,
                            struct policy_version *ret, struct err *err)
 {
-    _cleanup_(freep) char *name =
-        xasprintf("share/skein/policies/%s%s", path, strchr(path, '.') == NULL ? ".lua" : "");
-    _cleanup_(freep) char *shipped = installed_path(name);
-    if (strchr(path, '/') == NULL && !file_exists(path) && shipped != NULL)
-        path = shipped;
-    int rc = file_read_text(path, POLICY_MAX, &ret->source, &ret->len, err);
+    int rc = policy_source_read(path, &ret->source, &ret->len, err);
     return rc < 0 ? rc : carry(path, p, ret, err);
 }
 
+static const char *const held_active[] = {"active", NULL};
+
 /* One that is held, as the agent gives it: checked here, not believed. stages: where it is looked
- * for, ended by NULL. */
+ * for, ended by NULL. *ret_is_new: the cluster has no such policy, and this is the shipped one. */
 static int version_held(const struct cli *cli, const char *name, const char *const *stages,
-                        const struct policy_params *p, struct policy_version *ret, struct err *err)
+                        const struct policy_params *p, struct policy_version *ret, bool *ret_is_new,
+                        struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
     const json_t *source = NULL;
+    size_t len;
     int rc = cli_call(cli, path, NULL, &doc, err);
+    if (rc == -ERR_NOT_FOUND && shipped_policy(name, &len) != NULL) {
+        *ret_is_new = true;
+        return policy_version_of_file(name, p, ret, err);
+    }
     if (rc < 0)
         return rc;
+    if (stages == held_active && p->all == NULL)
+        return err_set(err, ERR_INVALID,
+                       "the cluster already has policy %s; give a policy file, or change a "
+                       "parameter with --param",
+                       name);
     for (; *stages != NULL && !json_is_string(source); stages++)
         source = json_object_get(json_object_get(doc, *stages), "source");
     if (!json_is_string(source))
@@ -267,7 +280,8 @@ static int version_held(const struct cli *cli, const char *name, const char *con
         return rc;
     return strcmp(ret->name, name) == 0
                ? 0
-               : err_set(err, ERR_CONFLICT, "the source calls itself \"%s\", not \"%s\"", ret->name,
+               : err_set(err, ERR_CONFLICT,
+                         "the policy's source declares the name \"%s\", not \"%s\"", ret->name,
                          name);
 }
 
@@ -324,10 +338,12 @@ static const char shadow_help[] =
     "       skein policy shadow --key FILE --param NAME=VALUE... [--cert FILE] [--reason TEXT] "
     "NAME\n"
     "\n"
-    "Give the cluster a version of a policy that is evaluated on live data in every round and\n"
-    "proposes nothing: that of a file, or the active one of NAME with other parameters.\n"
-    "`skein policy list` shows what it would have done; the audit keeps it. Operators and admins\n"
-    "may.\n"
+    "Add a shadow version of a policy. The cluster evaluates it on live data in every round, but\n"
+    "it proposes no plans. Give a file, the name of a shipped policy that the cluster does not "
+    "have\n"
+    "yet, or the name of an active policy with new parameters.\n"
+    "skein policy list and the audit log show what the version would have done.\n"
+    "Requires the operator or admin role.\n"
     "\n" POLICY_PARAM_HELP SIGN_HELP "\n"
     "Examples:\n"
     "  skein policy shadow --key olga.key my_policy.lua\n"
@@ -350,8 +366,6 @@ static int operand_check(const struct cli *cli, bool *ret_file)
     return 0;
 }
 
-static const char *const held_active[] = {"active", NULL};
-
 int cmd_policy_shadow(int argc, char **argv)
 {
     struct sign_args sign = {0};
@@ -367,10 +381,11 @@ int cmd_policy_shadow(int argc, char **argv)
     if (rc != CLI_GO || (rc = policy_params_take(&cli, &params)) != 0 ||
         (rc = sign_check(&cli, &sign)) != 0 || (rc = operand_check(&cli, &file)) != 0)
         return rc;
-    if (!file && params.all == NULL)
-        return cli_usage(&cli, "a file, or the name of a policy and a --param");
+    size_t len;
+    if (!file && params.all == NULL && shipped_policy(cli.operands[0], &len) == NULL)
+        return cli_usage(&cli, "give a policy file, or the name of an active policy with --param");
     if ((file ? policy_version_of_file(cli.operands[0], &params, &v, &err)
-              : version_held(&cli, cli.operands[0], held_active, &params, &v, &err)) < 0 ||
+              : version_held(&cli, cli.operands[0], held_active, &params, &v, &file, &err)) < 0 ||
         send_version(&cli, &sign, "policy-shadow", &v, true, &answer, &err) < 0)
         return cli_failed(&err);
     print_done(&cli, answer, "is in shadow");
@@ -383,11 +398,17 @@ static const char promote_help[] =
     "usage: skein policy promote --key FILE [--param NAME=VALUE]... [--cert FILE] [--reason TEXT]\n"
     "                            NAME | POLICY-FILE\n"
     "\n"
-    "Make a version the active one: that in shadow (NAME), or that of a file; or with --param the\n"
-    "one in shadow, else the active one, with other parameters. What was active is kept for\n"
-    "`skein policy revert`, and runs again by itself while the new one does not run at all. What "
-    "it\n"
-    "proposes still waits for approvals: a standing order is for one version. Admins may.\n"
+    "Make a version of a policy the active one. Requires the admin role.\n"
+    "\n"
+    "  POLICY-FILE  Activate the version in this file\n"
+    "  NAME         Activate the shadow version. With --param and no shadow version, change the\n"
+    "               parameters of the active version. If the cluster does not have this policy,\n"
+    "               activate the shipped policy of this name\n"
+    "\n"
+    "The previous version is kept for skein policy revert, and takes over if the new one cannot "
+    "run.\n"
+    "A standing order covers one version, so plans of the new version wait for approval until you\n"
+    "add a new order.\n"
     "\n" POLICY_PARAM_HELP SIGN_HELP "\n"
     "Examples:\n"
     "  skein policy promote --key admin.key my_policy\n"
@@ -407,8 +428,8 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
     {
         if (strcmp(text_or(o, "policy", ""), v->name) == 0 &&
             strcmp(text_or(o, "policy_digest", ""), v->digest) != 0)
-            printf("standing order %.12s is for version %.12s: plans of %.12s wait for people "
-                   "until there is one for it\n",
+            printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
+                   "approval until you add a standing order for it\n",
                    text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest);
     }
 }
@@ -444,7 +465,7 @@ int cmd_policy_promote(int argc, char **argv)
         return rc;
     if ((file ? policy_version_of_file(cli.operands[0], &params, &v, &err)
               : version_held(&cli, cli.operands[0], params.all != NULL ? held : held_shadow,
-                             &params, &v, &err)) < 0 ||
+                             &params, &v, &file, &err)) < 0 ||
         send_version(&cli, &sign, "policy-promote", &v, file || params.all != NULL, &answer, &err) <
             0)
         return cli_failed(&err);
@@ -461,10 +482,11 @@ int cmd_policy_promote(int argc, char **argv)
 static const char revert_help[] =
     "usage: skein policy revert --key FILE [--shadow] [--cert FILE] [--reason TEXT] NAME\n"
     "\n"
-    "Make the version before the active one active again. Where there is none, the policy is\n"
-    "retired: it stays known and proposes nothing. Operators, approvers and admins may.\n"
+    "Make the previous version of a policy active again. If there is no previous version, the\n"
+    "policy is retired: it stays in the list, and proposes no plans.\n"
+    "Requires the operator, approver or admin role.\n"
     "\n"
-    "  --shadow                drop the version in shadow instead\n" SIGN_HELP "\n"
+    "  --shadow                Remove the shadow version instead\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein policy revert --key olga.key --reason \"moves too much\" my_policy\n"
     "  skein policy revert --key olga.key --shadow my_policy\n";
@@ -483,10 +505,11 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
     if (digest == NULL)
         return err_set(err, ERR_CONFLICT, "policy %s has no version that is %s", name, stage);
     const char *before = text_at(doc, "previous.digest");
-    *ret_done = shadow           ? xstrdup("is dropped")
-                : before != NULL ? xasprintf("is active no more, %.12s is again", before)
-                                 : xstrdup("is active no more; there is none before it: the policy "
-                                           "is retired, until a file of it is promoted");
+    *ret_done = shadow ? xstrdup("is dropped")
+                : before != NULL
+                    ? xasprintf("is no longer active; version %.12s is active again", before)
+                    : xstrdup("is no longer active; there is no previous version, so the policy is "
+                              "retired until you promote a new one");
     *ret = json_pack("{s:s, s:s, s:s, s:b}", "type", "policy-revert", "policy", name, "digest",
                      digest, "shadow", (int)shadow);
     return 0;
@@ -506,7 +529,7 @@ int cmd_policy_revert(int argc, char **argv)
     if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
         return rc;
     if (strspn(cli.operands[0], POLICY_NAME_CHARS) != strlen(cli.operands[0]))
-        return cli_usage(&cli, "\"%.64s\" is no policy's name", cli.operands[0]);
+        return cli_usage(&cli, "\"%.64s\" is not a valid policy name", cli.operands[0]);
     if (revert_command(&cli, shadow, &command, &done, &err) < 0 ||
         sign_command(&cli, &sign, command, "/v1/policies", &answer, &err) < 0)
         return cli_failed(&err);

@@ -18,18 +18,18 @@
 #define TEST_MS 60000
 #endif
 
-static const char help[] = "usage: skein policy test [-o json] POLICY...\n"
-                           "\n"
-                           "Run the tests beside each policy (NAME_test.lua), and on every plan "
-                           "that they make the checks\n"
-                           "that every policy gets: deterministic, step-safe, idempotent, stable "
-                           "under noise, safe after a\n"
-                           "partial failure.\n"
-                           "\n"
-                           "  -o json  the report as a document, one a policy\n"
-                           "\n"
-                           "Examples:\n"
-                           "  skein policy test policies/thermal_relief.lua\n";
+static const char help[] =
+    "usage: skein policy test [-o json] POLICY...\n"
+    "\n"
+    "Run each policy's tests, which are in NAME_test.lua in the same directory.\n"
+    "Every plan that a test makes must also pass the built-in checks: it is deterministic, safe "
+    "after\n"
+    "each step, idempotent, stable under measurement noise, and safe after a partial failure.\n"
+    "\n"
+    "  -o json  Print one JSON report per policy\n"
+    "\n"
+    "Examples:\n"
+    "  skein policy test policies/thermal_relief.lua\n";
 
 /* "dir/name.lua" -> "dir/name_test.lua" */
 static char *test_path(const char *policy)
@@ -107,7 +107,7 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
                                  .limits = {.lua_ms = TEST_MS, .run_ms = 3 * TEST_MS}};
     int rc = file_read_text(policy, POLICY_MAX, &text, &req.policy_len, err);
     if (rc == 0 && !file_exists(path))
-        rc = err_set(err, ERR_NOT_FOUND, "%s has no tests: they would be in %s", policy, path);
+        rc = err_set(err, ERR_NOT_FOUND, "%s has no tests; write them in %s", policy, path);
     if (rc == 0)
         rc = file_read_text(path, POLICY_MAX, &test, &req.test_len, err);
     if (rc == 0)
@@ -194,7 +194,7 @@ static void print_report(const char *policy, const json_t *r)
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),
                text_of(t, "message"));
     }
-    printf("%s: %zu tests, %lld runs, %lld checks of every policy, %d failed", policy,
+    printf("%s: %zu tests, %lld runs, %lld built-in checks, %d failed", policy,
            json_array_size(json_object_get(r, "tests")), number_of(r, "runs"),
            number_of(r, "checks"), count_failed(r));
     print_coverage(json_object_get(r, "coverage"));

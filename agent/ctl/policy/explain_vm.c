@@ -43,7 +43,7 @@ static int find_vm(const struct model *m, const char *word, int *ret, struct err
         n += strcmp(names[v], word) == 0;
     }
     if (*ret == MODEL_NONE && n > 1)
-        return err_set(err, ERR_CONFLICT, "%d VMs are called %.64s: give the UUID", n, word);
+        return err_set(err, ERR_CONFLICT, "%d VMs are named %.64s; give the UUID instead", n, word);
     return *ret != MODEL_NONE ? 0 : no_such("VM", word, names, err);
 }
 
@@ -125,7 +125,7 @@ static void set_outcome(json_t *policy, const json_t *body, const char *vm)
         outcome =
             json_sprintf("%s: %s", text_or(refusal, "code", "?"), text_or(refusal, "message", ""));
     else if (json_array_size(json_object_get(body, "steps")) > 0)
-        outcome = json_sprintf("others move: %s", reason);
+        outcome = json_sprintf("other VMs move: %s", reason);
     else
         outcome = json_string(reason);
     json_object_set_new(policy, "outcome", outcome);

@@ -51,7 +51,7 @@ static int check_approver(const char *place, const char *who, const char *path, 
                        place, who, path, near);
     return err_set(
         err, ERR_POLICY,
-        "%s: there is no gate rule and no person '%s' in %s; try: skein roster set --gates", place,
+        "%s: there is no approval rule or user '%s' in %s; try: skein roster set --gates", place,
         who, path);
 }
 
@@ -73,7 +73,7 @@ int policy_spelling(const char *name, const char *source, const char *roster, js
             rc = check_approver(place, who, roster, err);
         else
             json_array_append_new(
-                warnings, json_sprintf("%s: no roster here says whether there is an approver '%s'; "
+                warnings, json_sprintf("%s: cannot check the approver '%s' without a roster; "
                                        "try: skein policy check --roster FILE",
                                        place, who));
     }

@@ -84,7 +84,7 @@ end
 -- { like = "vm1" }: a copy of that one, under a name and a UUID of its own.
 local function twin(list, like, name)
     local at, number = place_of(list, like), 0
-    if not at then error(("with: there is no %s to be like"):format(tostring(like)), 0) end
+    if not at then error(("with: cannot copy %s, because it does not exist"):format(tostring(like)), 0) end
     for i = 1, #name do number = (number * 257 + name:byte(i)) % (1 << 48) end
     local item = copy(list[at])
     item.name, item.uuid = name, item.uuid and ("00000000-0000-4000-9000-%012x"):format(number)
@@ -245,7 +245,7 @@ local function check_name(part, name, level)
 end
 
 local function answer(level)
-    if not current then error("nothing has been run: given(...):run() comes first", level + 1) end
+    if not current then error("no policy has run yet; call given(...):run() first", level + 1) end
     if current.error then error("the run failed: " .. current.error.message, level + 1) end
     return current
 end
@@ -300,7 +300,7 @@ function expect.move(name)
     for _, m in ipairs(moves()) do
         if m.vm == name then return setmetatable({ move = m }, Move) end
     end
-    error(("expected %s to move; there is: %s%s"):format(name, told(), stays_because(name)), 2)
+    error(("expected %s to move; the plan has: %s%s"):format(name, told(), stays_because(name)), 2)
 end
 
 local function field(self, key, want)
@@ -350,7 +350,7 @@ local function expect_power(type, name, want)
         end
     end
     if have ~= want then
-        error(("expected %s%s of %s; there is: %s, %s"):format(want and "" or "no ", type, tostring(name),
+        error(("expected %s%s of %s; the plan has: %s, %s"):format(want and "" or "no ", type, tostring(name),
             #of > 0 and ("%s of %s"):format(type, table.concat(of, ", ")) or "no " .. type, told()), 3)
     end
 end
@@ -362,13 +362,13 @@ function expect.awake(name) expect_power("standby", name, false) end
 
 function expect.no_moves()
     answer(2)
-    if #moves() > 0 then error("expected no moves; there is: " .. told(), 2) end
+    if #moves() > 0 then error("expected no moves; the plan has: " .. told(), 2) end
 end
 
 function expect.moves(n)
     if math.type(n) ~= "integer" then error("expect.moves takes a number; of one VM: expect.move(name)", 2) end
     answer(2)
-    if #moves() ~= n then error(("expected %d moves; there is: %s%s"):format(n, told(), left_behind()), 2) end
+    if #moves() ~= n then error(("expected %d moves; the plan has: %s%s"):format(n, told(), left_behind()), 2) end
 end
 
 function expect.stays(name)
@@ -414,7 +414,7 @@ function expect.rejected(name, to, code)
     local pair = tostring(name or "the fleet") .. " on " .. tostring(to or "any host")
     if #codes == 0 and name ~= nil and not was_asked_about(name) then
         local why = current.body.reason:match("^not triggered.*") or "`sources`, `select` or `scope` leave it out"
-        error(("expected %s to be refused; nobody was asked about %s: %s"):format(pair, name, why), 2)
+        error(("expected %s to be refused; no refusal was recorded for %s: %s"):format(pair, name, why), 2)
     end
     if #codes == 0 then error(("expected %s to be refused; it is not"):format(pair), 2) end
     error(("expected %s to be refused for %s; it is for %s"):format(pair, code,
@@ -452,7 +452,7 @@ function expect.waits(name, approvers)
             end
         end
     end
-    error(("expected the move of %s to wait for approval; there is: %s"):format(name, told()), 2)
+    error(("expected the move of %s to wait for approval; the plan has: %s"):format(name, told()), 2)
 end
 
 -- It moves without waiting for anybody whom the policy names.
@@ -469,7 +469,7 @@ function expect.permitted(name)
             return
         end
     end
-    error(("expected a move of %s; there is: %s"):format(name, told()), 2)
+    error(("expected a move of %s; the plan has: %s"):format(name, told()), 2)
 end
 
 -- What `unplaceable` offers for a VM that finds no host: "shutdown" or "suspend".
@@ -482,7 +482,7 @@ function expect.offered(name, what)
         if offer == what then return end
         other = offer or other
     end
-    error(("expected %s of %s to be offered; there is: %s"):format(what, name, other or "nothing"), 2)
+    error(("expected %s of %s to be offered; the plan has: %s"):format(what, name, other or "nothing"), 2)
 end
 
 function expect.note(key, value)

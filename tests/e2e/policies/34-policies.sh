@@ -103,7 +103,7 @@ chmod 644 "$SIM_FOLDER"/*.lua
 check "what does not load is refused here" fails signed admin promote "$SIM_FOLDER/syntax.lua"
 check "what only fails with this fleet is taken" signed admin promote "$SIM_FOLDER/broken.lua"
 check "and makes way for the one before" wait_until 40 record gold_apart '.state == "broken" and .run.digest == .previous.digest and .run.failures == 0'
-check "which people are told" prints "does not run" skein policy list
+check "which people are told" prints "cannot run" skein policy list
 check "and the status, too" prints "does not run" skein status
 check "reverted" signed operator revert gold_apart --reason "it never ran"
 check "all is as before" wait_until 20 record gold_apart '.state == "ok" and .active.person == "operator" and .previous == null'

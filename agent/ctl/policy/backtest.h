@@ -1,0 +1,48 @@
+/* backtest.h - the parts of skein policy backtest: running the policies, and the report. */
+#ifndef SKEIN_AGENT_CTL_POLICY_BACKTEST_H
+#define SKEIN_AGENT_CTL_POLICY_BACKTEST_H
+
+#include "agent/ctl/policy/cmd_policy.h"
+#include "planner/trace/replay.h"
+
+struct backtest_options {
+    char **paths; /* of the policies */
+    int n_paths;
+    const char *trace, *svg;
+    bool planetlab, cloudsim, memory_counts, json, list_moves, has_seed;
+    uint64_t seed;
+    json_t *params; /* {NAME or POLICY.NAME: value}; owned */
+};
+
+struct backtest_policy {
+    const char *path;
+    char *source; /* owned, as are the next three */
+    size_t len;
+    json_t *manifest, *params;
+    char *params_text;
+    const char *name; /* within the manifest */
+    int errors;       /* evaluations that failed */
+    char last_error[sizeof((struct err *)NULL)->msg];
+};
+
+/* Begins as {.o = ...}. */
+struct backtest {
+    const struct backtest_options *o;
+    struct fork_server *stem;
+    struct backtest_policy *policies; /* the most urgent class first */
+    int n_policies;
+};
+
+void backtest_done(struct backtest *b);
+
+/* Read and check the policies, and give each its parameters. */
+int backtest_load(struct backtest *b, struct err *err);
+
+/* Replay the whole trace. A policy that fails loses that evaluation, as it does in an agent. */
+int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err *err);
+
+/* r was replayed with the policies, and idle without any move. */
+int backtest_report(const struct backtest *b, const struct trace *t, const struct replay *r,
+                    const struct replay *idle, struct err *err);
+
+#endif

@@ -1,0 +1,285 @@
+/* backtest_report.c - the results of a backtest, as text, JSON and a chart. */
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/resource.h>
+
+#include "agent/ctl/policy/backtest.h"
+#include "agent/ctl/show/text.h"
+#include "planner/trace/lr_mmt.h"
+#include "planner/trace/picture.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+static double share(double part, double whole)
+{
+    return whole > 0 ? 100 * part / whole : 0;
+}
+
+static const char *host_name(const struct replay *r, int host)
+{
+    struct replay_host h;
+    if (host < 0)
+        return NULL;
+    replay_host(r, host, &h);
+    return h.name;
+}
+
+static json_t *time_json(msec at)
+{
+    char text[TIME_TEXT_SIZE];
+    time_format(at, text);
+    return json_string(text);
+}
+
+/* The highest CPU demand on any host, and the mean over time of the busiest host's demand. */
+static json_t *busiest_host(const struct replay *r)
+{
+    int n, peak = 0;
+    double sum = 0;
+    const struct replay_row *rows = replay_rows(r, &n);
+    for (int i = 0; i < n; i++) {
+        sum += rows[i].busiest_pct;
+        peak = rows[i].busiest_pct > rows[peak].busiest_pct ? i : peak;
+    }
+    return json_pack("{s:s?, s:f, s:o, s:f}", "name", host_name(r, rows[peak].busiest),
+                     "peak_cpu_pct", rows[peak].busiest_pct, "at", time_json(rows[peak].at),
+                     "mean_cpu_pct", sum / MAX(n, 1));
+}
+
+static json_t *moves_json(const struct replay *r)
+{
+    int n;
+    const struct replay_move *moves = replay_moves(r, &n);
+    json_t *list = json_array();
+    for (int i = 0; i < n; i++)
+        json_array_append_new(list, json_pack("{s:o, s:s, s:s?, s:s, s:s?, s:f}", "at",
+                                              time_json(moves[i].at), "vm", moves[i].vm_name,
+                                              "from", host_name(r, moves[i].from), "to",
+                                              host_name(r, moves[i].to), "policy", moves[i].policy,
+                                              "gib", moves[i].mib / 1024));
+    return list;
+}
+
+static json_t *policies_json(const struct backtest *b, const struct replay *r)
+{
+    int n;
+    const struct replay_move *moves = replay_moves(r, &n);
+    json_t *list = json_array();
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        int count = 0, reversals = 0;
+        double mib = 0;
+        for (int i = 0; i < n; i++) {
+            if (moves[i].policy == NULL || strcmp(moves[i].policy, p->name) != 0)
+                continue;
+            count++;
+            reversals += moves[i].reverses;
+            mib += moves[i].mib;
+        }
+        json_array_append_new(list, json_pack("{s:s, s:i, s:f, s:i, s:i}", "name", p->name,
+                                              "migrations", count, "gib_moved", mib / 1024,
+                                              "pingpongs", reversals, "errors", p->errors));
+    }
+    return list;
+}
+
+static json_t *figures(const struct replay *r)
+{
+    const struct replay_totals *s = replay_totals(r);
+    double kwh = s->joules / 3.6e6, slatah = share(s->overloaded_s, s->active_s);
+    double pdm = share(s->unmet_moving, s->asked), slav = slatah / 100 * pdm / 100;
+    return json_pack("{s:f, s:I, s:f, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:f, s:f, s:f, s:o}",
+                     "kwh", kwh, "migrations", (json_int_t)s->migrations, "slatah_pct", slatah,
+                     "pdm_pct", pdm, "slav", slav, "esv", slav * kwh, "unmet_pct",
+                     share(s->unmet + s->unmet_moving, s->asked), "active_host_hours",
+                     s->active_s / 3600, "pingpongs", (json_int_t)s->pingpongs,
+                     "temperature_excursions", (json_int_t)s->excursions, "gib_moved",
+                     s->moved_mib / 1024, "overloaded_minutes", s->overloaded_s / 60,
+                     "overheated_minutes", s->overheated_s / 60, "busiest_host", busiest_host(r));
+}
+
+static double cpu_seconds(void)
+{
+    double sum = 0;
+    const int whose[] = {RUSAGE_SELF, RUSAGE_CHILDREN};
+    for (size_t i = 0; i < ARRAY_SIZE(whose); i++) {
+        struct rusage u;
+        getrusage(whose[i], &u);
+        sum += (double)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) +
+               (double)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1e6;
+    }
+    return sum;
+}
+
+static const struct measure {
+    const char *path, *title;
+    int decimals; /* negative: in scientific notation */
+} measures[] = {
+    {"migrations", "moves", 0},
+    {"gib_moved", "memory moved (GiB)", 0},
+    {"pingpongs", "moves reversed within a day", 0},
+    {"unmet_pct", "unmet CPU demand (%)", 3},
+    {"overloaded_minutes", "overloaded (host-minutes)", 0},
+    {"busiest_host.mean_cpu_pct", "busiest host, mean (% CPU)", 0},
+    {"busiest_host.peak_cpu_pct", "busiest host, peak (% CPU)", 0},
+    {"temperature_excursions", "times above maximum temperature", 0},
+    {"overheated_minutes", "overheated (host-minutes)", 0},
+    {"kwh", "energy (kWh)", 2},
+    {"active_host_hours", "hosts in use (host-hours)", 1},
+    {"slatah_pct", "SLATAH (% of time overloaded)", 2},
+    {"pdm_pct", "PDM (% lost to migrations)", 3},
+    {"esv", "ESV (energy x SLATAH x PDM)", -2},
+};
+
+static double value_at(const json_t *o, const char *path)
+{
+    return json_number_value(json_at(o, path));
+}
+
+/* results: the document of -o json. */
+static void print_measures(const json_t *results)
+{
+    const json_t *columns[] = {results, json_at(results, "lr_mmt"), json_at(results, "no_moves")};
+    printf("%-32s %12s%s %12s\n", "",
+           json_array_size(json_at(results, "policies")) > 1 ? "policies" : "policy",
+           columns[1] != NULL ? "   LR-MMT 1.2" : "", "no moves");
+    for (const struct measure *m = measures; m < measures + ARRAY_SIZE(measures); m++) {
+        printf("%-32s", m->title);
+        for (size_t i = 0; i < ARRAY_SIZE(columns); i++)
+            if (columns[i] != NULL)
+                printf(m->decimals < 0 ? " %12.*e" : " %12.*f", abs(m->decimals),
+                       value_at(columns[i], m->path));
+        printf("\n");
+    }
+    if (text_at(results, "busiest_host.name") != NULL)
+        printf("\nThe busiest host was %s, with a CPU demand of %.0f %% at %s.\n",
+               text_at(results, "busiest_host.name"),
+               value_at(results, "busiest_host.peak_cpu_pct"), text_at(results, "busiest_host.at"));
+}
+
+static void print_lists(const json_t *results)
+{
+    size_t i;
+    const json_t *one, *policies = json_at(results, "policies");
+    if (json_array_size(policies) > 1) {
+        printf("\n%-24s %8s %10s %9s\n", "POLICY", "MOVES", "GIB", "REVERSALS");
+        json_array_foreach(policies, i, one)
+        {
+            printf("%-24s %8.0f %10.0f %9.0f\n", text_at(one, "name"), value_at(one, "migrations"),
+                   value_at(one, "gib_moved"), value_at(one, "pingpongs"));
+        }
+    }
+    json_array_foreach(json_at(results, "moves"), i, one)
+    {
+        printf("%s%s  %s  %s -> %s  (%g GiB, %s)\n", i == 0 ? "\n" : "", text_at(one, "at"),
+               text_at(one, "vm"), text_or(one, "from", "-"), text_at(one, "to"),
+               value_at(one, "gib"), text_or(one, "policy", "-"));
+    }
+}
+
+static void print_ratios(const json_t *with, const json_t *other)
+{
+    static const char *const what[][2] = {
+        {"kwh", "energy"}, {"migrations", "moves"}, {"esv", "ESV"}, {"unmet_pct", "unmet demand"}};
+    printf("\nRatio of the policy to LR-MMT:");
+    for (size_t i = 0; i < ARRAY_SIZE(what); i++) {
+        double whole = json_number_value(json_object_get(other, what[i][0]));
+        printf("%s %s ", i > 0 ? "," : "", what[i][1]);
+        if (whole > 0)
+            printf("%.3f", json_number_value(json_object_get(with, what[i][0])) / whole);
+        else
+            printf("-");
+    }
+    printf("\n");
+}
+
+static void print_text(const struct trace *t, const json_t *results)
+{
+    printf("%s: %d hosts, %d VMs, %d samples\n", text_or(results, "day", "?"), t->n_hosts, t->n_vms,
+           t->n_samples);
+    print_measures(results);
+    if (json_at(results, "lr_mmt") != NULL) {
+        print_ratios(results, json_at(results, "lr_mmt"));
+        printf("CloudSim removes a VM that is idle in two samples in a row: %.0f of %d VMs on this "
+               "day.\n",
+               value_at(results, "vms_ended"), t->n_vms);
+    }
+    print_lists(results);
+}
+
+static int write_picture(const char *path, const char *title, const struct replay *r,
+                         struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    FILE *to = open_memstream(&text, &len);
+    int n;
+    if (to == NULL)
+        abort();
+    const struct replay_row *rows = replay_rows(r, &n);
+    picture_write(to, title, rows, n);
+    fclose(to);
+    return file_write(path, text, len, FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+}
+
+/* The figures of the published heuristic on the same day. */
+static int live_lr_mmt(const struct trace *t, json_t **ret, struct err *err)
+{
+    _cleanup_(replay_freep) struct replay *r = NULL;
+    int rc = replay_new(t, &r, err);
+    if (rc < 0)
+        return rc;
+    lr_mmt_live(t, r);
+    *ret = figures(r);
+    return 0;
+}
+
+/* Returns the number of failed evaluations. */
+static int warn_of_errors(const struct backtest *b)
+{
+    int errors = 0;
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        errors += p->errors;
+        if (p->errors > 0)
+            fprintf(stderr, "warning: the policy %s failed %d times; the last error was: %s\n",
+                    p->name, p->errors, p->last_error);
+    }
+    return errors;
+}
+
+int backtest_report(const struct backtest *b, const struct trace *t, const struct replay *r,
+                    const struct replay *idle, struct err *err)
+{
+    const struct backtest_options *o = b->o;
+    _cleanup_(freep) char *copy = xstrdup(o->trace);
+    char *day = basename(copy);
+    text_tidy(day);
+    _cleanup_json_ json_t *results = figures(r), *lr_mmt = NULL;
+    _cleanup_(freep) char *title =
+        xasprintf("%s%s over %s: %.2f kWh, %ld moves", b->policies[0].name,
+                  b->n_policies > 1 ? " and others" : "", day, value_at(results, "kwh"),
+                  replay_totals(r)->migrations);
+    int rc = o->svg != NULL ? write_picture(o->svg, title, r, err) : 0;
+    if (rc == 0 && o->cloudsim)
+        rc = live_lr_mmt(t, &lr_mmt, err);
+    if (rc < 0)
+        return rc;
+    if (o->cloudsim)
+        json_object_update_new(results, json_pack("{s:O, s:I}", "lr_mmt", lr_mmt, "vms_ended",
+                                                  (json_int_t)replay_totals(r)->vms_gone));
+    if (o->list_moves)
+        json_object_set_new(results, "moves", moves_json(r));
+    json_object_update_new(results,
+                           json_pack("{s:s, s:i, s:i, s:f, s:i, s:o, s:o}", "day", day, "hosts",
+                                     t->n_hosts, "vms", t->n_vms, "cpu_seconds", cpu_seconds(),
+                                     "policy_errors", warn_of_errors(b), "no_moves", figures(idle),
+                                     "policies", policies_json(b, r)));
+    if (o->json) {
+        _cleanup_(freep) char *text =
+            json_dumps(results, JSON_COMPACT | JSON_SORT_KEYS | JSON_REAL_PRECISION(6));
+        puts(text);
+        return 0;
+    }
+    text_tidy_json(&results);
+    print_text(t, results);
+    return 0;
+}

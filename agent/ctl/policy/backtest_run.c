@@ -1,0 +1,199 @@
+/* backtest_run.c - several policies in control of a replay. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/policy/backtest.h"
+#include "agent/ctl/show/text.h"
+#include "planner/worker/fork_server.h"
+#include "planner/worker/worker.h"
+#include "proto/canon.h"
+
+#define RUN_MS 600000 /* of one evaluation: a busy machine shall not cut a search short */
+
+void backtest_done(struct backtest *b)
+{
+    for (struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        free(p->source);
+        free(p->params_text);
+        json_decref(p->manifest);
+        json_decref(p->params);
+    }
+    free(b->policies);
+    fork_server_free(b->stem);
+}
+
+/* ---- loading ---- */
+
+static struct worker_request request_for(const struct backtest *b, const struct backtest_policy *p,
+                                         enum worker_task task)
+{
+    return (struct worker_request){.stem = b->stem,
+                                   .task = task,
+                                   .power = true,
+                                   .limits = {.run_ms = RUN_MS},
+                                   .policy = p->source,
+                                   .policy_len = p->len,
+                                   .policy_name = p->path,
+                                   .params = p->params_text,
+                                   .has_seed = b->o->has_seed,
+                                   .seed = b->o->seed};
+}
+
+static int check(const struct backtest *b, struct backtest_policy *p, struct err *err)
+{
+    struct worker_request req = request_for(b, p, WORKER_CHECK);
+    _cleanup_(worker_result_done) struct worker_result checked = {0};
+    int rc = worker_run(&req, &checked, err);
+    if (rc == 0 && p->manifest == NULL) {
+        p->manifest = json_incref(checked.manifest);
+        p->name = text_or(p->manifest, "name", "?");
+    }
+    return rc;
+}
+
+/* A single policy gets every unqualified parameter, so that its own check names a misspelt one. */
+static int give_param(struct backtest *b, const char *key, json_t *value, struct err *err)
+{
+    const char *dot = strchr(key, '.'), *name = dot != NULL ? dot + 1 : key;
+    bool taken = false;
+    for (struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        bool declares = json_object_get(json_object_get(p->manifest, "parameters"), name) != NULL;
+        bool named = dot != NULL && strlen(p->name) == (size_t)(dot - key) &&
+                     strncmp(p->name, key, strlen(p->name)) == 0;
+        if (!named && (dot != NULL || (!declares && b->n_policies > 1)))
+            continue;
+        if (named || json_object_get(p->params, name) == NULL)
+            json_object_set(p->params, name, value);
+        taken = true;
+    }
+    if (taken)
+        return 0;
+    return err_set(err, ERR_INVALID, "--param %.64s: none of the given policies has %s", key,
+                   dot != NULL ? "this name"
+                               : "this parameter; skein policy check FILE lists them");
+}
+
+static size_t rank_of(const struct backtest_policy *p)
+{
+    static const char *const first[] = {"safety", "drain", "thermal", "user"};
+    size_t rank = 0;
+    while (rank < ARRAY_SIZE(first) && strcmp(first[rank], text_or(p->manifest, "class", "")) != 0)
+        rank++;
+    return rank;
+}
+
+/* The order on the command line does not change the result. */
+static int by_urgency(const void *a, const void *b)
+{
+    const struct backtest_policy *p = a, *q = b;
+    return rank_of(p) != rank_of(q) ? (int)rank_of(p) - (int)rank_of(q) : strcmp(p->name, q->name);
+}
+
+static int add_policy(struct backtest *b, const char *path, struct err *err)
+{
+    struct backtest_policy *p = &b->policies[b->n_policies++];
+    *p = (struct backtest_policy){.path = path, .params = json_object()};
+    int rc = policy_source_read(path, &p->source, &p->len, err);
+    if (rc == 0)
+        rc = check(b, p, err);
+    for (const struct backtest_policy *other = b->policies; rc == 0 && other < p; other++)
+        if (strcmp(other->name, p->name) == 0)
+            rc = err_set(err, ERR_EXISTS,
+                         "%s and %s both declare the policy name \"%s\"; run two versions in "
+                         "separate backtests",
+                         other->path, path, p->name);
+    return rc;
+}
+
+int backtest_load(struct backtest *b, struct err *err)
+{
+    const char *key;
+    json_t *value;
+    int rc = 0;
+    b->stem = fork_server_new();
+    b->policies = xcalloc((size_t)b->o->n_paths, sizeof *b->policies);
+    for (int i = 0; i < b->o->n_paths && rc == 0; i++)
+        rc = add_policy(b, b->o->paths[i], err);
+    json_object_foreach(b->o->params, key, value)
+    {
+        if (rc == 0)
+            rc = give_param(b, key, value, err);
+    }
+    for (struct backtest_policy *p = b->policies; rc == 0 && p < b->policies + b->n_policies; p++)
+        if (json_object_size(p->params) > 0 &&
+            (rc = canon_dump(p->params, &p->params_text, NULL, err)) == 0)
+            rc = check(b, p, err);
+    if (rc == 0)
+        qsort(b->policies, (size_t)b->n_policies, sizeof *b->policies, by_urgency);
+    return rc;
+}
+
+/* ---- running ---- */
+
+/* As the leader does, put each policy that may guard into the snapshot, with its parameters. */
+static void add_guards(const struct backtest *b, struct replay *r)
+{
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        if (b->n_policies == 1 || strstr(p->source, "guards") == NULL)
+            continue;
+        replay_put_named(r, "guards",
+                         json_pack("{s:s, s:s%}", "name", p->name, "source", p->source, p->len));
+        if (json_object_size(p->params) > 0)
+            replay_put_named(r, "policies",
+                             json_pack("{s:s, s:O}", "name", p->name, "params", p->params));
+    }
+}
+
+/* Returns 1 if a plan has begun. */
+static int decide(const struct backtest *b, struct backtest_policy *p, struct replay *r,
+                  const char *snapshot, size_t len, struct err *err)
+{
+    struct worker_request req = request_for(b, p, WORKER_PLAN);
+    req.snapshot = snapshot;
+    req.snapshot_len = len;
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
+    int rc = worker_run(&req, &result, err);
+    if (rc == -ERR_POLICY) {
+        p->errors++;
+        snprintf(p->last_error, sizeof p->last_error, "%s", err->msg);
+        return 0;
+    }
+    if (rc == 0)
+        rc = plan_doc_from_json(result.body, &plan, err);
+    return rc < 0 ? rc : replay_begin(r, plan);
+}
+
+/* Each policy sees the migrations that the policies before it have begun. */
+static int decide_all(struct backtest *b, struct replay *r, struct err *err)
+{
+    _cleanup_(freep) char *snapshot = NULL;
+    size_t len = 0;
+    for (struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        if (replay_runs_plan_of(r, p->name))
+            continue;
+        int rc = snapshot == NULL ? replay_snapshot(r, &snapshot, &len, err) : 0;
+        if (rc < 0 || (rc = decide(b, p, r, snapshot, len, err)) < 0)
+            return rc;
+        if (rc > 0)
+            free(TAKE_PTR(snapshot));
+    }
+    return 0;
+}
+
+int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err *err)
+{
+    bool shows = isatty(STDERR_FILENO);
+    add_guards(b, r);
+    for (int i = 0; !replay_ended(r); i++) {
+        int rc = decide_all(b, r, err);
+        if (rc < 0)
+            return rc;
+        replay_advance(r);
+        if (shows)
+            fprintf(stderr, "\r%d of %d samples, %ld moves%s", i + 1, n_samples,
+                    replay_totals(r)->migrations, replay_ended(r) ? "\n" : "");
+    }
+    return 0;
+}

@@ -1,0 +1,241 @@
+/* replay_plans.c - plans carried out side by side, each one step after step. */
+#include <string.h>
+
+#include "planner/trace/planetlab_model.h"
+#include "planner/trace/replay_parts.h"
+#include "proto/canon.h"
+
+#define DAY 86400000
+
+static const char *mover_text(const struct replay *r, int mover, const char *key)
+{
+    return json_string_value(json_object_get(json_array_get(r->movers, (size_t)mover), key));
+}
+
+static int mover_of(struct replay *r, const char *policy, const char *class)
+{
+    _cleanup_json_ json_t *mover = json_pack("{s:s?, s:s?}", "policy", policy, "class", class);
+    size_t i = 0;
+    while (i < json_array_size(r->movers) && !json_equal(json_array_get(r->movers, i), mover))
+        i++;
+    if (i == json_array_size(r->movers))
+        json_array_append(r->movers, mover);
+    return (int)i;
+}
+
+bool replay_runs_plan_of(const struct replay *r, const char *policy)
+{
+    for (size_t i = 0; i < r->n_acts; i++) {
+        const char *name = mover_text(r, r->acts[i].mover, "policy");
+        if (name != NULL && strcmp(name, policy) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* ---- one action ---- */
+
+static bool act_new(const struct replay *r, const struct plan_action *a, int mover,
+                    struct fleet_act *ret)
+{
+    *ret = (struct fleet_act){
+        .type = a->type, .mover = mover, .step = a->step, .vm = -1, .from = -1, .ends = -1};
+    if (a->type == PLAN_STANDBY || a->type == PLAN_WAKE) {
+        ret->to = fleet_host_named(r, a->host);
+        ret->takes = a->type == PLAN_WAKE && ret->to >= 0 ? r->hosts[ret->to].wake_ms : 0;
+        return ret->to >= 0;
+    }
+    ret->vm = fleet_vm_named(r, a->uuid, a->vm);
+    ret->from = fleet_host_named(r, a->from);
+    ret->to = fleet_host_named(r, a->to);
+    ret->takes = MAX(a->estimate.ms, (msec)1);
+    return a->type == PLAN_MIGRATE && ret->vm >= 0 && ret->to >= 0;
+}
+
+/* Memory of the VMs that run on the host or are on their way to it. */
+static double committed_mib(const struct replay *r, int host)
+{
+    const milli *used =
+        &r->t->used[(size_t)MIN(r->sample, r->t->n_samples - 1) * (size_t)r->t->n_vms];
+    double sum = 0;
+    for (int v = 0; v < r->t->n_vms; v++)
+        sum += r->vms[v].host == host && used[v] != QUANTITY_UNKNOWN ? r->vms[v].memory_mib : 0;
+    for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
+        sum +=
+            a->type == PLAN_MIGRATE && a->ends >= 0 && a->to == host ? r->vms[a->vm].memory_mib : 0;
+    return sum;
+}
+
+/* The agents' own check before an action. Only another plan can have made it fail. */
+static bool is_admitted(const struct replay *r, const struct fleet_act *a)
+{
+    const struct fleet_host *to = &r->hosts[a->to];
+    if (!r->overlapped || a->type == PLAN_WAKE)
+        return true;
+    if (a->type == PLAN_STANDBY)
+        return committed_mib(r, a->to) == 0;
+    const struct fleet_vm *vm = &r->vms[a->vm];
+    return !vm->moving && vm->host == a->from && to->power == FLEET_ON &&
+           committed_mib(r, a->to) + vm->memory_mib <= to->capacity_mib;
+}
+
+static void act_begin(struct replay *r, struct fleet_act *a)
+{
+    if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
+        a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
+    a->ends = r->now + a->takes;
+    if (a->type == PLAN_STANDBY)
+        r->hosts[a->to].power = FLEET_STANDBY;
+    else if (a->type == PLAN_WAKE)
+        r->hosts[a->to].power = FLEET_WAKING;
+    else
+        r->vms[a->vm].moving = true;
+}
+
+static void vm_arrived(struct replay *r, const struct fleet_act *a)
+{
+    int v = a->vm, to = a->to;
+    struct fleet_vm *vm = &r->vms[v];
+    ARRAY_RESERVE(r->log, r->cap_log, r->n_log + 1);
+    bool back = to == vm->left && r->now - vm->last_move < DAY;
+    const char *name = json_string_value(json_object_get(vm->doc, "name"));
+    r->log[r->n_log++] = (struct replay_move){.at = r->now,
+                                              .vm = v,
+                                              .from = vm->host,
+                                              .to = to,
+                                              .vm_name = name != NULL ? name : fleet_vm_id(r, v),
+                                              .policy = mover_text(r, a->mover, "policy"),
+                                              .mib = vm->memory_mib,
+                                              .reverses = back,
+                                              .mover = a->mover};
+    if (vm->host >= 0)
+        r->hosts[vm->host].used_mib -= vm->used_mib;
+    r->hosts[to].used_mib += vm->used_mib;
+    r->totals.moved_mib += vm->memory_mib;
+    r->totals.pingpongs += back;
+    r->totals.migrations++;
+    vm->moves_24h =
+        vm->last_move != QUANTITY_UNKNOWN && r->now - vm->last_move < DAY ? vm->moves_24h + 1 : 1;
+    vm->left = vm->host;
+    vm->host = to;
+    vm->last_move = r->now;
+    vm->moving = false;
+    r->moves++;
+}
+
+static void act_end(struct replay *r, const struct fleet_act *a)
+{
+    if (a->type == PLAN_WAKE)
+        r->hosts[a->to].power = FLEET_ON;
+    else if (a->type == PLAN_MIGRATE)
+        vm_arrived(r, a);
+}
+
+/* ---- plans ---- */
+
+/* Actions that have begun run to their end. */
+static void cancel_plan(struct replay *r, int mover)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->n_acts; i++)
+        if (r->acts[i].mover != mover || r->acts[i].ends >= 0)
+            r->acts[kept++] = r->acts[i];
+    r->n_acts = kept;
+}
+
+/* Steps are barriers: the next one's actions begin when the step before has ended. */
+static void begin_next_step(struct replay *r, int mover)
+{
+    int step = -1;
+    bool refused = false;
+    for (size_t i = 0; i < r->n_acts; i++) {
+        if (r->acts[i].mover == mover && r->acts[i].ends >= 0)
+            return;
+        if (r->acts[i].mover == mover && step < 0)
+            step = r->acts[i].step;
+    }
+    for (struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++) {
+        if (a->mover != mover || a->step != step)
+            continue;
+        if (is_admitted(r, a))
+            act_begin(r, a);
+        else
+            refused = true;
+    }
+    if (refused)
+        cancel_plan(r, mover);
+}
+
+void fleet_end_due(struct replay *r)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->n_acts; i++) {
+        struct fleet_act a = r->acts[i];
+        if (a.ends >= 0 && a.ends <= r->now)
+            act_end(r, &a);
+        else
+            r->acts[kept++] = a;
+    }
+    r->n_acts = kept;
+    for (size_t mover = 0; mover < json_array_size(r->movers); mover++)
+        begin_next_step(r, (int)mover);
+}
+
+static bool optimises(const struct replay *r, int mover)
+{
+    const char *class = mover_text(r, mover, "class");
+    return class == NULL || strcmp(class, "optimise") == 0;
+}
+
+static bool contradicts(const struct fleet_act *a, const struct fleet_act *b)
+{
+    if (a->type == PLAN_MIGRATE && b->type == PLAN_MIGRATE)
+        return a->vm == b->vm || a->from == b->to || a->to == b->from;
+    return a->type == b->type && a->to == b->to;
+}
+
+/* A plan under way that contradicts these actions, or -1. */
+static int find_rival(const struct replay *r, const struct fleet_act *acts, size_t n,
+                      bool cancellable)
+{
+    for (const struct fleet_act *a = r->acts; a < r->acts + r->n_acts; a++)
+        for (size_t i = 0; i < n; i++)
+            if (contradicts(a, &acts[i]) &&
+                (!cancellable || (a->ends < 0 && optimises(r, a->mover))))
+                return a->mover;
+    return -1;
+}
+
+bool replay_begin(struct replay *r, const struct plan_doc *plan)
+{
+    int mover = mover_of(r, plan->policy_name, plan->class);
+    _cleanup_(freep) struct fleet_act *acts = xcalloc((size_t)plan->n_actions + 1, sizeof *acts);
+    size_t n = 0;
+    for (int i = 0; i < plan->n_actions; i++)
+        n += act_new(r, &plan->actions[i], mover, &acts[n]);
+    if (n == 0 || (optimises(r, mover) && find_rival(r, acts, n, false) >= 0))
+        return false;
+    for (int rival; (rival = find_rival(r, acts, n, true)) >= 0;)
+        cancel_plan(r, rival);
+    r->overlapped = replay_busy(r);
+    r->acts = xrealloc(r->acts, r->n_acts + n, sizeof *r->acts);
+    memcpy(r->acts + r->n_acts, acts, n * sizeof *acts);
+    r->n_acts += n;
+    begin_next_step(r, mover);
+    return true;
+}
+
+void replay_begin_moves(struct replay *r, const struct replay_move *moves, size_t n)
+{
+    REQUIRE(r->t->cloudsim && !replay_busy(r));
+    int mover = mover_of(r, NULL, NULL);
+    r->acts = xrealloc(r->acts, n + 1, sizeof *r->acts);
+    for (size_t i = 0; i < n; i++)
+        r->acts[r->n_acts++] = (struct fleet_act){.type = PLAN_MIGRATE,
+                                                  .mover = mover,
+                                                  .vm = moves[i].vm,
+                                                  .from = -1,
+                                                  .to = moves[i].to,
+                                                  .ends = -1};
+    begin_next_step(r, mover);
+}
