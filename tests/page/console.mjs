@@ -32,18 +32,18 @@ await run({
     await page.waitForSelector('#why a[href^="#/plan/"]')
     await looks(page, 'fleet')
     await page.click('text=Review the plan')
-    await shows(page, '#digest', 'the same')
+    await shows(page, '#digest', 'verified by this browser')
     await looks(page, 'plan')
     await sign(page, 'approve', 'succeeded')
-    await shows(page, '.steps', 'the guest paused for')
+    await shows(page, '.steps', '; downtime')
     say(true, 'approved, and moved')
     const plan = hashOf(page)
     await page.locator('.steps strong a').first().click()
-    await shows(page, 'main', /Skein moved it here from hv2.*would take it now.*succeeded/)
+    await shows(page, 'main', /Skein migrated this VM from hv2.*can run this VM now.*succeeded/)
     await looks(page, 'vm')
     await go(page, plan)
     quiet(page)
-    await shows(await open(chosen('APPROVER')), 'main', 'has been used')
+    await shows(await open(chosen('APPROVER')), 'main', 'has already been used')
     say(true, 'the address lets nobody in twice')
   },
   /** A refusal is said; who may ask for the way back gets a plan, which is rejected. */
@@ -62,7 +62,7 @@ await run({
   /** A host is drained, whose moves do not end; the plan is paused, resumed and cancelled during a freeze. */
   async work() {
     await go(operator, `#/host/${chosen('DRAINED')}`)
-    await shows(operator, 'main', 'Drain it')
+    await shows(operator, 'main', 'Drain host')
     await looks(operator, 'host')
     await operator.click('button.drain')
     await shows(operator, '#said', 'accepted')
@@ -85,7 +85,7 @@ await run({
     say(true, 'drained, approved, frozen, paused, resumed, cancelled, unfrozen, restored')
   },
   async others() {
-    for (const [name, text] of [['plans', 'succeeded'], ['policies', /thermal_relief.*In shadow.*would do/], ['history', /Hottest processor.*highest.*\d+ moves?/]]) {
+    for (const [name, text] of [['plans', 'succeeded'], ['policies', /thermal_relief.*Not automatic.*In shadow.*would do/], ['history', /Highest CPU temperature.*highest.*\d+ moves?/]]) {
       await operator.click(`#nav a[href="#/${name}"]`)
       await shows(operator, 'main', text)
       await looks(operator, name)

@@ -39,7 +39,7 @@ const PATIENCE = 30_000 // a host without power closes no connection
 
 /** @returns {never} */
 function unreachable() {
-  throw new Refused(0, 'UNREACHABLE', 'The agent does not answer. Is it running, and is this machine still connected?')
+  throw new Refused(0, 'UNREACHABLE', 'The agent is not responding. Check that the agent is running and that this machine is connected.')
 }
 
 let ahead = 0 // of this machine's clock, before the agent's

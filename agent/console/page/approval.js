@@ -8,7 +8,7 @@ const LIFETIMES = [{ label: '1 hour', ms: HOUR }, { label: '12 hours', ms: 12 * 
 /** Moves that have not begun when the approval ends are cancelled: twice the expected time is offered. @param {number} makespan */
 function lifetimes(makespan) {
   const enough = LIFETIMES.find(({ ms }) => ms >= 2 * makespan) ?? LIFETIMES.at(-1)
-  return h('label', {}, 'Counts for ', h('select', { name: 'lifetime' }, LIFETIMES.map((one) => h('option', { value: one.ms, selected: one === enough }, one.label))))
+  return h('label', {}, 'Valid for ', h('select', { name: 'lifetime' }, LIFETIMES.map((one) => h('option', { value: one.ms, selected: one === enough }, one.label))))
 }
 
 /** @param {import('./types.js').Plan} plan @param {import('./types.js').View} view @param {import('./dom.js').Child} reject its button */
@@ -23,7 +23,7 @@ export function approval(plan, view, reject) {
       Number(form.get('lifetime') ?? HOUR))
   }
   return h('form', { submit },
-    h('label', {}, wanted ? `Ticket, like ${wanted} ` : 'Ticket, if any ', h('input', { name: 'ticket', size: 12, required: Boolean(wanted), autocomplete: 'off' })),
+    h('label', {}, wanted ? `Ticket (must match ${wanted}) ` : 'Ticket (optional) ', h('input', { name: 'ticket', size: 12, required: Boolean(wanted), autocomplete: 'off' })),
     view.session.signs === 'passkey' && lifetimes(plan.body.predicted?.makespan_ms ?? 0),
     h('p', {}, h('button', { id: `approve-${plan.id}`, class: 'approve' }, 'Approve'), reject))
 }

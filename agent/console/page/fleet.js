@@ -3,7 +3,7 @@ import { vmNames } from './api.js'
 import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
-import { actionsOf, keeps, levelOf, measures, shadeOf, speaks, stateOf } from './measures.js'
+import { actionsOf, isDown, keeps, levelOf, measures, shadeOf, speaks, stateOf } from './measures.js'
 import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm @typedef {import('./types.js').View} View */
@@ -64,7 +64,7 @@ function byRack(tiles) {
 function look(host, measure) {
   const level = levelOf(host, measure)
   const shade = level === null ? '' : ` shade${shadeOf(level)}`
-  return `host${shade}${stateOf(host) === 'up' ? '' : ' off'}`
+  return `host${shade}${stateOf(host) === 'up' ? '' : ' off'}${isDown(host) ? ' down' : ''}`
 }
 
 /** A host by its VMs' names, those of interest first. @param {Tile} tile @param {Measure} measure @param {Set<string>} moving */
@@ -77,9 +77,9 @@ function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
   return h('li', { class: look(host, measure), id: `host-${host.name}` },
     h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && measure.text(host))),
     h('p', { class: 'rest' }, speaks(host) && others.map((one) => `${one === measures.cpu || one === measures.memory ? `${one.label} ` : ''}${one.text(host)}`).join(' · ')),
-    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', leave > 0 && badge(`${leave} to leave`), ' ', arrive > 0 && badge(`${arrive} to come`)),
+    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
     h('ul', { class: 'vms' }, first.map((vm) => h('li', { class: kind(vm) }, vmLink(vm.name, vm.uuid),
-      kind(vm) !== '' && h('span', { class: 'hidden' }, moving.has(vm.uuid) ? ' is to move' : keeps(vm) ? ' cannot move' : ` is ${vm.state}`))),
+      kind(vm) !== '' && h('span', { class: 'hidden' }, moving.has(vm.uuid) ? ' has a migration planned' : keeps(vm) ? ' cannot move' : ` is ${vm.state}`))),
     all > first.length && h('li', { class: 'more' }, count(all - first.length, first.length > 0 ? 'more VM' : 'VM'))))
 }
 
@@ -105,8 +105,8 @@ function summary(fleet, tiles) {
   }
   const watts = sum((host) => host.power?.watts)
   return figures([
-    ['Processors in use', percent(share(sum((host) => host.cpu?.used_cores), sum((host) => host.cpu?.cores)))],
-    ['Memory in use', percent(share(sum((host) => host.memory?.used_mib), sum((host) => host.memory?.total_mib)))],
+    ['CPU usage', percent(share(sum((host) => host.cpu?.used_cores), sum((host) => host.cpu?.cores)))],
+    ['Memory usage', percent(share(sum((host) => host.memory?.used_mib), sum((host) => host.memory?.total_mib)))],
     ['Power', watts !== null && watts >= 1000 ? quantity(watts / 1000, 'kW') : quantity(watts && Math.round(watts), 'W')],
     ['Busiest', top(measures.cpu, measures.cpu.level)],
     ['Hottest', top(measures.heat, (host) => host.temperature?.cpu_celsius)],
@@ -132,7 +132,7 @@ function openPlan(plan) {
   return h('li', { id: `plan-${plan.id}` },
     h('div', {}, badge(plan.state), ' ', h('strong', {}, plan.body.reason || plan.body.class),
       h('p', { class: 'small' }, what.join(', '), actions.length > 3 && ` and ${actions.length - 3} more`, !waits && ` · ${done} of ${actions.length} done`)),
-    h('span', { class: waits ? 'button approve' : 'button' }, planLink(plan.id, waits ? 'Review the plan' : 'Follow it')))
+    h('span', { class: waits ? 'button approve' : 'button' }, planLink(plan.id, waits ? 'Review the plan' : 'Show progress')))
 }
 
 let wanted = '' // what was typed into the search
@@ -150,9 +150,9 @@ async function found({ fleet }) {
 
 /** What the tiles' signs mean. @param {Tile[]} tiles */
 function signs(tiles) {
-  if (tiles.length <= FEW) return ['→ is to move']
+  if (tiles.length <= FEW) return ['→ migration planned']
   const perDot = tiles.length > MANY ? vmsPerDot(tiles) : 1
-  return ['↑ to leave, ↓ to come', `▪ ${perDot === 1 ? 'one VM' : count(perDot, 'VM')}`, ...(tiles.length > MANY ? [`figures on the ${FIGURED} highest`] : [])]
+  return ['↑ outgoing, ↓ incoming', `▪ ${perDot === 1 ? 'one VM' : count(perDot, 'VM')}`, ...(tiles.length > MANY ? [`values shown for the top ${FIGURED} hosts`] : [])]
 }
 
 /** @param {View} view @param {Measure} measure @param {Tile[]} tiles */
@@ -165,15 +165,16 @@ function choices(view, measure, tiles) {
   return h('div', { class: 'choices' },
     h('nav', { class: 'tabs', 'aria-label': 'Colour by' }, h('span', { class: 'small' }, 'Colour by'),
       Object.entries(measures).map(([name, one]) => h('a', { href: `#/fleet/${name}`, 'aria-current': one === measure && 'true' }, one.label))),
-    h('p', { class: 'small legend' }, h('span', {}, 'calm ', h('span', { class: 'scale' }), ' at its limit'), h('span', {}, '⚑ cannot move'),
+    h('p', { class: 'small legend' }, h('span', {}, 'low ', h('span', { class: 'scale' }), ' at limit'), h('span', {}, '⚑ cannot move'),
       signs(tiles).map((sign) => h('span', {}, sign))),
     h('input', { type: 'search', id: 'find', 'aria-label': 'Find a host or VM', placeholder: 'Find a host or VM', value: wanted, input }))
 }
 
-/** Unless people have chosen, heat counts while a plan is about it. @param {View} view */
+/** Unless people have chosen, heat counts while a host is too hot or a plan is about it. @param {View} view */
 function measureOf({ argument, fleet }) {
   const chosen = Object.entries(measures).find(([name]) => name === argument)?.[1]
-  return chosen ?? (fleet.open.some((plan) => plan.body.class === 'thermal') ? measures.heat : measures.cpu)
+  const hot = fleet.open.some((plan) => plan.body.class === 'thermal') || fleet.status.health.some((one) => one.code.startsWith('SKEIN_HOT_'))
+  return chosen ?? (hot ? measures.heat : measures.cpu)
 }
 
 /** @param {View} view */

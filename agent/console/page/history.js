@@ -22,12 +22,12 @@ const SPANS = [{ hours: 1, label: 'Hour' }, { hours: 24, label: 'Day' }, { hours
 
 /** key: of /v1/history; minutes: the same in a snapshot's last hour, host by host. */
 const LINES = [
-  { key: 'cpu_percent', label: 'Processors in use, whole fleet', unit: '%' },
-  { key: 'busiest_percent', minutes: 'cpu.util', label: 'Processors in use, busiest host', unit: '%' },
-  { key: 'cpu_celsius', minutes: 'temp.cpu', label: 'Hottest processor', unit: '°C' },
-  { key: 'inlet_celsius', minutes: 'temp.inlet', label: 'Warmest inlet air', unit: '°C' },
+  { key: 'cpu_percent', label: 'CPU usage, whole fleet', unit: '%' },
+  { key: 'busiest_percent', minutes: 'cpu.util', label: 'CPU usage, busiest host', unit: '%' },
+  { key: 'cpu_celsius', minutes: 'temp.cpu', label: 'Highest CPU temperature', unit: '°C' },
+  { key: 'inlet_celsius', minutes: 'temp.inlet', label: 'Highest inlet temperature', unit: '°C' },
   { key: 'watts', minutes: 'power.watts', label: 'Power, whole fleet', unit: 'W' },
-  { key: 'asleep', label: 'Hosts asleep', unit: '' },
+  { key: 'asleep', label: 'Hosts in standby', unit: '' },
 ]
 
 /** Where nothing is recorded, the planner still has every host's last hour. @param {Minutes} minutes @param {number} until @returns {Point[]} */
@@ -93,7 +93,7 @@ function movesChart(plans, span) {
   const all = movesWithin(plans, span.from, span.until)
   /** @param {string} kind @param {number} i @param {number} n */
   const bar = (kind, i, n) => s('rect', { class: kind, x: (i * WIDTH) / BARS, width: WIDTH / BARS - 4, y: HEIGHT * (1 - n / top), height: (HEIGHT * n) / top })
-  return chart('Moves', `${all.done} done · ${all.failed} failed`, String(top), span,
+  return chart('Migrations', `${all.done} done · ${all.failed} failed`, String(top), span,
     bars.flatMap(({ done, failed }, i) => [bar('failed', i, done + failed), bar('done', i, done)]))
 }
 
@@ -110,10 +110,10 @@ function calendar(plans) {
       h('div', {}, day(n).toLocaleDateString(undefined, n === 0 || day(n).getDate() === 1 ? { month: 'short', day: 'numeric' } : { day: 'numeric' })),
       done > 0 && h('b', {}, count(done, 'move')), failed > 0 && h('b', {}, `${failed} failed`)])
   }
-  return card('Moves and failures, day by day', h('table', { class: 'calendar' },
+  return card('Migrations and failures per day', h('table', { class: 'calendar' },
     h('thead', {}, h('tr', {}, week.map((n) => h('th', { scope: 'col' }, day(n).toLocaleDateString(undefined, { weekday: 'short' }))))),
     h('tbody', {}, Array.from({ length: WEEKS }, (_, row) => h('tr', {}, week.map((n) => cell(7 * row + n)))))),
-  h('p', { class: 'small' }, `Of the last ${PLANS} plans.`))
+  h('p', { class: 'small' }, `Based on the last ${PLANS} plans.`))
 }
 
 /** @param {import('./types.js').View} view */
@@ -127,11 +127,11 @@ export async function historyPage({ argument }) {
   const points = minutes ? pointsOf(minutes, span.until) : recorded.points
   const lines = LINES.map((line) => lineChart(line, points, span))
   return [
-    h('h1', {}, 'Over time'),
-    h('nav', { class: 'tabs', 'aria-label': 'Span of time' }, h('span', { class: 'small' }, 'The last'),
+    h('h1', {}, 'History'),
+    h('nav', { class: 'tabs', 'aria-label': 'Time range' }, h('span', { class: 'small' }, 'Last'),
       SPANS.map((one) => h('a', { href: `#/history/${one.hours}`, 'aria-current': one.hours === hours && 'true' }, one.label))),
-    h('p', { class: 'small' }, lines.every((line) => line === null) && 'Nothing has been measured yet: the first figures come after a minute. ',
-      recorded.missing?.length > 0 && `No records came from ${recorded.missing.join(', ')}: times at which the planner was there are missing.`),
+    h('p', { class: 'small' }, lines.every((line) => line === null) && 'There are no measurements yet. The first values appear after a minute. ',
+      recorded.missing?.length > 0 && `No records were received from ${recorded.missing.join(', ')}. The periods in which one of these hosts was the leader are missing.`),
     h('div', { class: 'charts' }, lines, !unread && movesChart(plans, span)),
     unread ? h('p', { class: 'warning' }, unread) : calendar(plans),
   ]

@@ -7,7 +7,7 @@ import { badge, card, figures, longTable, orderButton, vmLink } from './parts.js
 
 /** @param {import('./types.js').Vm[]} vms */
 function vmTable(vms) {
-  return longTable(['VM', 'State', 'Cores in use', 'Memory', 'Owner', 'What keeps it here'], vms.map((vm) => [
+  return longTable(['VM', 'State', 'Cores in use', 'Memory', 'Owner', 'Migration blocker'], vms.map((vm) => [
     vmLink(vm.name, vm.uuid), badge(vm.state), quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`), memory(vm.memory_mib), vm.owner, keeps(vm)]), 'VM')
 }
 
@@ -15,21 +15,21 @@ function vmTable(vms) {
 export async function hostPage(view) {
   const { fleet, argument } = view
   const host = fleet.hosts.find((one) => one.name === argument)
-  if (!host) return [h('h1', {}, argument), h('p', {}, 'No host of this name is known here.')]
+  if (!host) return [h('h1', {}, argument), h('p', {}, 'The cluster has no host with this name.')]
   const vms = (await vmsOf(host.name).catch((error) => (fleet.lacks ? [] : Promise.reject(error)))).sort((a, b) => (b.cpu_used_cores ?? 0) - (a.cpu_used_cores ?? 0))
   const about = [host.failure_domain, host.cpu?.model, host.cpu?.cores && count(host.cpu.cores, 'core'), host.memory?.total_mib && memory(host.memory.total_mib),
-    host.planner ? 'the planner' : host.voter && 'a voter']
+    host.planner ? 'leader' : host.voter && 'voter']
   const ordered = ['cordoned', 'draining', 'maintenance'].includes(host.state)
   return [
     h('h1', {}, host.name, ' ', badge(stateOf(host))),
-    h('p', { class: 'small' }, about.filter(Boolean).join(' · '), !speaks(host) && '. The figures are the last that it gave.'),
+    h('p', { class: 'small' }, about.filter(Boolean).join(' · '), !speaks(host) && '. These are the last values that the host reported.'),
     figures([...Object.values(measures).map(({ label, text }) => /** @type {[string, string]} */ ([label, text(host)])),
       ['Inlet air', quantity(host.temperature?.inlet_celsius, '°C')]]),
     card(fleet.lacks ? 'VMs' : count(vms.length, 'VM'), h('p', { class: 'small' }, fleet.lacks), vms.length > 0 && vmTable(vms)),
-    card('Work on it',
-      ordered ? h('p', {}, 'People have taken it out of service: see ', h('a', { href: '#/work' }, 'Work'), '.')
+    card('Maintenance',
+      ordered ? h('p', {}, 'An operator has taken this host out of service. See ', h('a', { href: '#/work' }, 'Operations'), '.')
         : [h('p', {}, 'A drain proposes a plan that empties the host. Nothing moves until that plan is approved.'),
-            orderButton(view, 'Drain it', '/v1/maintenance', { type: 'drain', hosts: [host.name] })],
-      h('p', { class: 'small' }, 'With more choices: ', h('code', {}, `skein drain ${quoted(host.name)}`), '. What is wrong with it: ', h('code', {}, 'skein doctor'), ' there.')),
+            orderButton(view, 'Drain host', '/v1/maintenance', { type: 'drain', hosts: [host.name] })],
+      h('p', { class: 'small' }, 'For more options, use ', h('code', {}, `skein drain ${quoted(host.name)}`), '. To check the host, run ', h('code', {}, 'skein doctor'), ' on it.')),
   ]
 }

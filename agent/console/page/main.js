@@ -28,9 +28,9 @@ const FINDINGS = 3 // that are shown unfolded
 const pages = {
   fleet: { title: 'Fleet', page: fleetPage },
   plans: { title: 'Plans', page: plansPage },
-  history: { title: 'Time', page: historyPage },
+  history: { title: 'History', page: historyPage },
   policies: { title: 'Policies', page: policiesPage },
-  work: { title: 'Work', page: workPage },
+  work: { title: 'Operations', page: workPage },
   host: { title: 'Host', below: 'fleet', page: hostPage },
   vm: { title: 'VM', below: 'fleet', page: vmPage },
   plan: { title: 'Plan', below: 'plans', page: planPage },
@@ -63,10 +63,10 @@ function route() {
 async function readVms(all) {
   try {
     const { vms, partial } = await callSeldom(`/v1/vms?fields=name,uuid,host,state,${KEEPERS}${all ? '' : `&having=${KEEPERS}`}`)
-    return { vms, lacks: partial ? 'The planner does not answer: this agent knows only its own VMs by name.' : '' }
+    return { vms, lacks: partial ? 'The leader is not responding, so only the VMs of this agent’s host are listed by name.' : '' }
   } catch (error) {
     if (!(error instanceof Refused) || error.status === 0 || error.status === 401) throw error
-    return { vms: [], lacks: `VMs are counted here, not named: ${error.message}.` }
+    return { vms: [], lacks: `Only VM counts are available, not VM names: ${error.message}.` }
   }
 }
 
@@ -92,8 +92,8 @@ function drawHeader({ status, plans }, current) {
       name === 'plans' && wait > 0 && [' ', h('span', { class: 'badge wants' }, `${wait} to approve`)])))
   const { health, idle_reason: idle, in_flight: moving } = status
   const moves = moving.slice(0, FINDINGS).map((one) => `${one.vm} from ${one.from} to ${one.to}`).join(', ')
-  patch('why', moving.length > 0 ? [h('b', {}, 'Moving: '), moves, moving.length > FINDINGS && ` and ${moving.length - FINDINGS} more`]
-    : [h('b', {}, 'Why nothing is moving: '), ...withPlans(idle || 'no policy wants anything')])
+  patch('why', moving.length > 0 ? [h('b', {}, 'Migrating: '), moves, moving.length > FINDINGS && ` and ${moving.length - FINDINGS} more`]
+    : [h('b', {}, 'Why nothing is moving: '), ...withPlans(idle || 'no policy proposes a migration')])
   const findings = health.filter((one) => moving.length > 0 || one.message !== idle).sort((a, b) => Number(b.severity === 'error') - Number(a.severity === 'error'))
     .map((one) => h('p', { class: one.severity !== 'info' && 'warning' }, withPlans(one.message)))
   patch('health', findings.slice(0, FINDINGS),
@@ -152,7 +152,7 @@ async function look() {
     fleet = await readFleet()
     await draw()
   } catch (error) {
-    patch('why', h('b', { class: 'warning' }, error instanceof Refused ? error.message : `This page failed: ${String(error)}`), fleet && ' What is shown is old.')
+    patch('why', h('b', { class: 'warning' }, error instanceof Refused ? error.message : `This page failed: ${String(error)}`), fleet && ' The data on this page is out of date.')
     if (error instanceof Refused && error.status === 401 && session.challenge !== '') await begin().catch(() => {}) // the next look tries again
   }
   looking = false
@@ -211,5 +211,5 @@ try {
   addEventListener('resize', () => route().name === 'fleet' && void draw())
   document.addEventListener('visibilitychange', listen)
 } catch (error) {
-  patch('main', h('div', { class: 'card narrow' }, h('h1', {}, 'Not let in'), h('p', {}, /** @type {Error} */ (error).message)))
+  patch('main', h('div', { class: 'card narrow' }, h('h1', {}, 'Cannot open the console'), h('p', {}, /** @type {Error} */ (error).message)))
 }

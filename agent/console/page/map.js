@@ -3,7 +3,7 @@
  * that changes, so what changes with every look (shades, bars, figures) is one small drawing, under links that stay as they are.
  */
 import { h, patch, s } from './dom.js'
-import { levelOf, SHADES, shadeOf, speaks, stateOf } from './measures.js'
+import { isDown, levelOf, SHADES, shadeOf, speaks, stateOf } from './measures.js'
 import { hostAddress, tileInWords } from './parts.js'
 
 /** @typedef {import('./types.js').Tile} Tile @typedef {import('./measures.js').Measure} Measure */
@@ -51,7 +51,7 @@ function link(tile, { measure, label }) {
   const name = label(host.name)
   const facts = `${speaks(host) ? `${measure.text(host)}, ` : ''}${tileInWords(tile)}`
   const marks = `${leave ? '↑' : ''}${arrive ? '↓' : ''}${stay ? '⚑' : ''}`
-  return h('a', { class: `host${state === 'up' ? '' : ' off'}${leave || arrive ? ' busy' : ''}`, id: `host-${host.name}`, href: hostAddress(host.name),
+  return h('a', { class: `host${state === 'up' ? '' : ' off'}${isDown(host) ? ' down' : ''}${leave || arrive ? ' busy' : ''}`, id: `host-${host.name}`, href: hostAddress(host.name),
     'aria-label': `${name}${state === 'up' ? '' : ` ${state}`}: ${facts}${name === host.name ? '' : ` (${host.name})`}` },
   name, marks && h('i', {}, marks), state !== 'up' && h('b', {}, ` ${state}`))
 }

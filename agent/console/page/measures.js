@@ -13,11 +13,11 @@ const inPercent = (label, level) => ({ label, level, text: (host) => percent(lev
 
 /** What a host can be coloured by: its figure, and where that stands between calm (0) and its limit (1). */
 export const measures = {
-  cpu: inPercent('Processor', (host) => share(host.cpu?.used_cores, host.cpu?.cores)),
+  cpu: inPercent('CPU', (host) => share(host.cpu?.used_cores, host.cpu?.cores)),
   memory: inPercent('Memory', (host) => share(host.memory?.used_mib, host.memory?.total_mib)),
   /** @type {Measure} */
   heat: {
-    label: 'Heat',
+    label: 'Temperature',
     text: (host) => quantity(host.temperature?.cpu_celsius, '°C'),
     level: (host) => {
       const { cpu_celsius: now, cpu_max_celsius: limit = HOT } = host.temperature ?? {}
@@ -26,7 +26,7 @@ export const measures = {
   },
   /** @type {Measure} */
   watts: {
-    label: 'Watts',
+    label: 'Power',
     text: (host) => quantity(host.power?.watts && Math.round(host.power.watts), 'W'),
     level: (host) => share(host.power?.watts, host.power?.curve_watts?.at(-1) ?? WATTS),
   },
@@ -38,10 +38,13 @@ export const SHADES = 8 // of style.css
 export const shadeOf = (level) => Math.max(0, Math.min(SHADES - 1, Math.floor(level * SHADES)))
 
 /** @param {Host} host */
-export const stateOf = (host) => (host.alive === false && host.state === 'up' ? 'silent' : host.state)
+export const stateOf = (host) => (host.alive === false && host.state === 'up' ? 'unreachable' : host.state)
 
 /** Are its figures of now? @param {Host} host */
-export const speaks = (host) => !['standby', 'offline', 'silent'].includes(stateOf(host))
+export const speaks = (host) => stateOf(host) !== 'standby' && !isDown(host)
+
+/** Whether the host is offline or unreachable. @param {Host} host */
+export const isDown = (host) => ['offline', 'unreachable'].includes(stateOf(host))
 
 /** @param {Host} host @param {Measure} measure */
 export const levelOf = (host, measure) => (speaks(host) ? measure.level(host) : null)
@@ -52,11 +55,11 @@ export const KEEPERS = 'blockers,manager,devices,hold_until,local_disk_mib'
 /** Why a VM would not move at all; '' when nothing is known to keep it. @param {Vm} vm */
 export function keeps(vm) {
   if (vm.blockers?.length) return (vm.blockers[0] ?? '').replace(/^[A-Z_]+: /, '').replaceAll('{vm}', () => vm.name)
-  if (vm.manager) return `${vm.manager} manages it`
+  if (vm.manager) return `managed by ${vm.manager}`
   const device = vm.devices?.find((one) => typeof one === 'string' || one.migratable !== true)
-  if (device) return `it holds a device of its host (${typeof device === 'string' ? device : device.type})`
-  if (vm.hold_until && new Date(vm.hold_until) > new Date()) return 'it is held where it is'
-  return vm.local_disk_mib ? 'it has a disk on its host only, which would have to be copied' : ''
+  if (device) return `uses a host device (${typeof device === 'string' ? device : device.type})`
+  if (vm.hold_until && new Date(vm.hold_until) > new Date()) return 'temporarily pinned to its host (skein hold, or a recent manual migration)'
+  return vm.local_disk_mib ? 'has a local disk, which would have to be copied' : ''
 }
 
 /** @param {string} state of a plan */

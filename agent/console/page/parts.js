@@ -23,17 +23,17 @@ export const planLink = (id, text) => h('a', { href: `#/plan/${encodeURIComponen
 export const withPlans = (text) => sentence(text).split(/(?<=\bplan )([0-9a-f]{12})\b/).map((part, i) => (i % 2 ? planLink(part, part) : part))
 
 /** In place of the list of plans. @param {Error} error */
-export const plansUnread = (error) => ({ plans: [], unread: `Plans cannot be read now. ${sentence(error.message)}` })
+export const plansUnread = (error) => ({ plans: [], unread: `Cannot load the plans. ${sentence(error.message)}` })
 
 /** What a small tile shows by signs. @param {import('./types.js').Tile} tile */
 export const tileInWords = (tile) =>
-  `${count(tile.count, 'VM')}${tile.leave ? `, ${tile.leave} to leave` : ''}${tile.arrive ? `, ${tile.arrive} to come` : ''}${tile.stay ? `, ${tile.stay} cannot move` : ''}`
+  `${count(tile.count, 'VM')}${tile.leave ? `, ${tile.leave} outgoing` : ''}${tile.arrive ? `, ${tile.arrive} incoming` : ''}${tile.stay ? `, ${tile.stay} cannot move` : ''}`
 
 /** @type {[string, RegExp][]} */
 const TONES = [
   ['wants', /^(pending approval|ongoing|approved|draining|working|rolling back)$/],
   ['good', /^(succeeded|done|up|running|ok)$/],
-  ['bad', /^(failed|partial|needs operator|offline|silent|quarantine|crashed|broken|fails|errors)$/],
+  ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|broken|fails|errors)$/],
 ]
 
 /** The state of a plan, a move, a host, a VM or a policy. @param {string} state */
@@ -65,7 +65,7 @@ export const figures = (pairs) => h('dl', { class: 'figures' }, pairs.map(([term
 
 /** @param {import('./types.js').Refusal[]} refused */
 export function refusals(refused) {
-  return longTable(['VM', 'Host', 'Why not', 'What would allow it'],
+  return longTable(['VM', 'Host', 'Reason', 'Possible if'],
     refused.map((one) => [one.vm ?? '–', one.host ? hostLink(one.host) : 'any', sentence(one.message), sentence(one.relax?.text)]), 'refusal')
 }
 

@@ -13,10 +13,10 @@ import { badge, card, figures, hostLink, longTable, orderButton, planLink, refus
 function progress(action, now) {
   const limit = action.carrier ? null : action.parameters?.downtime_ms
   const facts = [
-    now.percent === undefined ? 'beginning' : `${now.percent} %`,
+    now.percent === undefined ? 'starting' : `${now.percent} %`,
     now.remaining_mib !== undefined && `${memory(now.remaining_mib)} left`,
     now.eta_ms !== undefined && `about ${duration(now.eta_ms)}`,
-    action.estimate && `the guest will pause for some ${duration(action.estimate.downtime_ms)}${limit ? `, ${duration(limit)} at most` : ''}`,
+    action.estimate && `expected downtime ${duration(action.estimate.downtime_ms)}${limit ? `, ${duration(limit)} at most` : ''}`,
   ]
   return h('p', {}, h('progress', { max: 100, value: now.percent, 'aria-label': `${action.vm ?? action.host}: ${action.type}` }), facts.filter(Boolean).join(' · '))
 }
@@ -28,10 +28,10 @@ function outcome(plan, action) {
   if (result && !result.ended_at && !hasEnded(plan.state) && !result.message) return progress(action, plan.progress[action.id] ?? {})
   if (result) {
     return h('p', {}, badge(result.state), result.duration_ms !== null && ` after ${duration(result.duration_ms)}`,
-      result.downtime_ms !== null && `; the guest paused for ${duration(result.downtime_ms)}`, result.message && ` · ${result.message}`)
+      result.downtime_ms !== null && `; downtime ${duration(result.downtime_ms)}`, result.message && ` · ${result.message}`)
   }
   return h('p', { class: 'small' }, action.type === 'migrate' && estimate &&
-    `Expected: ${memory(estimate.mib)} in ${duration(estimate.ms)}; the guest pauses for ${duration(estimate.downtime_ms)}.`)
+    `Expected: ${memory(estimate.mib)} in ${duration(estimate.ms)}, with ${duration(estimate.downtime_ms)} of downtime.`)
 }
 
 /** @param {Action} action */
@@ -39,20 +39,20 @@ function whyThere(action) {
   const others = (action.alternatives ?? []).filter((one) => one.host !== action.from && one.host !== action.to)
   if (others.length === 0) return null
   /** @param {(typeof others)[0]} one */
-  const answer = (one) => one.message ?? 'would take it, but is no better by the policy’s measure'
-  return h('details', {}, h('summary', {}, `Why ${action.to}, and not elsewhere?`),
+  const answer = (one) => one.message ?? 'can run the VM, but the policy does not score this host higher'
+  return h('details', {}, h('summary', {}, `Why ${action.to} and not another host?`),
     h('ul', {}, others.map((one) => h('li', {}, hostLink(one.host), `: ${answer(one)}`))),
-    h('p', {}, vmLink('Every host’s answer', action.uuid)))
+    h('p', {}, vmLink('Check all hosts for this VM', action.uuid)))
 }
 
 /** What whoever signs has to know of the way in which it moves. @param {Action} action */
 function cautions({ parameters: how = {}, overrides = [], carrier }) {
   return [
     !carrier && how.tls === false && 'Not encrypted.',
-    how.mode?.startsWith('postcopy') && 'Post-copy: if a host is lost after the switch, the VM is too.',
-    !carrier && how.copy_storage && 'Its local disks are copied.',
+    how.mode?.startsWith('postcopy') && 'Post-copy: if either host fails after the switchover, the VM crashes.',
+    !carrier && how.copy_storage && 'The VM’s local disks are copied.',
     how.accept_loss && `The request accepts the loss of: ${how.accept_loss.join(', ')}.`,
-    ...overrides.map((what) => `It moves in spite of its ${what}.`),
+    ...overrides.map((what) => `This migration overrides the VM’s ${what}.`),
   ].filter(Boolean).join(' ')
 }
 
@@ -79,8 +79,8 @@ function beforeAndAfter(plan, { fleet }) {
     return { worst: Math.max(cores ?? 0, mib ?? 0), cells: [hostLink(host), change(share(before.used_cores, cpu?.cores), cores),
       change(share(before.memory_mib, room?.total_mib), mib), `${before.vms} → ${after.vms}`] }
   }).sort((a, b) => b.worst - a.worst)
-  return rows.length > 0 && card('Before and after', h('p', { class: 'small' }, 'The fullest host first. Other hosts stay as they are.'),
-    longTable(['Host', 'Processor', 'Memory given to VMs', 'VMs'], rows.map((row) => row.cells), 'host'))
+  return rows.length > 0 && card('Before and after', h('p', { class: 'small' }, 'The most loaded host is first. Hosts that are not listed do not change.'),
+    longTable(['Host', 'CPU', 'Allocated memory', 'VMs'], rows.map((row) => row.cells), 'host'))
 }
 
 /** Each VM that moved, to where its first move took it from. @param {Plan} plan */
@@ -113,11 +113,11 @@ function signature(plan, view, own) {
     h('p', {}, waits && 'Nothing moves until the plan is approved.'),
     h('p', {}, withPlans((plan.gate?.message ?? plan.state_reason)?.replace(`plan ${plan.id}: `, ''))),
     h('ul', {}, plan.approvals.map((one) => h('li', {}, `${one.person}: ${one.verdict}, ${time(one.at)}`, one.ticket && `, ticket ${one.ticket}`,
-      one.verdict === 'approve' && one.expires_at && !hasEnded(plan.state) && `; counts until ${time(one.expires_at)}`))),
+      one.verdict === 'approve' && one.expires_at && !hasEnded(plan.state) && `; valid until ${time(one.expires_at)}`))),
     h(waits ? 'div' : 'p', {}, choices),
-    fits ? h('p', { class: 'small', id: 'digest' }, choices.length > 0 ? 'You sign this digest' : 'Its digest', ' (recomputed here: the same): ', h('code', {}, own))
-      : h('p', { class: 'warning', id: 'forged' }, `Do not sign: the agent names the digest ${plan.digest}, but what it shows has ${own}.`),
-    h('p', { class: 'small' }, 'To check it on another host: ', h('code', {}, `skein plan show ${own.slice(0, plan.id.length)}`)))
+    fits ? h('p', { class: 'small', id: 'digest' }, choices.length > 0 ? 'You sign this digest' : 'Plan digest', ' (verified by this browser): ', h('code', {}, own))
+      : h('p', { class: 'warning', id: 'forged' }, `Do not sign: the agent reports the digest ${plan.digest}, but the plan on this page has the digest ${own}.`),
+    h('p', { class: 'small' }, 'To check the plan on another host: ', h('code', {}, `skein plan show ${own.slice(0, plan.id.length)}`)))
 }
 
 /** @param {View} view */
@@ -129,19 +129,19 @@ export async function planPage(view) {
   const pauses = actions.flatMap((one) => (one.type === 'migrate' ? one.estimate?.downtime_ms ?? [] : []))
   return [
     h('h1', {}, body.reason || body.class),
-    h('p', { id: 'life' }, badge(plan.state), body.policy ? ` Proposed by the policy ${body.policy.name}` : ' Asked for by a person', `, ${time(plan.made_at)}`,
+    h('p', { id: 'life' }, badge(plan.state), body.policy ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
       plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`,
-      plan.differs?.length === 0 && '. Its VMs are still where they were, and their destinations are up.'),
+      plan.differs?.length === 0 && '. The VMs have not moved since then, and their destinations are up.'),
     h('div', { class: 'beside' },
       h('div', {},
-        figures([['Actions', `${actions.length} in ${count(body.steps.length, 'step')}`], ['Expected to take', duration(body.predicted?.makespan_ms)],
-          ['Longest pause', pauses.length > 0 ? duration(Math.max(...pauses)) : 'none']]),
+        figures([['Actions', `${actions.length} in ${count(body.steps.length, 'step')}`], ['Expected duration', duration(body.predicted?.makespan_ms)],
+          ['Longest downtime', pauses.length > 0 ? duration(Math.max(...pauses)) : 'none']]),
         h('div', {}, differs.length > 0 && card('Changed since the plan was made', h('ul', { class: 'warning' }, differs.map((fact) => h('li', {}, sentence(fact)))))),
-        card('What it does', body.steps.map((step, i) => h('div', { class: 'step' },
-          h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, ' at the same time')),
+        card('Steps', body.steps.map((step, i) => h('div', { class: 'step' },
+          h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, ' in parallel')),
           h('ul', { class: 'steps' }, step.actions.map((action) => move(plan, action)))))),
         beforeAndAfter(plan, view),
-        body.refused.length > 0 && card('What is not moved', refusals(body.refused))),
+        body.refused.length > 0 && card('Refused migrations', refusals(body.refused))),
       signature(plan, view, hex(await digest('skein.plan/1', body)))),
   ]
 }
@@ -151,9 +151,9 @@ export function plansPage({ fleet }) {
   const plans = [...fleet.plans].sort((a, b) => Number(hasEnded(a.state)) - Number(hasEnded(b.state)))
   return [
     h('h1', {}, 'Plans'),
-    h('p', { class: 'small' }, 'Policies and people propose plans. No VM moves until authorised people have signed the plan.'),
+    h('p', { class: 'small' }, 'Policies and users propose plans. No VM migrates until an approver or a standing order has approved the plan.'),
     h('div', { class: 'card' }, plans.length === 0 ? h('p', { class: fleet.unread && 'warning' }, fleet.unread || 'No plan has been made yet.')
-      : table(['Why', 'State', 'By', 'Actions', 'Made'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), badge(plan.state), plan.policy ?? 'a person',
+      : table(['Reason', 'State', 'Proposed by', 'Actions', 'Created'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), badge(plan.state), plan.policy ?? 'a user',
         `${plan.succeeded ? `${plan.succeeded} of ` : ''}${plan.actions}${plan.succeeded ? ' done' : ''}${plan.failed ? `, ${plan.failed} failed` : ''}`, time(plan.made_at)]))),
   ]
 }

@@ -23,15 +23,15 @@ import { badge, card, longTable, refusals, table, vmLink, withPlans } from './pa
 
 /** @param {Policy} policy */
 function versions({ shadow, active, previous }) {
-  return table(['Stage', 'Version', 'Since', 'Signed by', 'Parameters'], Object.entries({ 'In shadow': shadow, Active: active, 'The one before': previous })
+  return table(['Stage', 'Version', 'Since', 'Signed by', 'Parameters'], Object.entries({ 'In shadow': shadow, Active: active, Previous: previous })
     .flatMap(([stage, one]) => (one ? [[stage, h('code', {}, one.digest.slice(0, 12)), time(one.since), one.person ?? 'from the configuration',
-      Object.entries(one.params ?? {}).map(([name, value]) => `${name} = ${JSON.stringify(value)}`).join(', ') || 'as configured']] : [])))
+      Object.entries(one.params ?? {}).map(([name, value]) => `${name} = ${JSON.stringify(value)}`).join(', ') || 'policies.params, or the defaults']] : [])))
 }
 
 /** @param {Run | null} run */
 function troubles(run) {
   const hooks = Object.entries(run?.health?.hooks ?? {}).filter(([, hook]) => hook.errors > 0)
-  return h('ul', { class: 'warning' }, run?.broken && h('li', {}, `The active version does not run, the one before it does: ${run.broken.reason}`),
+  return h('ul', { class: 'warning' }, run?.broken && h('li', {}, `The active version cannot run, so the previous version runs instead: ${run.broken.reason}`),
     hooks.map(([name, hook]) => h('li', {}, `${name} failed ${count(hook.errors, 'time')}: ${hook.last_error}`)))
 }
 
@@ -41,27 +41,38 @@ function differences(active, shadow) {
   const byVm = (moves) => new Map(moves.flatMap((one) => (one.uuid ? [[one.uuid, one]] : [])))
   const [a, b] = [byVm(active), byVm(shadow)]
   /** @param {Move | undefined} one */
-  const does = (one) => (one ? `moves it to ${one.to}` : 'leaves it')
+  const does = (one) => (one ? `migrate to ${one.to}` : 'no migration')
   const rows = [...new Map([...a, ...b])].filter(([uuid]) => a.get(uuid)?.to !== b.get(uuid)?.to)
     .map(([uuid, one]) => [vmLink(one.vm ?? uuid, uuid), does(a.get(uuid)), does(b.get(uuid)), one.reason])
-  return rows.length === 0 ? h('p', {}, 'Right now it would do the same as the active version.') : longTable(['VM', 'Active version', 'In shadow', 'Why'], rows, 'VM')
+  return rows.length === 0 ? h('p', {}, 'At the moment, the shadow version would do the same as the active version.') : longTable(['VM', 'Active version', 'Shadow version', 'Reason'], rows, 'VM')
 }
 
 /** @param {Policy} policy */
 function inShadow({ name, run, shadow_run: shadow }) {
-  return h('div', {}, h('h3', {}, 'What the version in shadow would do'),
-    h('p', {}, sentence(shadow?.outcome) || 'It has not been asked yet.'),
+  return h('div', {}, h('h3', {}, 'What the shadow version would do'),
+    h('p', {}, sentence(shadow?.outcome) || 'The shadow version has not been evaluated yet.'),
     shadow?.outcome && [differences(run?.moves ?? [], shadow.moves ?? []), troubles(shadow),
-      h('p', {}, `So far it agreed with the active version ${count(shadow.agreed ?? 0, 'time')}, and differed ${count(shadow.differed ?? 0, 'time')}.`)],
-    h('p', { class: 'small' }, 'Nothing acts on it. To make it active: ', h('code', {}, `skein policy promote ${quoted(name)}`)))
+      h('p', {}, `So far, the shadow version agreed with the active version ${count(shadow.agreed ?? 0, 'time')}, and differed ${count(shadow.differed ?? 0, 'time')}.`)],
+    h('p', { class: 'small' }, 'A shadow version creates no plans. To activate it: ', h('code', {}, `skein policy promote ${quoted(name)}`)))
 }
 
-/** @param {Policy} policy */
-function one(policy) {
+/** @typedef {{name: string, policy_digest: string, moves_per_hour: number, expires_at: string}} StandingOrder */
+
+/** Whether a standing order approves the plans of the active version. @param {Policy} policy @param {StandingOrder[]} orders */
+function automation({ active }, orders) {
+  const order = orders.find((one) => one.policy_digest === active?.digest && one.moves_per_hour > 0)
+  return active && h('p', { class: 'small' }, order
+    ? `Automatic: the standing order ${order.name} approves up to ${count(order.moves_per_hour, 'migration')} per hour, until ${time(order.expires_at)}.`
+    : 'Not automatic: no standing order covers this version, so its plans need approval.')
+}
+
+/** @param {Policy} policy @param {StandingOrder[]} orders */
+function one(policy, orders) {
   const { run } = policy
   const refused = run?.refused ?? []
   return card([policy.name, ' ', badge(policy.state)],
-    h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'It rests until it is needed.' : 'It is not being asked.'),
+    h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'The policy is idle until it is needed.' : 'The policy is not being evaluated.'),
+    automation(policy, orders),
     troubles(run),
     h('div', {}, refused.length > 0 && h('details', {}, h('summary', {}, `${count(refused.length, 'move')} refused`), refusals(refused))),
     versions(policy),
@@ -69,8 +80,8 @@ function one(policy) {
 }
 
 export async function policiesPage() {
-  const { policies } = await call('/v1/policies')
+  const [{ policies }, { orders }] = await Promise.all([call('/v1/policies'), call('/v1/orders')])
   return [h('h1', {}, 'Policies'),
-    h('p', { class: 'small' }, 'Policies look at the fleet and propose plans. A new version runs in shadow first: it is asked, and never acted on.'),
-    ...policies.map(one)]
+    h('p', { class: 'small' }, 'Policies evaluate the cluster and propose plans. You can test a new version in shadow mode, in which it is evaluated but creates no plans.'),
+    ...policies.map((/** @type {Policy} */ policy) => one(policy, orders))]
 }

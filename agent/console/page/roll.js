@@ -18,20 +18,20 @@ function buttons({ id, state, over, hosts }, view) {
   const button = (label, verb, more = {}) => orderButton(view, label, '/v1/roll', { type: `roll-${verb}`, roll: id, ...more })
   const failed = hosts.filter((one) => one.failed).map((one) => one.host)
   if (over || state === 'cancelled') return []
-  return [state === 'running' ? button('Pause', 'pause') : button('Go on', 'resume'),
-    state === 'stopped' && failed.length > 0 && button(`Go on without ${failed.join(', ')}`, 'resume', { skip: true }), button('Cancel', 'cancel')]
+  return [state === 'running' ? button('Pause', 'pause') : button('Resume', 'resume'),
+    state === 'stopped' && failed.length > 0 && button(`Resume without ${failed.join(', ')}`, 'resume', { skip: true }), button('Cancel', 'cancel')]
 }
 
 /** @param {Roll} roll @param {import('./types.js').View} view */
 export function rollCard(roll, view) {
   const hosts = [...roll.hosts].sort((a, b) => Number(b.failed) - Number(a.failed) || STAGES.indexOf(a.stage) - STAGES.indexOf(b.stage))
   const ended = hosts.filter((one) => ENDED.includes(one.stage)).length
-  return card([`Roll through the fleet: ${roll.program} `, badge(roll.state)],
-    h('p', { class: 'small' }, `Ordered by ${roll.person}, ${time(roll.since)}`),
-    h('p', {}, h('progress', { max: hosts.length, value: ended, 'aria-label': 'Hosts that the roll has passed' }),
-      `${ended} of ${count(hosts.length, 'host')} passed, with ${count(roll.moves, 'move')}.`),
+  return card([`Rolling update: ${roll.program} `, badge(roll.state)],
+    h('p', { class: 'small' }, `Started by ${roll.person}, ${time(roll.since)}`),
+    h('p', {}, h('progress', { max: hosts.length, value: ended, 'aria-label': 'Finished hosts' }),
+      `${ended} of ${count(hosts.length, 'host')} finished, with ${count(roll.moves, 'migration')}.`),
     h('p', { class: roll.state === 'stopped' && 'warning' }, sentence(roll.message)),
-    longTable(['Host', 'Stage', 'VMs that left', 'VMs there now', 'News'],
+    longTable(['Host', 'Stage', 'VMs migrated', 'Current VMs', 'Details'],
       hosts.map((one) => [hostLink(one.host), badge(one.failed ? 'failed' : one.stage), one.moves, one.vms, sentence(one.message)]), 'host'),
     h('p', {}, buttons(roll, view)))
 }

@@ -39,7 +39,7 @@ export function domainOf(session) {
 
 function needPasskeys() {
   if (window.PublicKeyCredential && !/^([\d.]+|\[.*\])$/.test(location.hostname)) return
-  throw new Refused(0, 'NO_PASSKEYS', 'This browser offers no passkeys here. Open the page by a name, not an address, or use: skein console')
+  throw new Refused(0, 'NO_PASSKEYS', 'Passkeys are not available at this URL. Open the page by its host name instead of its IP address, or run skein console.')
 }
 
 /** @param {Uint8Array} challenge @param {Session} session */
@@ -49,7 +49,7 @@ async function assertion(challenge, session) {
     await navigator.credentials
       .get({ publicKey: { challenge: /** @type {BufferSource} */ (challenge), rpId: domainOf(session), userVerification: 'required' } })
       .catch((/** @type {Error} */ error) => {
-        throw new Refused(0, 'NOT_SIGNED', `Nothing was signed. Is your passkey for ${domainOf(session)} at hand? The browser says: ${error.message}`)
+        throw new Refused(0, 'NOT_SIGNED', `Nothing was signed. Check that your passkey for ${domainOf(session)} is available. The browser reports: ${error.message}`)
       })
   )
   if (!credential) throw new Refused(0, 'NOT_SIGNED', 'Nothing was signed.')
@@ -112,6 +112,6 @@ export async function createPasskey(person, session) {
   )
   const response = /** @type {AuthenticatorAttestationResponse | undefined} */ (credential?.response)
   const key = response?.getPublicKey()
-  if (!credential || !key) throw new Refused(0, 'NO_KEY', 'The authenticator gave no key of a kind that Skein takes (ES256, EdDSA).')
+  if (!credential || !key) throw new Refused(0, 'NO_KEY', 'The authenticator did not create a supported key. Skein supports ES256 and EdDSA.')
   return { person, id: base64url(credential.rawId), key: btoa(String.fromCharCode(...new Uint8Array(key))), rp }
 }

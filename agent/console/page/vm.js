@@ -29,21 +29,21 @@ async function movesOf(fleet, uuid) {
 function whyHere(vm, moves) {
   const last = moves.find(({ action, result }) => action.type === 'migrate' && result?.state === 'SUCCEEDED')
   const came = last?.action.to === vm.host
-    ? [`Skein moved it here from ${last.action.from} (${time(last.result?.ended_at)}): `, planLink(last.plan.id, last.plan.body.reason || last.plan.id),
+    ? [`Skein migrated this VM from ${last.action.from} (${time(last.result?.ended_at)}): `, planLink(last.plan.id, last.plan.body.reason || last.plan.id),
         last.action.reason && ` (${last.action.reason})`, '.']
-    : vm.last_move ? `It came here at ${time(vm.last_move)}.` : 'It was started here, or brought here by hand: Skein has not moved it.'
-  return card(['Why it is on ', hostLink(vm.host)], h('p', {}, came), keeps(vm) && h('p', { class: 'warning' }, `⚑ It cannot move: ${keeps(vm)}.`))
+    : vm.last_move ? `The VM arrived on this host at ${time(vm.last_move)}.` : 'Skein has not migrated this VM. It was started on this host or migrated manually.'
+  return card(['Why this VM is on ', hostLink(vm.host)], h('p', {}, came), keeps(vm) && h('p', { class: 'warning' }, `⚑ This VM cannot move: ${keeps(vm)}.`))
 }
 
 /** @param {Vm} vm @param {Place[] | Error} places */
 function elsewhere(vm, places) {
-  if (places instanceof Error) return card('Could it run elsewhere?', h('p', {}, places.message))
+  if (places instanceof Error) return card('Possible destinations', h('p', {}, places.message))
   const sorted = [...places].sort((a, b) => Number(a.code !== null) - Number(b.code !== null) || byName(a.host, b.host))
   const fit = places.filter((place) => place.code === null).length
-  return card('Could it run elsewhere?', h('p', {}, `${fit === 0 ? 'None' : fit} of ${count(places.length, 'other host')} would take it now.`),
-    longTable(['Host', 'Answer', 'What would allow it'],
+  return card('Possible destinations', h('p', {}, `${fit === 0 ? 'None' : fit} of ${count(places.length, 'other host')} can run this VM now.`),
+    longTable(['Host', 'Can run the VM', 'Possible if'],
       sorted.map((place) => [hostLink(place.host), place.code === null ? 'yes' : `no: ${sentence(place.message)}`, sentence(place.relax)]), 'host'),
-    fit > 0 && h('p', { class: 'small' }, 'To move it yourself: ', h('code', {}, `skein migrate ${vm.uuid} ${quoted(sorted[0]?.host ?? '')}`)))
+    fit > 0 && h('p', { class: 'small' }, 'To migrate the VM, run: ', h('code', {}, `skein migrate ${quoted(vm.name) === vm.name ? vm.name : vm.uuid} ${quoted(sorted[0]?.host ?? '')}`)))
 }
 
 /** @param {import('./types.js').View} view */
@@ -51,7 +51,7 @@ export async function vmPage({ fleet, argument }) {
   /** @param {{uuid: string}} one */
   const isIt = (one) => one.uuid === argument
   const listed = fleet.vms.find(isIt) ?? (await vmNames()).find(isIt)
-  if (!listed) return [h('h1', {}, 'VM'), h('p', {}, fleet.lacks || 'No VM with this UUID is known here.')]
+  if (!listed) return [h('h1', {}, 'VM'), h('p', {}, fleet.lacks || 'The cluster has no VM with this UUID.')]
   const vm = (await vmsOf(listed.host)).find(isIt) ?? { state: 'moving', ...listed } // it has just left that host
   const [places, moves] = await Promise.all([
     callSeldom(`/v1/vms/${encodeURIComponent(vm.uuid)}/places`).then((answer) => answer.places, (error) => error), movesOf(fleet, vm.uuid)])
@@ -60,10 +60,10 @@ export async function vmPage({ fleet, argument }) {
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
     whyHere(vm, moves),
     elsewhere(vm, places),
-    card('Its moves', moves.length === 0 ? h('p', {}, 'None of the latest plans moved it.')
-      : longTable(['When', 'Move', 'Outcome', 'Why'], moves.map(({ plan, action, result }) => [
+    card('Recent migrations', moves.length === 0 ? h('p', {}, 'No recent plan has migrated this VM.')
+      : longTable(['Time', 'Migration', 'Result', 'Reason'], moves.map(({ plan, action, result }) => [
         time(result?.ended_at ?? plan.made_at), action.type === 'migrate' ? `${action.from} → ${action.to}` : action.type,
-        [badge(result?.state ?? plan.state), typeof result?.downtime_ms === 'number' && ` paused for ${duration(result.downtime_ms)}`],
+        [badge(result?.state ?? plan.state), typeof result?.downtime_ms === 'number' && ` downtime ${duration(result.downtime_ms)}`],
         planLink(plan.id, plan.body.reason || plan.id)]), 'move')),
   ]
 }

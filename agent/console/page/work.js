@@ -34,14 +34,14 @@ function onHost(work, view) {
   const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [host] })
   const all = vms.length + away.length
   return card([hostLink(host), ' ', badge(state)],
-    h('p', { class: 'small' }, `Ordered by ${by(work)}`, work.deadline && ` · to be empty by ${time(work.deadline)}`),
-    h('p', {}, state === 'cordoned' ? `It takes no more VMs; ${vms.length} run there.`
+    h('p', { class: 'small' }, `Requested by ${by(work)}`, work.deadline && ` · deadline ${time(work.deadline)}`),
+    h('p', {}, state === 'cordoned' ? `The host accepts no new VMs. It runs ${count(vms.length, 'VM')}.`
       : [h('progress', { max: all || 1, value: all ? away.length : 1, 'aria-label': `VMs that have left ${host}` }),
-          vms.length === 0 ? `It is empty: ${count(away.length, 'VM')} left it.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} on the way.`]),
+          vms.length === 0 ? `The host is empty after migrating ${count(away.length, 'VM')}.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} migrating now.`]),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
-    h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'What cannot leave'), refusals(work.blocked)]),
+    h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked)]),
     h('p', {}, state === 'draining' && vms.length === 0 && button('Begin maintenance', 'maintenance'),
-      state === 'cordoned' ? button('Let it take VMs again', 'uncordon') : button('Restore it, and bring its VMs back', 'restore')))
+      state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Restore the host and migrate its VMs back', 'restore')))
 }
 
 /** @param {(Order & {id: string, until: string})[]} freezes @param {View} view */
@@ -52,7 +52,7 @@ function freeze(freezes, view) {
     const form = new FormData(/** @type {HTMLFormElement} */ (event.target))
     send(view, '/v1/freezes', { type: 'freeze', seconds: Number(form.get('seconds')), reason: String(form.get('reason')) })
   }
-  return card('Freeze', h('p', {}, 'During a freeze nothing new starts anywhere. Moves under way come to their end.'),
+  return card('Freeze', h('p', {}, 'A freeze stops new migrations in the whole cluster. Running migrations finish.'),
     h('ul', { class: 'steps' }, freezes.map((one) => h('li', {}, h('p', { class: 'warning' }, `Frozen until ${time(one.until)} by ${by(one)}`),
       orderButton(view, 'End this freeze', '/v1/freezes', { type: 'unfreeze', freeze: one.id })))),
     h('form', { submit },
@@ -62,15 +62,15 @@ function freeze(freezes, view) {
 
 /** @param {(Order & Named & {until: string})[]} holds */
 function held(holds) {
-  return holds.length > 0 && card('VMs that are held where they are',
-    longTable(['VM', 'Until', 'Ordered by'], holds.map((one) => [vmLink(one.vm, one.uuid), time(one.until), by(one)]), 'VM'))
+  return holds.length > 0 && card('VMs pinned to their host (holds)',
+    longTable(['VM', 'Until', 'Requested by'], holds.map((one) => [vmLink(one.vm, one.uuid), time(one.until), by(one)]), 'VM'))
 }
 
 /** @param {(Order & {name: string, policy: string, moves_per_hour: number, windows?: string[], expires_at: string})[]} orders */
 function standing(orders) {
-  return orders.length > 0 && card('Standing orders', h('p', {}, 'Each approves the plans of one policy in advance, within its bounds.'),
-    table(['Name', 'Policy', 'Bounds', 'Until', 'Signed by'], orders.map((one) =>
-      [one.name, one.policy, [`${count(one.moves_per_hour, 'move')} an hour`, ...one.windows ?? []].join(', '), time(one.expires_at), by(one)])))
+  return orders.length > 0 && card('Standing orders', h('p', {}, 'A standing order approves the plans of one policy automatically, within limits.'),
+    table(['Name', 'Policy', 'Limits', 'Until', 'Signed by'], orders.map((one) =>
+      [one.name, one.policy, [`${count(one.moves_per_hour, 'move')} per hour`, ...one.windows ?? []].join(', '), time(one.expires_at), by(one)])))
 }
 
 /** @param {View} view */
@@ -78,9 +78,9 @@ export async function workPage(view) {
   const [{ roll }, { hosts }, { freezes }, { holds }, { orders }] = await Promise.all([
     call('/v1/roll').catch(() => ({})), // older agents know none
     ...['maintenance', 'freezes', 'holds', 'orders'].map((name) => call(`/v1/${name}`))])
-  return [h('h1', {}, 'Work'),
+  return [h('h1', {}, 'Operations'),
     h('div', {}, roll && rollCard(roll, view)),
     h('div', {}, hosts.length > 0 ? hosts.map((/** @type {Drain & Order} */ one) => onHost(one, view))
-      : card('Drains and maintenance', h('p', {}, 'No host is drained, cordoned or in maintenance. To empty one, open it on the ', h('a', { href: '#/fleet' }, 'Fleet'), ' page.'))),
+      : card('Drains and maintenance', h('p', {}, 'No host is drained, cordoned or in maintenance. To drain a host, open it on the ', h('a', { href: '#/fleet' }, 'Fleet'), ' page.'))),
     freeze(freezes, view), held(holds), standing(orders)]
 }
