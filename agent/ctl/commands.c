@@ -29,19 +29,22 @@ static int cmd_version(int argc, char **argv)
 }
 
 static const struct command plan_commands[] = {
-    {"list", "all plans that are remembered, the newest first", cmd_plan_list},
-    {"show", "what a plan does, why, and how far it is (-f follows)", cmd_plan_show},
-    {"explain", "why these moves, and why not others", cmd_plan_explain},
-    {"approve", "sign a plan: it may be carried out", cmd_plan_approve},
-    {"reject", "sign a refusal: it must not be carried out", cmd_plan_reject},
-    {"cancel", "sign that a plan ends: nothing new of it starts", cmd_plan_cancel},
-    {"pause", "sign that nothing new of a plan starts for now", cmd_plan_pause},
-    {"resume", "sign that a paused plan goes on", cmd_plan_resume},
-    {"rollback", "ask that what a plan moved goes back", cmd_plan_rollback},
-    {"replay", "make a plan again from what its planner had: is it the same?", cmd_plan_replay},
-    {"make", "make a plan from a snapshot file, with no agent", cmd_plan_make},
-    {"verify", "check a plan independently, with no agent", cmd_plan_verify},
-    {"fit", "how many more VMs of a size fit, with no agent", cmd_plan_fit},
+    {NULL, "Review plans", NULL},
+    {"list", "List plans, newest first", cmd_plan_list},
+    {"show", "Show a plan's actions, reasons and progress", cmd_plan_show},
+    {"explain", "Explain why a plan chose these migrations", cmd_plan_explain},
+    {NULL, "Control plans", NULL},
+    {"approve", "Approve a plan, so that it can run", cmd_plan_approve},
+    {"reject", "Reject a plan, so that it never runs", cmd_plan_reject},
+    {"cancel", "Cancel a plan", cmd_plan_cancel},
+    {"pause", "Stop a plan from starting new migrations", cmd_plan_pause},
+    {"resume", "Resume a paused plan", cmd_plan_resume},
+    {"rollback", "Migrate a plan's VMs back to their original hosts", cmd_plan_rollback},
+    {NULL, "Compute and check plans", NULL},
+    {"replay", "Recompute a plan from its stored inputs", cmd_plan_replay},
+    {"make", "Make a plan from a cluster snapshot file", cmd_plan_make},
+    {"verify", "Check a plan file with the independent checker", cmd_plan_verify},
+    {"fit", "Calculate how many more VMs of a given size fit", cmd_plan_fit},
 };
 
 int cmd_plan(int argc, char **argv)
@@ -50,57 +53,64 @@ int cmd_plan(int argc, char **argv)
 }
 
 static const struct command commands[] = {
-    {"status", "the cluster on one page, and why nothing is happening", cmd_status},
-    {"survey", "a fleet looked at, with advice; nothing is installed", cmd_survey},
-    {"hosts", "the hosts: state, load, temperatures", cmd_hosts},
-    {"vms", "the VMs: where they run and what they use", cmd_vms},
-    {"top", "all of these on one screen, again and again", cmd_top},
-    {"console", "the fleet as a web page on this machine", cmd_console},
-    {"plan", "plans: list, show, explain, approve, reject, cancel...", cmd_plan},
-    {"migrate", "ask for one move: a plan of one action", cmd_migrate},
-    {"tune", "move one VM to and fro, to find how it moves best", cmd_tune},
-    {"cordon", "nothing new comes to a host", cmd_cordon},
-    {"uncordon", "a cordoned host takes VMs again", cmd_uncordon},
-    {"drain", "empty hosts; what cannot move is said first", cmd_drain},
-    {"maintenance", "people work on an empty host", cmd_maintenance},
-    {"restore", "a host takes VMs again, and what left comes home", cmd_restore},
-    {"roll", "patch or reboot a fleet, host by host: start, show, pause...", cmd_roll},
-    {"vacate", "empty this host before it goes down; as its root", cmd_vacate},
-    {"drill", "a host sleeps and wakes, to prove that it can", cmd_drill},
-    {"freeze", "nothing new starts anywhere, for a time", cmd_freeze},
-    {"unfreeze", "end a freeze", cmd_unfreeze},
-    {"hold", "leave a VM alone, for a time", cmd_hold},
-    {"except", "a VM may move without a disk lock or TLS, for a time", cmd_except},
-    {"doctor", "what is wrong with a host, or in the way of a move", cmd_doctor},
-    {"sensors", "what this machine measures, and which sensor counts; with no agent", cmd_sensors},
-    {"recover", "other voters, when most of them are lost; its agent is stopped", cmd_recover},
-    {"report", "what was done, why, by whom, how long it took", cmd_report},
-    {"support-bundle", "a plan's logs and figures, and a post-mortem form", cmd_support_bundle},
-    {"order", "standing orders: list, add, remove", cmd_order},
-    {"rule", "rules of which VMs go together, apart, where: list, add, remove", cmd_rule},
-    {"token", "what lets a new host join: list, create, revoke", cmd_token},
-    {"join", "make this host a member, by a token", cmd_join},
-    {"events", "what happens in the fleet, as it happens (-f follows)", cmd_events},
-    {"audit", "this host's audit log: list, verify, export, prove", cmd_audit},
-    {"policy", "policies: check, test, backtest, list, shadow, promote...", cmd_policy},
-    {"setup", "make hosts members: this one, or a fleet over ssh", cmd_setup},
-    {"init", "make a new cluster's identity", cmd_init},
-    {"cert", "issue, list, revoke and renew certificates; make issuers", cmd_cert},
-    {"roster", "the people and the gate rules, by admins' signatures", cmd_roster},
-    {"version", "print the version", cmd_version},
+    {NULL, "View the cluster", NULL},
+    {"status", "Show health, plans and running migrations", cmd_status},
+    {"hosts", "List hosts with their load and temperatures", cmd_hosts},
+    {"vms", "List VMs with their hosts and resource usage", cmd_vms},
+    {"top", "Show a live view of the busiest hosts and VMs", cmd_top},
+    {"events", "Show or follow cluster events", cmd_events},
+    {"console", "Open the web console", cmd_console},
+    {NULL, "Migrate VMs", NULL},
+    {"migrate", "Request the migration of a VM", cmd_migrate},
+    {"plan", "List, show, approve, reject or cancel plans", cmd_plan},
+    {"report", "Report on a plan or on a month", cmd_report},
+    {"hold", "Pin a VM to its host for a limited time", cmd_hold},
+    {"freeze", "Stop new migrations in the whole cluster", cmd_freeze},
+    {"unfreeze", "End a freeze", cmd_unfreeze},
+    {NULL, "Maintain hosts", NULL},
+    {"drain", "Migrate all VMs off a host", cmd_drain},
+    {"restore", "Return a host to service and migrate its VMs back", cmd_restore},
+    {"cordon", "Stop placing VMs on a host", cmd_cordon},
+    {"uncordon", "Allow VMs on a cordoned host again", cmd_uncordon},
+    {"maintenance", "Put a drained host into maintenance mode", cmd_maintenance},
+    {"roll", "Patch or reboot hosts in a rolling update", cmd_roll},
+    {"vacate", "Drain the local host before it shuts down", cmd_vacate},
+    {"drill", "Test that a host wakes from standby", cmd_drill},
+    {NULL, "Automate placement", NULL},
+    {"policy", "Check, test and activate policies", cmd_policy},
+    {"order", "Approve a policy's plans automatically (standing orders)", cmd_order},
+    {"rule", "Manage placement rules, such as anti-affinity", cmd_rule},
+    {NULL, "Troubleshoot", NULL},
+    {"doctor", "Check a host, or find out why a VM cannot migrate", cmd_doctor},
+    {"sensors", "Show this machine's temperature and power sensors", cmd_sensors},
+    {"tune", "Find the best migration settings for a VM", cmd_tune},
+    {"except", "Let a VM migrate without a disk lock or TLS", cmd_except},
+    {"support-bundle", "Collect logs and diagnostics for a plan", cmd_support_bundle},
+    {"recover", "Replace the voters after a permanent loss of quorum", cmd_recover},
+    {NULL, "Install and secure", NULL},
+    {"survey", "Assess libvirt hosts without installing anything", cmd_survey},
+    {"setup", "Install and configure Skein on hosts", cmd_setup},
+    {"init", "Create the root CAs and first admin of a new cluster", cmd_init},
+    {"token", "Manage the tokens with which hosts join", cmd_token},
+    {"join", "Join this host to a cluster with a token", cmd_join},
+    {"cert", "Issue, list, renew and revoke certificates", cmd_cert},
+    {"roster", "Manage users and approval rules", cmd_roster},
+    {"audit", "List, verify and export the audit log", cmd_audit},
+    {"version", "Print the version", cmd_version},
 };
 
 int ctl_main(int argc, char **argv)
 {
     static const char footer[] =
         "\n"
-        "Commands that ask the agent take, before or behind their word:\n"
+        "Global options, before or after the command:\n"
         "  --socket PATH   the agent's socket (SKEIN_SOCKET; default: " CLI_SOCKET ")\n"
-        "  --url URL       an agent elsewhere, over HTTPS (SKEIN_URL); with --tls-cert, --tls-key\n"
-        "                  and --tls-ca, see skein(1)\n"
-        "  -o FORMAT       table, wide, name or json\n"
+        "  --url URL       connect to a remote agent over HTTPS (SKEIN_URL); requires --tls-cert,\n"
+        "                  --tls-key and --tls-ca, see skein(1)\n"
+        "  -o FORMAT       the output format: table, wide, name or json\n"
         "\n"
-        "Exit status: 0 done, 1 refused or failed, 2 wrong usage, 3 not possible here.\n";
+        "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "
+        "system.\n";
     /* Texts are UTF-8 wherever they are shown: in the C locale libsmartcols would never find the
      * end of a column that holds a character of several bytes. */
     setlocale(LC_CTYPE, "C.UTF-8");

@@ -109,9 +109,9 @@ says 0 "0 failed" policy test "$tmp/a.lua"
 rm "$tmp/a_test.lua"
 
 # A standing order for a class that no plan has would concern nothing.
-says 1 '--classes: no plan is of class "optimize"; did you mean "optimise"?' order add --key "$tmp/none.key" \
+says 1 '--classes: unknown plan class "optimize"; did you mean "optimise"?' order add --key "$tmp/none.key" \
     --policy-file "$thermal" --moves-per-hour 2 --classes thermal,optimize
-says 1 '--classes: plans of policy thermal_relief are of class "thermal"' order add --key "$tmp/none.key" \
+says 1 '--classes does not match policy thermal_relief, whose plans are of class "thermal"' order add --key "$tmp/none.key" \
     --policy-file "$thermal" --moves-per-hour 2 --classes drain,user
 
 # Strings that are numbers calculate as they do in Lua; times have bounds.

@@ -96,7 +96,7 @@ refuses 'duplicate key "hosts"' plan make --snapshot "$tmp/twice.json" --fail h1
 echo '{"schema":"skein.snapshot/1","hosts":[],"vms":{}}' >"$tmp/odd.json"
 refuses 'vms: must be a list' plan make --snapshot "$tmp/odd.json" --fail h1
 refuses 'no host is in failure domain "dc/r"' plan make --snapshot "$tmp/s.json" --drain-domain dc/r
-refuses 'has a host "h4" already' plan make --snapshot "$tmp/s.json" --add-host "$tmp/h4.json" --add-host "$tmp/h4.json"
+refuses 'already has a host "h4"' plan make --snapshot "$tmp/s.json" --add-host "$tmp/h4.json" --add-host "$tmp/h4.json"
 refuses '--mode "balence"' plan make --snapshot "$tmp/s.json" --mode balence
 refuses 'restart requires --fail' plan make --snapshot "$tmp/s.json" --mode restart
 refuses "cannot be combined with --policy" plan make --snapshot "$tmp/s.json" --policy x.lua --n-plus 1

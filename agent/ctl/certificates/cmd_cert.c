@@ -28,35 +28,38 @@ static const char help[] =
     "       skein cert revoke --directory DIR SERIAL | FILE.pem...\n"
     "       skein cert rotate --from HOST:PORT [--directory DIR] [--new-keys]\n"
     "       skein cert rotate-root --directory DIR [--retire]\n"
-    "       skein cert publish --directory DIR\n"
-    "\n"
-    "Work on the directory that skein init made. A host gets three keys: its agent's (OUT/skein),\n"
-    "libvirt's (OUT/CA, OUT/libvirt) and QEMU's (OUT/qemu); OUT has the shape of /etc/pki.\n"
-    "A person gets OUT/NAME.pem and OUT/NAME.key, and stands in a new roster (DIR/roster.json),\n"
-    "signed by an admin whose key is in DIR/people.\n"
-    "issuer makes OUT/issuer.pem and OUT/issuer.key, below the machines' root: with them an agent\n"
-    "issues certificates to hosts that join by a token (issuer.cert, issuer.key, issuer.listen).\n"
-    "rotate is for a host: its certificates below DIR (default: /etc/pki) anew, from an issuer's\n"
-    "door, by those that it holds now; then tell its agent (SIGHUP) and libvirtd. An agent with\n"
-    "issuer.from does that by itself in time.\n"
-    "What it issued is revoked by its file: it keeps copies in its state directory, as\n"
-    "issued/HOST.SERIAL.pem; a host that renewed has several. list shows them beside its own.\n"
-    "\n"
-    "  --host, --person NAME          whom it is for\n"
-    "  --dns NAME, --ip ADDRESS       how others reach it: libvirt, QEMU, users of the API "
-    "(repeatable)\n"
-    "  --roles ROLES                  of viewer, operator, approver, admin\n"
-    "  --days N                       validity (default: 365; of an issuer: 1825)\n"
-    "  --qemu-group GROUP             may read QEMU's keys (default: their owner alone)\n"
-    "  --agent-only                   the agent's key alone: the host has no libvirt (a simulated "
-    "one)\n"
-    "  --from HOST:PORT               the issuer's door, as its certificate names it\n"
-    "  --new-keys                     and new keys (default: the same)\n"
-    "  --passphrase-file FILE         its first line encrypts the new person's key\n"
-    "  --public-key FILE              of a key that the person made, as in a PKCS#11 token (PEM)\n"
-    "  --admin NAME                   who signs the roster (default: the only one with a key)\n"
-    "  --admin-passphrase-file FILE   the passphrase of that admin's key (default: asked)\n"
-    "\n"
+    "       skein cert publish --directory DIR\n\n"
+    "Manage the certificates of hosts and users. Except for \"rotate\", DIR is the identity "
+    "directory\n"
+    "that skein init created.\n\n"
+    "\"issue --host\" creates keys and certificates for the agent (OUT/skein), libvirt (OUT/CA,\n"
+    "OUT/libvirt) and QEMU (OUT/qemu). OUT has the same layout as /etc/pki.\n\n"
+    "\"issue --person\" creates OUT/NAME.pem and OUT/NAME.key, and adds the user to the roster\n"
+    "(DIR/roster.json). An admin whose key is in DIR/people signs the new roster.\n\n"
+    "\"issuer\" creates an intermediate CA (OUT/issuer.pem, OUT/issuer.key) under the host root "
+    "CA.\n"
+    "An agent uses it to issue certificates to hosts that join with a token; see issuer.cert,\n"
+    "issuer.key and issuer.listen in skein-agent.conf(5). The agent keeps a copy of every\n"
+    "certificate that it issues in its state directory, as issued/HOST.SERIAL.pem. Pass these\n"
+    "files to \"list\" or \"revoke\". A host that has renewed its certificates has several.\n\n"
+    "\"rotate\" runs on a host. It uses the current certificates in DIR (default: /etc/pki) to\n"
+    "request new ones from an issuer. Afterwards, reload the agent (SIGHUP) and libvirtd. If\n"
+    "issuer.from is set, the agent renews its certificates automatically.\n\n"
+    "  --host, --person NAME          the host or user that the certificate is for\n"
+    "  --dns NAME, --ip ADDRESS       a name or address at which libvirt, QEMU and API clients\n"
+    "                                 reach the host (repeatable)\n"
+    "  --roles ROLES                  one or more of viewer, operator, approver and admin\n"
+    "  --days N                       validity in days (default: 365; for an issuer: 1825)\n"
+    "  --qemu-group GROUP             let this group read QEMU's keys (default: only the owner)\n"
+    "  --agent-only                   create only the agent's key, for a host without libvirt\n"
+    "  --from HOST:PORT               the issuer's address; HOST must be in its certificate\n"
+    "  --new-keys                     also replace the keys (default: keep them)\n"
+    "  --passphrase-file FILE         encrypt the new user's key with the first line of FILE\n"
+    "  --public-key FILE              certify an existing public key (PEM), for example from a\n"
+    "                                 PKCS#11 token\n"
+    "  --admin NAME                   the admin who signs the roster (default: the only admin\n"
+    "                                 with a key in DIR/people)\n"
+    "  --admin-passphrase-file FILE   read that admin's passphrase from FILE (default: prompt)\n\n"
     "Examples:\n"
     "  skein cert issue --directory /root/dc1 --host hv1 --dns hv1 --ip 10.77.0.1 --out /tmp/hv1\n"
     "  skein cert issue --directory /root/dc1 --person bob --roles approver,operator --out "
@@ -155,28 +158,31 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
            o->person, public_key == NULL ? " and .key" : "",
            (unsigned long long)a->roster->version + 1, o->directory, a->waits ? "next." : "");
     if (a->waits)
-        printf("it lacks signatures: %s; try: skein roster sign\n", a->lacks);
+        printf("the new roster needs more signatures: %s; try: skein roster sign\n", a->lacks);
     return 0;
 }
 
 static int check_issue(const struct cli *cli, const struct options *o)
 {
     if ((o->host == NULL) == (o->person == NULL))
-        return cli_usage(cli, "wants --host or --person");
+        return cli_usage(cli, "specify either --host or --person");
     if (o->out == NULL)
         return cli_usage(cli, "--out is missing");
     if (o->person != NULL && o->roles == NULL)
-        return cli_usage(cli, "a person wants --roles");
+        return cli_usage(cli, "--person requires --roles");
     if (o->person != NULL &&
         (o->dns[0] != NULL || o->addresses[0] != NULL || o->qemu_group != NULL || o->agent_only))
-        return cli_usage(cli, "--dns, --ip, --qemu-group and --agent-only are for hosts");
+        return cli_usage(cli,
+                         "--dns, --ip, --qemu-group and --agent-only can only be used with --host");
     if (o->agent_only && o->qemu_group != NULL)
-        return cli_usage(cli, "--qemu-group is for QEMU, which --agent-only leaves out");
+        return cli_usage(cli, "--qemu-group cannot be used with --agent-only");
     if (o->host != NULL &&
         (o->roles != NULL || o->passphrase_file != NULL || o->public_key != NULL))
-        return cli_usage(cli, "--roles, --passphrase-file and --public-key are for persons");
+        return cli_usage(
+            cli, "--roles, --passphrase-file and --public-key can only be used with --person");
     if (o->public_key != NULL && o->passphrase_file != NULL)
-        return cli_usage(cli, "--public-key: there is no key here to be encrypted");
+        return cli_usage(cli, "--passphrase-file cannot be used with --public-key, because no "
+                              "private key is created");
     return 0;
 }
 
@@ -264,7 +270,8 @@ static int run_revoke(struct authority *a, const struct options *o, struct err *
             return rc;
         printf("%s revoked%s\n", o->files[i], rc < 0 ? " already" : "");
     }
-    printf("tell the cluster: skein cert publish --directory %s\n", o->directory);
+    printf("to distribute the revocation list, run: skein cert publish --directory %s\n",
+           o->directory);
     return 0;
 }
 
@@ -281,7 +288,8 @@ static int run_rotate(struct authority *a _unused_, const struct options *o, str
                               .now = args_now()};
     int rc = renew(&renewal, err);
     if (rc == 0)
-        printf("certificates in %s are renewed: tell the agent (SIGHUP)\n", renewal.out);
+        printf("certificates in %s are renewed; send SIGHUP to the agent to load them\n",
+               renewal.out);
     return rc;
 }
 

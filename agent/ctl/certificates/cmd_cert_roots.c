@@ -16,42 +16,36 @@
 #define WAIT_MAX_S 86400
 
 #define SIGNER_HELP                                                                                \
-    "  --admin NAME            whose key in DIR/people signs (default: the only one)\n"            \
-    "  --key FILE, --cert FILE or this key of an admin's, and its certificate\n"                   \
-    "  --passphrase-file FILE  the passphrase of that key (default: asked)\n"
+    "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n" \
+    "  --key FILE, --cert FILE sign with this admin key and certificate instead\n"                 \
+    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n"
 
 static const char rotate_help[] =
-    "usage: skein cert rotate-root --directory DIR [--retire] [--without NAME]... [OPTION]...\n"
-    "\n"
-    "Replace both roots of a cluster that runs. First new ones are made, which the next roster\n"
-    "names, and given to the agent here, which passes them on: from then on both are believed.\n"
-    "Issuers get certificates below the new root with them, and hosts with issuer.from renew\n"
-    "theirs; the others need new ones by hand (skein cert issue). People get new certificates for\n"
-    "the keys that they have: DIR/people/NAME.pem, to be handed to them. Then, with --retire, the\n"
-    "old roots go.\n"
-    "\n"
-    "It may be stopped at any point: the same command goes on from there. --retire is refused "
-    "while\n"
-    "it would leave behind hosts, or standing orders and plans under way that were signed by an\n"
-    "old certificate.\n"
-    "\n"
-    "  --directory DIR         the authority's, as skein init made it\n"
-    "  --retire                believe the old roots no more\n"
-    "  --without NAME          leave this host, standing order or plan behind (repeatable)\n"
-    "  --wait SECONDS          for all hosts, at most (default: 300)\n" SIGNER_HELP "\n"
+    "usage: skein cert rotate-root --directory DIR [--retire] [--without NAME]... [OPTION]...\n\n"
+    "Replace both root CAs of a running cluster, in two steps.\n\n"
+    "The first step creates new root CAs, adds them to the roster, and distributes them through\n"
+    "the local agent. The cluster then trusts both the old and the new CAs. Issuers receive new\n"
+    "certificates automatically, and hosts with issuer.from renew theirs. For other hosts, run\n"
+    "skein cert issue. Users keep their keys; give each user the new certificate from\n"
+    "DIR/people/NAME.pem.\n\n"
+    "The second step, --retire, removes the old root CAs. It is refused while a host, a standing\n"
+    "order or a running plan still depends on an old certificate.\n\n"
+    "You can interrupt either step. Run the same command again to continue.\n\n"
+    "  --directory DIR         the identity directory that skein init created\n"
+    "  --retire                stop trusting the old root CAs\n"
+    "  --without NAME          do not wait for this host, standing order or plan (repeatable)\n"
+    "  --wait SECONDS          how long to wait for all hosts (default: 300)\n" SIGNER_HELP "\n"
     "Examples:\n"
     "  skein cert rotate-root --directory /media/usb/dc1\n"
     "  skein cert rotate-root --directory /media/usb/dc1 --retire --without hv7\n";
 
 static const char publish_help[] =
-    "usage: skein cert publish --directory DIR [--wait SECONDS]\n"
-    "\n"
-    "Give the cluster the revocations and the roster of the authority's directory: to the agent\n"
-    "here, which passes them on. Done when all hosts that can be heard have them.\n"
-    "\n"
-    "  --directory DIR         the authority's, as skein init made it\n"
-    "  --wait SECONDS          for all hosts, at most (default: 300)\n"
-    "\n"
+    "usage: skein cert publish --directory DIR [--wait SECONDS]\n\n"
+    "Distribute the revocation list and the roster from the identity directory to the cluster, "
+    "through\n"
+    "the local agent. The command waits until all reachable hosts have received them.\n\n"
+    "  --directory DIR         the identity directory that skein init created\n"
+    "  --wait SECONDS          how long to wait for all hosts (default: 300)\n\n"
     "Examples:\n"
     "  skein cert revoke --directory /media/usb/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"
     "  skein cert publish --directory /media/usb/dc1\n";
@@ -138,7 +132,7 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
     {
         const char *name = text_or(host, "name", "?");
         bool alive = json_is_true(json_object_get(host, "alive"));
-        const char *why = alive ? "" : " (silent)";
+        const char *why = alive ? "" : " (unreachable)";
         if (is_without(args, name) || (!alive && is_out(args, name)))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
@@ -167,17 +161,20 @@ static int follow(const struct cli *cli, const struct args *args, int64_t number
         const struct buf *missing = renewal ? &s.old : &s.lacking;
         _cleanup_(freep) char *line =
             renewal
-                ? xasprintf("%zu of %zu hosts hold it, %zu are renewed", s.hold, s.hosts, s.renewed)
-                : xasprintf("%zu of %zu hosts hold it", s.hold, s.hosts);
+                ? xasprintf("%zu of %zu hosts have the update, %zu have renewed their certificates",
+                            s.hold, s.hosts, s.renewed)
+                : xasprintf("%zu of %zu hosts have the update", s.hold, s.hosts);
         if (said == NULL || strcmp(said, line) != 0)
-            printf("%s%s%s\n", line, missing->len > 0 ? "; without: " : "",
+            printf("%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
                    missing->len > 0 ? missing->data : "");
         fflush(stdout);
         if (missing->len == 0)
             return 0;
         if (second >= args->seconds)
-            return err_set(err, ERR_TIMEOUT, "not yet after %d s: %s; the same command goes on",
-                           args->seconds, missing->data);
+            return err_set(
+                err, ERR_TIMEOUT,
+                "timed out after %d s while waiting for %s; run the same command again to continue",
+                args->seconds, missing->data);
         free(said);
         said = TAKE_PTR(line);
         sleep(1);
@@ -270,10 +267,11 @@ static int check_retire(const struct cli *cli, const struct args *args, const st
     if (s.old.len == 0)
         return 0;
     text_tidy(s.old.data);
-    return err_set(err, ERR_CONFLICT,
-                   "these would be left behind: %.300s; renew them (skein cert rotate, skein order "
-                   "add), let plans end, or say --without NAME",
-                   s.old.data);
+    return err_set(
+        err, ERR_CONFLICT,
+        "the old root CAs are still needed by: %.300s; renew the hosts (skein cert rotate) and "
+        "standing orders (skein order add), let the plans finish, or use --without NAME",
+        s.old.data);
 }
 
 /* ---- the steps ---- */
@@ -308,7 +306,8 @@ static int sign(const struct args *args, struct authority *a,
         return rc;
     if (!a->waits)
         return open_authority(args, a, err);
-    printf("%s/roster.next.json lacks signatures: %s; try: skein roster sign, then this again\n",
+    printf("%s/roster.next.json needs more signatures: %s; run skein roster sign, then repeat this "
+           "command\n",
            args->directory, a->lacks);
     return 1;
 }
@@ -321,7 +320,7 @@ static int tell_people(const struct authority *a, struct err *err)
     int rc = authority_renew_people(a, args_now(), &names, err);
     if (rc < 0)
         return rc;
-    printf("new certificates for people, to be handed to them:");
+    printf("give these new certificates to their users:");
     json_array_foreach(names, i, name)
         printf(" %s/people/%s.pem", a->directory, json_string_value(name));
     puts("");
@@ -335,13 +334,13 @@ static int replace(const struct cli *cli, const struct args *args, struct author
     int rc = a->overlap ? 0 : sign(args, a, authority_replace_roots, err);
     if (rc != 0)
         return rc;
-    printf("roster version %llu names the new roots beside the old ones\n",
+    printf("roster version %llu lists both the old and the new root CAs\n",
            (unsigned long long)a->roster->version);
     if ((rc = tell_people(a, err)) < 0 || (rc = publish(cli, a, &number, err)) < 0 ||
         (rc = follow(cli, args, number, true, err)) < 0)
         return rc;
-    printf(
-        "all are renewed; once people have their certificates, the old roots can go: --retire\n");
+    printf("all hosts have renewed their certificates; when all users have theirs, remove the old "
+           "root CAs with --retire\n");
     return 0;
 }
 
@@ -358,11 +357,14 @@ static int retire(const struct cli *cli, const struct args *args, struct authori
 {
     int rc = 0;
     if (!a->overlap && a->roster->machines_root[0] == '\0')
-        return err_set(err, ERR_NOT_FOUND, "%s: the roots were never replaced", args->directory);
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "%s has no old root CAs to retire; run skein cert rotate-root without --retire first",
+            args->directory);
     if (a->overlap && ((rc = check_retire(cli, args, a, err)) < 0 ||
                        (rc = sign(args, a, authority_retire_roots, err)) != 0))
         return rc;
-    printf("roster version %llu names the new roots alone\n",
+    printf("roster version %llu lists only the new root CAs\n",
            (unsigned long long)a->roster->version);
     return publish_and_follow(cli, args, a, err);
 }
@@ -380,7 +382,7 @@ static int run(struct cli *cli, struct args *args,
         args_number("--wait", args->wait, WAIT_MAX_S, &args->seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
     if (args->key != NULL && args->admin != NULL)
-        return cli_usage(cli, "--admin and --key exclude each other");
+        return cli_usage(cli, "--admin cannot be used with --key");
     int rc = open_authority(args, &a, &err);
     if (rc == 0)
         rc = authority_list(&a, args_now(), &args->issued, &err);

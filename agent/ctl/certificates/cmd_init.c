@@ -9,27 +9,27 @@
 static const char help[] =
     "usage: skein init --cluster NAME --directory DIR [--admin NAME] [--passphrase-file FILE]\n"
     "                  [--one-person]\n"
-    "                  [--root-passphrase-file FILE [--root-keys DIR]]\n"
-    "\n"
-    "Make a new cluster's identity in DIR: the root of the machines and the root of the people,\n"
-    "an empty revocation list, the first admin's certificate and key (DIR/people), and a roster\n"
-    "that names that admin. Nothing that exists is overwritten. Keep DIR off the hosts: its keys\n"
-    "make members and admins.\n"
-    "\n"
-    "  --cluster NAME          lower-case letters, digits, '.', '_', '-'\n"
-    "  --directory DIR         made when missing\n"
+    "                  [--root-passphrase-file FILE [--root-keys DIR]]\n\n"
+    "Create the identity directory of a new cluster. DIR receives a root CA for hosts, a root CA "
+    "for\n"
+    "users, an empty revocation list, the first admin's certificate and key (DIR/people), and a\n"
+    "roster that lists this admin. Existing files are never overwritten.\n\n"
+    "Do not store DIR on the cluster's hosts: anyone who has its keys can add hosts and admins.\n\n"
+    "  --cluster NAME          the cluster name: lower-case letters, digits, '.', '_' and '-'\n"
+    "  --directory DIR         the identity directory; it is created if it does not exist\n"
     "  --admin NAME            the first admin's name (default: admin)\n"
-    "  --passphrase-file FILE  its first line guards the admin's key (default: not encrypted)\n"
-    "  --one-person            of a fleet that one person runs: who asks for a plan may approve "
-    "it\n"
-    "                          (later: skein roster set --one-person)\n"
-    "  --root-passphrase-file FILE  its first line encrypts the roots' keys, machines.key and\n"
-    "                          people.key (SKEIN_ROOT_PASSPHRASE_FILE opens them, or it is asked)\n"
-    "  --root-keys DIR         they are written there, as on another medium, and never into the\n"
-    "                          cluster's DIR; who issues, revokes or replaces roots puts them "
-    "back\n"
-    "                          for that\n"
-    "\n"
+    "  --passphrase-file FILE  encrypt the admin's key with the first line of FILE (default: no\n"
+    "                          encryption)\n"
+    "  --one-person            let users approve their own plans, for a cluster with one\n"
+    "                          operator; skein roster set changes this later\n"
+    "  --root-passphrase-file FILE\n"
+    "                          encrypt the root CA keys (machines.key, people.key) with the first\n"
+    "                          line of FILE; later commands read the passphrase from\n"
+    "                          SKEIN_ROOT_PASSPHRASE_FILE or prompt for it\n"
+    "  --root-keys DIR         write the root CA keys only to this directory, for example on\n"
+    "                          removable media; copy them to the identity directory when you issue "
+    "or\n"
+    "                          revoke certificates or replace the root CAs\n\n"
     "Examples:\n"
     "  skein init --cluster dc1 --directory /root/dc1-authority\n"
     "  skein init --cluster dc1 --directory /media/usb/dc1 --admin alice --passphrase-file pw\n"
@@ -57,10 +57,11 @@ static int run(const struct options *o, struct err *err)
         (rc = authority_create(o->directory, &cluster, o->admin, passphrase, &roots, args_now(),
                                err)) < 0)
         return rc;
-    printf("cluster %s (%s) made in %s; its admin is %s\n", cluster.name, cluster.uuid,
+    printf("cluster %s (%s) created in %s; its admin is %s\n", cluster.name, cluster.uuid,
            o->directory, o->admin);
     if (o->root_keys != NULL)
-        printf("the roots' keys are in %s alone: machines.key and people.key\n", o->root_keys);
+        printf("the root CA keys (machines.key and people.key) are stored only in %s\n",
+               o->root_keys);
     return 0;
 }
 
@@ -84,7 +85,7 @@ int cmd_init(int argc, char **argv)
     if (o.cluster == NULL || o.directory == NULL)
         return cli_usage(&cli, "--%s is missing", o.cluster == NULL ? "cluster" : "directory");
     if (o.root_keys != NULL && o.root_passphrase_file == NULL)
-        return cli_usage(&cli, "--root-keys wants --root-passphrase-file: keys that lie elsewhere "
-                               "are encrypted");
+        return cli_usage(&cli, "--root-keys requires --root-passphrase-file, because keys outside "
+                               "the identity directory must be encrypted");
     return run(&o, &err) < 0 ? cli_failed(&err) : 0;
 }

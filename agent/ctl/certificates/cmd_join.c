@@ -20,23 +20,19 @@
 
 static const char help[] =
     "usage: skein join TOKEN --from HOST:PORT --host NAME [--out DIR] [--qemu-group GROUP]\n"
-    "                  [--agent-only]\n"
-    "\n"
-    "Make this host a member: its keys are made here and do not leave it, its certificates come\n"
-    "from the issuer at HOST:PORT (issuer.listen there), which is believed when it stands under "
-    "the\n"
-    "machines' root that the token names, and brings the people's. What the agent, libvirt and "
-    "QEMU read is written below DIR.\n"
-    "A token counts once: print one with skein token create.\n"
-    "\n"
-    "  TOKEN                   the token, or - to read it from the standard input\n"
-    "  --from HOST:PORT        an issuer, by a name or address that its certificate has\n"
-    "  --host NAME             this host's name, as the token says\n"
-    "  --out DIR               default: " OUT "\n"
-    "  --qemu-group GROUP      may read QEMU's keys (default: their owner alone)\n"
-    "  --agent-only            the agent's key alone: a host without libvirt, a token of role "
-    "agent\n"
-    "\n"
+    "                  [--agent-only]\n\n"
+    "Join this host to a cluster. The private keys are generated locally and never leave the\n"
+    "host. The certificates come from the issuer at HOST:PORT (its issuer.listen address). The\n"
+    "issuer is trusted only if it presents the root CAs that the token identifies. The files for\n"
+    "the agent, libvirt and QEMU are written below DIR.\n\n"
+    "Create the token with skein token create. A token can be used only once.\n\n"
+    "  TOKEN                   the token, or - to read it from standard input\n"
+    "  --from HOST:PORT        the issuer's address; HOST must be in its certificate\n"
+    "  --host NAME             this host's name, as given when the token was created\n"
+    "  --out DIR               the output directory (default: " OUT ")\n"
+    "  --qemu-group GROUP      let this group read QEMU's keys (default: only the owner)\n"
+    "  --agent-only            create only the agent's key, for a host without libvirt; requires\n"
+    "                          a token with the role agent\n\n"
     "Examples:\n"
     "  skein join - --from hv1:7444 --host hv4 --qemu-group libvirt-qemu </run/token\n";
 
@@ -62,7 +58,7 @@ static int parse(int argc, char **argv, struct join_args *a)
     if (a->from == NULL || a->host == NULL)
         return cli_usage(&cli, "--%s is missing", a->from == NULL ? "from" : "host");
     if (a->agent_only && a->qemu_group != NULL)
-        return cli_usage(&cli, "--qemu-group is for QEMU, which --agent-only leaves out");
+        return cli_usage(&cli, "--qemu-group cannot be used with --agent-only");
     a->token = cli.operands[0];
     return CLI_GO;
 }
@@ -73,7 +69,7 @@ static int read_token(const char *text, struct token *ret, struct err *err)
     if (strcmp(text, "-") != 0)
         return token_parse(text, ret, err);
     if (fgets(line, sizeof line, stdin) == NULL)
-        return err_set(err, ERR_INVALID, "the standard input is empty: no token");
+        return err_set(err, ERR_INVALID, "cannot read the token: standard input is empty");
     line[strcspn(line, "\r\n")] = '\0';
     int rc = token_parse(line, ret, err);
     explicit_bzero(line, sizeof line);
@@ -85,7 +81,9 @@ static int read_token(const char *text, struct token *ret, struct err *err)
 static int check_new(const struct join_args *a, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/skein/host.pem", a->out);
-    return file_exists(path) ? err_set(err, ERR_EXISTS, "%s exists: nothing was changed", path) : 0;
+    return file_exists(path)
+               ? err_set(err, ERR_EXISTS, "%s already exists; nothing was changed", path)
+               : 0;
 }
 
 /* That nothing can be written is said before the token is spent. */
@@ -98,8 +96,9 @@ static int check_writable(const char *out, const char *below, struct err *err)
             return access(".", W_OK) < 0 ? err_set(err, ERR_IO, "%s: %m", out) : 0;
         slash[slash == path] = '\0';
     }
-    return access(path, W_OK | X_OK) < 0 ? err_set(err, ERR_IO, "%s: %m: nothing was asked", path)
-                                         : 0;
+    return access(path, W_OK | X_OK) < 0
+               ? err_set(err, ERR_IO, "cannot write to %s: %m; the token was not used", path)
+               : 0;
 }
 
 static int check_out(const struct join_args *a, struct err *err)

@@ -14,29 +14,25 @@ static const char help[] =
     "       skein roster set --directory DIR [--threshold N] [--gates FILE] [--remove NAME]\n"
     "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
     "[SIGNER]\n"
-    "       skein roster sign --directory DIR [SIGNER]\n"
-    "\n"
-    "The roster says who may do what, and which approvals plans need (gate rules). A version is "
-    "in\n"
-    "force when as many admins signed it as its threshold says, of the old roster and of the new.\n"
-    "set writes the next version with one signature; sign adds another. Give DIR/roster.json to "
-    "any\n"
-    "host: the agents pass it on. People are added by skein cert issue --person.\n"
-    "\n"
-    "  --threshold N       admins' signatures that versions need from then on\n"
-    "  --gates FILE        the gate rules, a JSON list: see skein(1); [] for none\n"
-    "  --remove NAME       this person is not in it any more\n"
-    "  --passkey FILE      this passkey may sign for its person; the console's page gives the "
-    "file\n"
-    "  --remove-passkey ID this one may not any more (its id, or the beginning of it)\n"
-    "  --one-person yes|no  yes: one person suffices, who asks for a plan may approve it: for "
-    "fleets\n"
-    "                      of one person; gate rules that want several people still do\n"
-    "  --admin NAME        SIGNER: whose key in DIR/people signs (default: the only one)\n"
-    "  --key FILE          SIGNER: or this key of an admin's\n"
-    "  --cert FILE         ... and its certificate (default: the key's name with .pem)\n"
-    "  --passphrase-file FILE  the passphrase of that key (default: asked)\n"
-    "\n"
+    "       skein roster sign --directory DIR [SIGNER]\n\n"
+    "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
+    "rules). To add a user, run skein cert issue --person.\n\n"
+    "\"set\" writes the next version of the roster with one admin's signature, and \"sign\" adds\n"
+    "another signature. A version takes effect when it has as many admin signatures as both the\n"
+    "old and the new threshold require. Distribute it with skein cert publish.\n\n"
+    "SIGNER is --admin, or --key with an optional --cert.\n\n"
+    "  --threshold N           the number of admin signatures that later versions require\n"
+    "  --gates FILE            set the approval rules from a JSON list, see skein(1); [] removes\n"
+    "                          all rules\n"
+    "  --remove NAME           remove this user\n"
+    "  --passkey FILE          add a user's passkey; the web console creates FILE\n"
+    "  --remove-passkey ID     remove a passkey, given its ID or an ID prefix\n"
+    "  --one-person yes|no     allow or forbid users to approve their own plans; approval rules\n"
+    "                          that require several approvers still apply\n"
+    "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n"
+    "  --key FILE              sign with this admin key instead\n"
+    "  --cert FILE             the key's certificate (default: the key's name with .pem)\n"
+    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n\n"
     "Examples:\n"
     "  skein roster set --directory /root/dc1 --gates gates.json\n"
     "  skein roster set --directory /root/dc1 --threshold 2 --admin alice\n"
@@ -71,11 +67,11 @@ static int parse(struct cli *cli, int argc, char **argv, struct options *o)
         return cli_usage(cli, "--directory is missing");
     if (o->one_person != NULL && strcmp(o->one_person, "yes") != 0 &&
         strcmp(o->one_person, "no") != 0)
-        return cli_usage(cli, "--one-person %.20s: yes or no", o->one_person);
+        return cli_usage(cli, "--one-person %.20s: must be yes or no", o->one_person);
     if (o->certificate != NULL && o->key == NULL)
-        return cli_usage(cli, "--cert without --key");
+        return cli_usage(cli, "--cert requires --key");
     if (o->key != NULL && o->admin != NULL)
-        return cli_usage(cli, "--admin and --key exclude each other");
+        return cli_usage(cli, "--admin cannot be used with --key");
     return CLI_GO;
 }
 
@@ -89,11 +85,10 @@ static char *certificate_of(const struct options *o)
 static int say_done(const struct authority *a)
 {
     if (a->waits)
-        printf("%s/roster.next.json lacks signatures: %s; try: skein roster sign\n", a->directory,
-               a->lacks);
+        printf("%s/roster.next.json needs more signatures: %s; try: skein roster sign\n",
+               a->directory, a->lacks);
     else
-        printf("%s/roster.json is the new version: give it to a host, and tell its agent "
-               "(SIGHUP)\n",
+        printf("%s/roster.json is the new version; distribute it with skein cert publish\n",
                a->directory);
     return 0;
 }
@@ -123,8 +118,8 @@ static void warn_of_rules(const struct authority *a)
         unsigned n = count_approvers(rule, next);
         if (n < rule->approvers && !rule->orders)
             fprintf(stderr,
-                    "warning: gate rule %s wants %u approvers, and of the roster %u may be: no "
-                    "plan that it concerns will begin\n",
+                    "warning: approval rule %s requires %u approvers, but the roster has only %u "
+                    "eligible; plans that match this rule can never start\n",
                     rule->name, rule->approvers, n);
     }
 }
@@ -220,9 +215,9 @@ static int run_verb(int argc, char **argv)
                    o.passkey != NULL || o.remove_passkey != NULL || o.one_person != NULL;
     if (changes != (verb->run == run_set))
         return cli_usage(&cli, "%s",
-                         changes ? "--threshold, --gates, --remove, --passkey and --one-person "
-                                   "belong to set"
-                                 : "wants --threshold, --gates, --remove, --passkey, "
+                         changes ? "--threshold, --gates, --remove, --passkey and --one-person can "
+                                   "only be used with skein roster set"
+                                 : "specify --threshold, --gates, --remove, --passkey, "
                                    "--remove-passkey or --one-person");
     _cleanup_(freep) char *certificate = certificate_of(&o);
     struct admin_request by = {.name = o.admin,

@@ -19,11 +19,9 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein token list [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The tokens by which hosts may join, and what became of them: open, used, revoked, expired.\n"
-    "They are forgotten a week after their end.\n"
-    "\n"
+    "usage: skein token list [-o table|json] [--socket PATH]\n\n"
+    "List the join tokens and their status: open, used, revoked or expired. A token is removed\n"
+    "from the list one week after its expiry time.\n\n"
     "Examples:\n"
     "  skein token list\n"
     "  skein token list -o json | jq '.tokens[] | select(.status == \"open\")'\n";
@@ -57,25 +55,21 @@ static int cmd_token_list(int argc, char **argv)
 /* ---- create ---- */
 
 static const char create_help[] =
-    "usage: skein token create --host NAME --key FILE [OPTION]...\n"
-    "\n"
-    "Print a token by which that host can join, once, with skein join. Whoever has it gets\n"
-    "that host's certificates: give it to nobody else. Admins may.\n"
-    "\n"
-    "  --host NAME             who may join\n"
+    "usage: skein token create --host NAME --key FILE [OPTION]...\n\n"
+    "Create and print a single-use token with which a host can run skein join. Keep the token\n"
+    "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
+    "--lifetime (at most 7 days). Requires the admin role.\n\n"
+    "  --host NAME             the host that may join\n"
     "  --role ROLE             host: certificates for the agent, libvirt and QEMU (default);\n"
-    "                          agent: for a host without libvirt\n"
-    "  --dns LIST, --ip LIST   how others reach it, separated by commas: into its certificates\n"
-    "  --replace               though there is such a host already: whoever joins takes its place\n"
-    "  --root FILE             the machines' root, with people.pem beside it: by both it will "
-    "know\n"
-    "                          whom to believe (default: " ROOT_FILE ")\n" SIGN_HELP
-    "                          (the token ends with it; at most a week)\n"
-    "  --dry-run               say what would be signed, and sign nothing\n"
-    "\n"
+    "                          agent: only for the agent, on a host without libvirt\n"
+    "  --dns LIST, --ip LIST   comma-separated names and addresses for the host's certificates\n"
+    "  --replace               allow the new host to replace an existing host of that name\n"
+    "  --root FILE             the host root CA that the new host will trust; people.pem must be\n"
+    "                          in the same directory (default: " ROOT_FILE ")\n" SIGN_HELP
+    "  --dry-run               show the command without signing or sending it\n\n"
     "Examples:\n"
     "  skein token create --host hv4 --dns hv4,hv4.lab --ip 10.77.0.4 --key anna.key\n"
-    "  skein token create --host hv4 --lifetime 600 --key anna.key >/run/token\n";
+    "  skein token create --host hv4 --lifetime 10m --key anna.key >/run/token\n";
 
 struct create_args {
     struct sign_args sign;
@@ -110,7 +104,7 @@ static int token_new(const struct create_args *a, struct token *ret, struct err 
     if (rc < 0)
         return rc;
     if (getrandom(secret, sizeof secret, 0) != sizeof secret)
-        return err_set(err, ERR_IO, "no random numbers: %m");
+        return err_set(err, ERR_IO, "cannot get random numbers: %m");
     hash_hex(secret, token.secret);
     explicit_bzero(secret, sizeof secret);
     *ret = token;
@@ -195,10 +189,9 @@ static int cmd_token_create(int argc, char **argv)
 /* ---- revoke ---- */
 
 static const char revoke_help[] =
-    "usage: skein token revoke --key FILE [--cert FILE] [--reason TEXT] TOKEN\n"
-    "\n"
-    "Take a token back that was not used yet; TOKEN as skein token list shows it. Admins may.\n"
-    "\n" SIGN_HELP "\n"
+    "usage: skein token revoke --key FILE [--cert FILE] [--reason TEXT] TOKEN\n\n"
+    "Revoke an unused join token. TOKEN is the ID from skein token list. Requires the admin "
+    "role.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein token revoke --key anna.key --reason \"sent to the wrong room\" 1f0c93ab55d2\n";
 
@@ -211,9 +204,9 @@ static int cmd_token_revoke(int argc, char **argv)
 int cmd_token(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", "the tokens, and what became of them", cmd_token_list},
-        {"create", "a token by which one host can join, once", cmd_token_create},
-        {"revoke", "take one back", cmd_token_revoke},
+        {"list", "List join tokens and their status", cmd_token_list},
+        {"create", "Create a single-use token with which a host can join", cmd_token_create},
+        {"revoke", "Revoke an unused token", cmd_token_revoke},
     };
     return commands_run("skein token", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -16,7 +16,9 @@ char *agent_program(void)
         program = xstrdup("/usr/sbin/skein-agent");
     if (access(program, X_OK) == 0)
         return program;
-    fprintf(stderr, "error: skein-agent is not installed where this program is\n");
+    fprintf(
+        stderr,
+        "error: cannot find skein-agent next to this program or in /usr/sbin; install it first\n");
     free(program);
     return NULL;
 }

@@ -27,7 +27,8 @@ int args_passphrase(const char *path, char **ret, struct err *err)
         return rc;
     text[strcspn(text, "\r\n")] = '\0';
     if (text[0] == '\0')
-        return err_set(err, ERR_INVALID, "%s: the first line is empty: no passphrase", path);
+        return err_set(err, ERR_INVALID,
+                       "cannot read a passphrase from %s: the first line is empty", path);
     *ret = TAKE_PTR(text);
     return 0;
 }
@@ -46,7 +47,7 @@ char *args_ask_passphrase(void *user, const char *path)
         return args_passphrase(user, &passphrase, NULL) == 0 ? passphrase : NULL;
     if (!isatty(STDIN_FILENO))
         return NULL;
-    _cleanup_(freep) char *prompt = xasprintf("Passphrase of %s: ", path);
+    _cleanup_(freep) char *prompt = xasprintf("Passphrase for %s: ", path);
     char *typed = getpass(prompt);
     if (typed == NULL)
         return NULL;
@@ -82,7 +83,7 @@ int args_number(const char *what, const char *text, int max, int *ret, struct er
     errno = 0;
     long v = strtol(text, &end, 10);
     if (errno != 0 || end == text || *end != '\0' || v < 1 || v > max)
-        return err_set(err, ERR_INVALID, "%s \"%.40s\": wants a number from 1 to %d", what, text,
+        return err_set(err, ERR_INVALID, "%s \"%.40s\": must be a number from 1 to %d", what, text,
                        max);
     *ret = (int)v;
     return 0;
@@ -111,10 +112,10 @@ int args_classes(const json_t *classes, const char *where, struct err *err)
             continue; /* what is no text is told by whoever reads the rest */
         if ((near = nearest_word(word, known)) != NULL)
             return err_set(err, ERR_INVALID,
-                           "%s: no plan is of class \"%.40s\"; did you mean \"%s\"?", where, word,
+                           "%s: unknown plan class \"%.40s\"; did you mean \"%s\"?", where, word,
                            near);
         return err_set(err, ERR_INVALID,
-                       "%s: no plan is of class \"%.40s\"; there are safety, drain, thermal, "
+                       "%s: unknown plan class \"%.40s\"; the classes are safety, drain, thermal, "
                        "user, optimise, restore, rollback and drill",
                        where, word);
     }

@@ -44,7 +44,8 @@ static int set_format(struct cli *cli, const char *word)
         if (strcmp(formats[i].name, "text") != 0) /* another name of the table */
             buf_addf(&known, "%s%s", known.len > 0 ? ", " : "", formats[i].name);
     }
-    return cli_usage(cli, "-o %.32s: only %s are known here", word, known.data);
+    return cli_usage(cli, "-o %.32s: this command supports only these formats: %s", word,
+                     known.data);
 }
 
 /* How the agent is reached: by an option of every command, or the environment. */
@@ -105,7 +106,7 @@ static int wrong_option(const struct cli *cli, const struct parser *p, char **ar
 {
     const char *word = argv[optind - 1];
     if (answer == ':')
-        return cli_usage(cli, "%s wants a value", word);
+        return cli_usage(cli, "%s requires a value", word);
     if (strncmp(word, "--", 2) != 0)
         return cli_usage(cli, "unknown option -%c", optopt);
     const char *near = nearest_word(word + 2, p->names);
@@ -130,7 +131,7 @@ static int add_value(const struct cli *cli, const struct cli_option *o)
     while (o->text[n] != NULL)
         n++;
     if (n == CLI_MANY_MAX)
-        return cli_usage(cli, "--%s more than %d times", o->name, CLI_MANY_MAX);
+        return cli_usage(cli, "--%s can be given at most %d times", o->name, CLI_MANY_MAX);
     o->text[n] = optarg;
     return CLI_GO;
 }
@@ -185,11 +186,11 @@ int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *o
     if (cli->url != NULL && cli->url[0] == '\0')
         cli->url = NULL;
     if (cli->url != NULL && strncmp(cli->url, "https://", 8) != 0)
-        return cli_usage(cli, "--url %.128s: it begins with https://", cli->url);
+        return cli_usage(cli, "--url %.128s: the URL must start with https://", cli->url);
     cli->operands = argv + optind;
     cli->n_operands = argc - optind;
     if (cli->n_operands > max)
-        return cli_usage(cli, "\"%.64s\" is not expected", cli->operands[max]);
+        return cli_usage(cli, "unexpected argument \"%.64s\"", cli->operands[max]);
     if (cli->n_operands < min)
         return cli_usage(cli, "an argument is missing");
     return CLI_GO;
@@ -223,7 +224,8 @@ int cli_id(const struct cli *cli, const char *of, const char *id)
 {
     size_t n = strspn(id, "0123456789abcdef");
     if (n == 0 || id[n] != '\0' || n >= HASH_HEX_SIZE)
-        return cli_usage(cli, "\"%.64s\" is not %s's id: hexadecimal digits are wanted", id, of);
+        return cli_usage(cli, "\"%.64s\" is not %s ID: an ID consists of hexadecimal digits", id,
+                         of);
     return 0;
 }
 
@@ -260,7 +262,7 @@ int cli_amount(const struct cli *cli, const char *option, const char *text, int6
     errno = 0;
     long long v = strtoll(text, &end, 10);
     if (errno != 0 || *end != '\0' || end == text || v < least || v > AMOUNT_MAX)
-        return cli_usage(cli, "%s \"%.40s\" is not a whole number from %lld", option, text,
+        return cli_usage(cli, "%s \"%.40s\" must be a whole number of at least %lld", option, text,
                          (long long)least);
     *ret = v;
     return 0;

@@ -35,7 +35,8 @@ static int why_not_connected(const char *path, struct err *err)
     close(fd);
     if (why == EACCES || why == EPERM)
         return err_set(err, ERR_DENIED,
-                       "socket %s: permission denied; try: as root, or in the group of the socket",
+                       "socket %s: permission denied; run the command as root or as a member of "
+                       "the socket's group",
                        path);
     return err_set(err, ERR_UNAVAILABLE,
                    "no agent answers at %s%s%s; try: systemctl status "
@@ -54,22 +55,22 @@ static int transport_error(CURLcode rc, const struct cli *cli, const char *detai
     if (rc == CURLE_COULDNT_CONNECT && cli->url == NULL)
         return why_not_connected(cli->socket, err);
     if (rc == CURLE_COULDNT_CONNECT || rc == CURLE_COULDNT_RESOLVE_HOST)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "no agent answers at %s: %s; try: another host, or api.listen there",
-                       cli->url, detail[0] != '\0' ? detail : curl_easy_strerror(rc));
-    if (rc == CURLE_PEER_FAILED_VERIFICATION)
         return err_set(
-            err, ERR_UNAUTHENTICATED,
-            "%s: %s; --tls-ca wants the machines' root, and the address must be one that "
-            "its certificate names",
+            err, ERR_UNAVAILABLE,
+            "no agent answers at %s: %s; check api.listen on that host, or try another host",
             cli->url, detail[0] != '\0' ? detail : curl_easy_strerror(rc));
+    if (rc == CURLE_PEER_FAILED_VERIFICATION)
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "%s: %s; --tls-ca must be the host root CA (machines.pem), and the URL must "
+                       "use a name or address from the agent's certificate",
+                       cli->url, detail[0] != '\0' ? detail : curl_easy_strerror(rc));
     if (rc == CURLE_OPERATION_TIMEDOUT)
         return err_set(err, ERR_TIMEOUT, "the agent at %s did not answer within %ld s", place(cli),
                        TIMEOUT_S);
     if (rc == CURLE_WRITE_ERROR)
-        return err_set(err, ERR_LIMIT, "the agent's answer is larger than %zu MiB",
+        return err_set(err, ERR_LIMIT, "the agent's response is larger than %zu MiB",
                        ANSWER_MAX >> 20);
-    return err_set(err, ERR_IO, "the agent at %s: %s", place(cli),
+    return err_set(err, ERR_IO, "request to the agent at %s failed: %s", place(cli),
                    detail[0] != '\0' ? detail : curl_easy_strerror(rc));
 }
 
@@ -90,8 +91,8 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
 {
     if (cli->tls_certificate == NULL || cli->tls_key == NULL || cli->tls_ca == NULL)
         return err_set(err, ERR_INVALID,
-                       "--url wants --tls-cert, --tls-key and --tls-ca (or SKEIN_TLS_CERT, "
-                       "SKEIN_TLS_KEY, SKEIN_TLS_CA)");
+                       "--url requires --tls-cert, --tls-key and --tls-ca (or SKEIN_TLS_CERT, "
+                       "SKEIN_TLS_KEY and SKEIN_TLS_CA)");
     curl_easy_setopt(curl, CURLOPT_SSLCERT, cli->tls_certificate);
     curl_easy_setopt(curl, CURLOPT_SSLKEY, cli->tls_key);
     curl_easy_setopt(curl, CURLOPT_CAINFO, cli->tls_ca);
@@ -101,10 +102,10 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
     _cleanup_(args_wipep) char *passphrase =
         args_ask_passphrase(getenv("SKEIN_TLS_PASSPHRASE_FILE"), cli->tls_key);
     if (passphrase == NULL)
-        return err_set(err, ERR_UNAUTHENTICATED,
-                       "%s is encrypted; name a file with its passphrase in "
-                       "SKEIN_TLS_PASSPHRASE_FILE",
-                       cli->tls_key);
+        return err_set(
+            err, ERR_UNAUTHENTICATED,
+            "%s is encrypted; set SKEIN_TLS_PASSPHRASE_FILE to a file that contains the passphrase",
+            cli->tls_key);
     curl_easy_setopt(curl, CURLOPT_KEYPASSWD, passphrase); /* copied */
     return 0;
 }
@@ -121,7 +122,7 @@ static CURL *prepare(const struct cli *cli, const char *path, char detail[CURL_E
     CURL *curl = curl_easy_init();
     detail[0] = '\0';
     if (curl == NULL) {
-        err_set(err, ERR_INTERNAL, "libcurl does not start");
+        err_set(err, ERR_INTERNAL, "cannot initialise libcurl");
         return NULL;
     }
     curl_easy_setopt(curl, CURLOPT_URL, url);
@@ -166,7 +167,8 @@ static int refusal(const json_t *doc, long status, struct err *err)
 {
     const char *code = text_at(doc, "error.code"), *message = text_at(doc, "error.message");
     if (message == NULL)
-        return err_set(err, ERR_INTERNAL, "the agent answers %ld without a reason", status);
+        return err_set(err, ERR_INTERNAL,
+                       "the agent returned HTTP status %ld without an error message", status);
     enum err_code known = err_from_name(code != NULL ? code : "");
     return err_set(err, known > ERR_OK && known < ERR_COUNT ? known : ERR_UNKNOWN, "%s", message);
 }
@@ -184,8 +186,10 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
                              JSON_REJECT_DUPLICATES, &where);
     if (!json_is_object(doc)) {
         json_decref(doc);
-        return err_set(err, ERR_INTERNAL, "the agent at %s answers %ld with what is no JSON object",
-                       place(cli), status);
+        return err_set(
+            err, ERR_INTERNAL,
+            "the agent at %s returned HTTP status %ld with a body that is not a JSON object",
+            place(cli), status);
     }
     if (status == 200) {
         *ret = doc;
@@ -252,7 +256,7 @@ int cli_stream(const struct cli *cli, const char *path,
     curl_easy_cleanup(curl);
     if (rc != CURLE_OK)
         return transport_error(rc, cli, detail, err);
-    return err_set(err, ERR_UNAVAILABLE, "the agent at %s has ended the stream", place(cli));
+    return err_set(err, ERR_UNAVAILABLE, "the agent at %s closed the event stream", place(cli));
 }
 
 int cli_follow(const struct cli *cli, const char *path,

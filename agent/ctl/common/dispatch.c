@@ -17,21 +17,28 @@ static void print_help(FILE *to, const char *prefix, const struct command *table
         fputs(footer, to);
         return;
     }
-    fprintf(to, "usage: %s COMMAND [ARGUMENT]...\n\n", prefix);
-    for (size_t i = 0; i < n; i++)
-        fprintf(to, "  %-14s %s\n", table[i].name, table[i].summary);
-    fprintf(to, "\n%s COMMAND --help says more of each.\n%s", prefix, footer != NULL ? footer : "");
+    fprintf(to, "usage: %s COMMAND [ARGUMENT]...\n%s", prefix, table[0].name != NULL ? "\n" : "");
+    for (size_t i = 0; i < n; i++) {
+        if (table[i].name == NULL)
+            fprintf(to, "\n%s:\n", table[i].summary);
+        else
+            fprintf(to, "  %-14s %s\n", table[i].name, table[i].summary);
+    }
+    fprintf(to, "\nRun \"%s COMMAND --help\" for the options of a command.\n%s", prefix,
+            footer != NULL ? footer : "");
 }
 
 static int unknown_word(const char *prefix, const struct command *table, size_t n, const char *word)
 {
     const char *names[COMMANDS_MAX + 1];
     REQUIRE(n <= COMMANDS_MAX);
+    size_t count = 0;
     for (size_t i = 0; i < n; i++)
-        names[i] = table[i].name;
-    names[n] = NULL;
+        if (table[i].name != NULL)
+            names[count++] = table[i].name;
+    names[count] = NULL;
     const char *near = nearest_word(word, names);
-    for (size_t i = 0; i < n && near == NULL; i++) /* or its beginning: "stat" */
+    for (size_t i = 0; i < count && near == NULL; i++) /* or its beginning: "stat" */
         if (strlen(word) > 1 && strncmp(word, names[i], strlen(word)) == 0)
             near = names[i];
     fprintf(stderr, "%s: unknown %s \"%.64s\"", prefix, word[0] == '-' ? "option" : "command",
@@ -45,9 +52,10 @@ static int unknown_word(const char *prefix, const struct command *table, size_t 
 
 static int no_word(const char *prefix, const struct command *table, size_t n)
 {
-    fprintf(stderr, "%s: wants a command", prefix);
-    for (size_t i = 0; i < n && n <= LISTED_MAX; i++)
-        fprintf(stderr, "%s%s", i == 0 ? ": " : ", ", table[i].name);
+    fprintf(stderr, "%s: missing command", prefix);
+    for (size_t i = 0, listed = 0; i < n && n <= LISTED_MAX; i++)
+        if (table[i].name != NULL)
+            fprintf(stderr, "%s%s", listed++ == 0 ? "; choose one of " : ", ", table[i].name);
     fprintf(stderr, "; see %s --help\n", prefix);
     return 2;
 }
@@ -74,7 +82,7 @@ int commands_run(const char *prefix, const struct command *table, size_t n, cons
         return 0;
     }
     for (size_t i = 0; i < n; i++)
-        if (strcmp(word, table[i].name) == 0)
+        if (table[i].name != NULL && strcmp(word, table[i].name) == 0)
             return table[i].run(argc - 1, argv + 1);
     return unknown_word(prefix, table, n, word);
 }

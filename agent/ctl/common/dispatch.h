@@ -6,7 +6,8 @@
 #include <stddef.h>
 
 /* A word and what it does. run gets its own word as argv[0] and returns the exit status: 0 done,
- * 1 refused or failed, 2 wrong usage, 3 not possible here. */
+ * 1 refused or failed, 2 wrong usage, 3 not possible here. A row without a name is a heading in
+ * the help. */
 struct command {
     const char *name, *summary;
     int (*run)(int argc, char **argv);

@@ -18,10 +18,11 @@ int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret
         if (strcmp(end, units[i].unit) != 0)
             continue;
         if (n < 1 || n > max / units[i].seconds)
-            return err_set(err, ERR_INVALID, "%s %s: from 1 second to %lld days", what, text,
-                           (long long)max / 86400);
+            return err_set(err, ERR_INVALID, "%s %s: must be between 1 second and %lld days", what,
+                           text, (long long)max / 86400);
         *ret = n * units[i].seconds;
         return 0;
     }
-    return err_set(err, ERR_INVALID, "%s %s: wants a time such as 90s, 30m, 2h or 7d", what, text);
+    return err_set(err, ERR_INVALID, "%s %s: must be a duration such as 90s, 30m, 2h or 7d", what,
+                   text);
 }

@@ -18,7 +18,8 @@ static void warn_of_variables(const char *path)
         _cleanup_(freep) char *folder =
             xasprintf("%.*s%s", slash != NULL ? (int)(slash + 1 - path) : 0, path, folders[i]);
         if (file_exists(folder))
-            fprintf(stderr, "warning: %s is read only where Ansible is installed\n", folder);
+            fprintf(stderr, "warning: ignoring %s: reading it requires ansible-inventory\n",
+                    folder);
     }
 }
 
@@ -40,7 +41,8 @@ static int ask_ansible(const char *path, char **ret, struct err *err)
     /* Files from other systems are often marked as programs, and are none. */
     if (S_ISDIR(st.st_mode) || (file_read(path, LIST_MAX, &text, NULL, &(struct err){0}) == 0 &&
                                 (st.st_mode & S_IXUSR) != 0 && strncmp(text, "#!", 2) == 0))
-        return err_set(err, ERR_UNSUPPORTED, "%s: this kind of inventory wants Ansible here: %s",
+        return err_set(err, ERR_UNSUPPORTED,
+                       "%s: this kind of inventory requires ansible-inventory on this machine: %s",
                        path, why.msg);
     warn_of_variables(path);
     return 0;

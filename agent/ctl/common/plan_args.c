@@ -19,9 +19,9 @@ struct texts {
 static int add_name(const struct plan_args *a, struct plan_names *list, const char *word)
 {
     if (word[0] == '\0')
-        return cli_usage(&a->cli, "a name is empty");
+        return cli_usage(&a->cli, "a name must not be empty");
     if (list->n == PLAN_NAMES_MAX)
-        return cli_usage(&a->cli, "more than %d names at once", PLAN_NAMES_MAX);
+        return cli_usage(&a->cli, "too many names: the limit is %d", PLAN_NAMES_MAX);
     list->items[list->n++] = word;
     return 0;
 }

@@ -107,8 +107,8 @@ int run_program(const char *const argv[], const char *input, char **ret_out, str
         return rc;
     int status = run_end(&run, &out, &errors);
     if (status != 0)
-        return err_set(err, ERR_IO, "%s%s%s ends with %d: %s", argv[0], argv[1] != NULL ? " " : "",
-                       argv[1] != NULL ? argv[1] : "", status,
+        return err_set(err, ERR_IO, "%s%s%s failed with exit status %d: %s", argv[0],
+                       argv[1] != NULL ? " " : "", argv[1] != NULL ? argv[1] : "", status,
                        last_line(errors[0] != '\0' ? errors : out));
     if (ret_out != NULL)
         *ret_out = TAKE_PTR(out);

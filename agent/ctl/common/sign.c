@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/duration.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -33,13 +34,15 @@ static int longest(const struct sign_args *args)
 int sign_check(const struct cli *cli, struct sign_args *args)
 {
     struct err err;
-    int seconds;
+    int64_t seconds;
     args->key = or_environment(args->key, "SKEIN_KEY");
     args->certificate = or_environment(args->certificate, "SKEIN_CERT");
     if (args->key == NULL)
-        return cli_usage(cli, "--key (or SKEIN_KEY) is missing: your private key signs this");
+        return cli_usage(
+            cli,
+            "--key (or SKEIN_KEY) is missing: this command must be signed with your private key");
     if (args->lifetime != NULL &&
-        args_number("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
+        duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
     return 0;
 }
@@ -54,7 +57,7 @@ static int ask_cluster(const struct cli *cli, struct cluster *ret, struct err *e
         return rc;
     const char *name = text_or(status, "cluster", ""), *uuid = text_or(status, "cluster_uuid", "");
     if (!uuid_is_valid(uuid) || name_check("cluster", name, err) < 0)
-        return err_set(err, ERR_INTERNAL, "the agent does not say which cluster it serves");
+        return err_set(err, ERR_INTERNAL, "the agent did not report a valid cluster name and UUID");
     snprintf(ret->name, sizeof ret->name, "%s", name);
     snprintf(ret->uuid, sizeof ret->uuid, "%s", uuid);
     return 0;
@@ -71,8 +74,10 @@ static int check_files(const struct sign_args *args, const char *certificate, st
     if (!file_exists(args->key))
         return err_set(err, ERR_NOT_FOUND, "--key %s: there is no such file", args->key);
     if (args->certificate == NULL && !file_exists(certificate))
-        return err_set(err, ERR_NOT_FOUND, "there is no %s beside the key: --cert names it",
-                       certificate);
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "the key's certificate %s does not exist; specify the certificate with --cert",
+            certificate);
     return 0;
 }
 
@@ -82,12 +87,13 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
     _cleanup_(sign_closep) struct signer *s = xcalloc(1, sizeof *s);
     _cleanup_(freep) char *beside = args_certificate(args->key);
     const char *certificate = args->certificate != NULL ? args->certificate : beside;
-    int seconds = args->lifetime_default > 0 ? args->lifetime_default : LIFETIME_S, rc;
+    int64_t seconds = args->lifetime_default > 0 ? args->lifetime_default : LIFETIME_S;
+    int rc;
     if ((rc = check_files(args, certificate, err)) < 0 ||
         (rc = identity_load(certificate, args->key, args_ask_passphrase,
                             (void *)(uintptr_t)args->passphrase_file, &s->identity, err)) < 0 ||
         (args->lifetime != NULL &&
-         (rc = args_number("--lifetime", args->lifetime, longest(args), &seconds, err)) < 0) ||
+         (rc = duration_parse("--lifetime", args->lifetime, longest(args), &seconds, err)) < 0) ||
         (rc = ask_cluster(cli, &s->cluster, err)) < 0 ||
         (rc = identity_name(s->identity, s->cluster.name, s->name, err)) < 0)
         return rc;
@@ -120,7 +126,7 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
     _cleanup_json_ json_t *owned = command;
     uint8_t nonce[ENVELOPE_NONCE_SIZE];
     if (getrandom(nonce, sizeof nonce, 0) != sizeof nonce)
-        return err_set(err, ERR_IO, "no random numbers: %m");
+        return err_set(err, ERR_IO, "cannot get random numbers: %m");
     if (signer->reason != NULL &&
         json_object_set_new(owned, "reason", json_string(signer->reason)) < 0)
         return err_set(err, ERR_INVALID, "--reason is not UTF-8");

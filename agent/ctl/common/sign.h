@@ -22,12 +22,12 @@ struct sign_args {
     }
 
 #define SIGN_HELP                                                                                  \
-    "  --key FILE              your private key, PEM, or pkcs11:URL of a token (SKEIN_KEY)\n"      \
-    "  --cert FILE             your certificate (SKEIN_CERT; default: beside the key)\n"           \
-    "  --passphrase-file FILE  its first line opens key or token (default: ask on the terminal)\n" \
-    "  --reason TEXT           recorded with your signature\n"                                     \
-    "  --lifetime SECONDS      your signature counts so long (default: 3600)\n"                    \
-    "  --yes                   do not ask\n"
+    "  --key FILE              your private key: a PEM file or a pkcs11: URL (SKEIN_KEY)\n"        \
+    "  --cert FILE             your certificate (SKEIN_CERT; default: next to the key)\n"          \
+    "  --passphrase-file FILE  read the passphrase or PIN from FILE (default: prompt)\n"           \
+    "  --reason TEXT           record this reason with your signature\n"                           \
+    "  --lifetime TIME         how long your signature is valid, such as 30m (default: 1h)\n"      \
+    "  --yes                   do not ask for confirmation\n"
 
 /* 0 when the options name a key and make sense; else the exit status 2, said. Call it first. */
 int sign_check(const struct cli *cli, struct sign_args *args);

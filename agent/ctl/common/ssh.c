@@ -155,7 +155,7 @@ const char *ssh_complaint(struct ssh_task *task)
     while (n > 0 && strchr("\r\n ", text[n - 1]) != NULL)
         text[--n] = '\0';
     if (n == 0)
-        return "it ends without a word";
+        return "the command failed without an error message";
     const char *line = strrchr(text, '\n');
     line = line != NULL ? line + 1 : text;
     return strncmp(line, "error: ", 7) == 0 ? line + 7 : line; /* of a skein there */

@@ -36,7 +36,7 @@ int vm_find(const json_t *list, const char *word, const json_t **ret, struct err
     if (n == 0)
         return not_found(list, word, err);
     if (n > 1)
-        return err_set(err, ERR_CONFLICT, "%zu VMs are called %.64s; say which UUID:%s", n, word,
-                       uuids.data);
+        return err_set(err, ERR_CONFLICT, "%zu VMs are named %.64s; specify one by its UUID:%s", n,
+                       word, uuids.data);
     return 0;
 }

@@ -11,21 +11,18 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n"
-    "\n"
-    "Serve the fleet as a web page on this machine alone: hosts and their VMs, plans with their\n"
-    "reasons, and the approval of a plan, which your key signs. Ends with Ctrl-C.\n"
-    "\n"
-    "  --ssh HOST              ask the agent of that host ([user@]host[:port]) through ssh; the\n"
-    "                          account there must be allowed to open the agent's socket\n"
-    "  --port N                serve there (default: any free port)\n"
-    "  --no-browser            print the address, open nothing\n" SIGN_HELP "\n"
-    "Without a key the page is for looking; passkeys of the agents' addresses do not work here.\n"
-    "Each address lets one browser in; Enter prints another.\n"
-    "\n"
+    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n\n"
+    "Serve the web console on localhost. The console shows hosts, VMs and plans, and lets you\n"
+    "approve plans with your key. Press Ctrl-C to stop it.\n\n"
+    "  --ssh HOST              connect to the agent on [user@]host[:port] through ssh; the remote\n"
+    "                          account needs access to the agent's socket\n"
+    "  --port N                listen on this port (default: any free port)\n"
+    "  --no-browser            print the URL without opening a browser\n" SIGN_HELP "\n"
+    "Without a key, the console is read-only. Passkeys that were registered at an agent's address\n"
+    "do not work on localhost. Each printed URL can be used once; press Enter to get another.\n\n"
     "Examples:\n"
     "  skein console --key anna.key\n"
-    "  skein console --ssh root@hv1 --key anna.key     from a workstation, where the key stays\n";
+    "  skein console --ssh root@hv1 --key anna.key     # the key stays on your workstation\n";
 
 /* Only where somebody sits in front of a desktop, and not as root. */
 static void open_browser(char *address)
@@ -61,8 +58,8 @@ static int reach_agent(struct cli *cli, const char *ssh, struct err *err)
     rc = cli_call(cli, "/v1/status", NULL, &status, err);
     if (rc < 0 && ssh != NULL)
         return err_set(err, ERR_UNAVAILABLE,
-                       "%.100s: no agent answers at %.200s: does it run, and may this account open "
-                       "that socket?",
+                       "%.100s: no agent answers at %.200s; check that the agent is running and "
+                       "that the ssh account can open the socket",
                        ssh, there);
     return rc;
 }
@@ -85,7 +82,7 @@ int cmd_console(int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     if (ssh != NULL && cli.url != NULL)
-        return cli_usage(&cli, "give either --ssh or --url");
+        return cli_usage(&cli, "--ssh cannot be used with --url");
     if (sign.key == NULL)
         sign.key = getenv("SKEIN_KEY");
     if (sign.key != NULL && (rc = sign_check(&cli, &sign)) != 0)

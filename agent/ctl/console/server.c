@@ -139,7 +139,7 @@ static enum MHD_Result answer_events(const struct console_server *s, struct MHD_
     pthread_t thread;
     struct err err;
     if (pipe2(ends, O_CLOEXEC) < 0) {
-        err_set(&err, ERR_IO, "no pipe for the events: %s", strerror(errno));
+        err_set(&err, ERR_IO, "cannot create a pipe for the event stream: %s", strerror(errno));
         return answer_err(c, 503, &err);
     }
     struct relay *r = xcalloc(1, sizeof *r);
@@ -148,7 +148,7 @@ static enum MHD_Result answer_events(const struct console_server *s, struct MHD_
         close(ends[0]);
         close(ends[1]);
         free(r);
-        err_set(&err, ERR_IO, "no thread for the events");
+        err_set(&err, ERR_IO, "cannot create a thread for the event stream");
         return answer_err(c, 503, &err);
     }
     pthread_detach(thread);
@@ -167,8 +167,8 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
         draw_key(s, s->sessions, &s->next_session, new);
     else if (!find_key(s, s->sessions, shown, false)) {
         err_set(&err, ERR_UNAUTHENTICATED,
-                "this address has been used; press Enter where skein console runs, and open the "
-                "one that it prints");
+                "this URL has already been used; press Enter in the terminal that runs skein "
+                "console to get a new one");
         return answer_err(c, 401, &err);
     }
     if (cli_call(s->cli, "/v1/status", NULL, &status, &err) < 0)
@@ -241,7 +241,7 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
     struct err err;
     bool get = strcmp(method, "GET") == 0;
     if (!is_ours(s, MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host"))) {
-        err_set(&err, ERR_DENIED, "this is http://localhost:%u, and nothing else", s->port);
+        err_set(&err, ERR_DENIED, "the console can only be opened at http://localhost:%u", s->port);
         return answer_err(c, 403, &err);
     }
     if (get && asset_find(path, &asset))
@@ -249,11 +249,11 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
     if (get && strcmp(path, "/console/session") == 0)
         return say_session(s, c, shown);
     if (!find_key(s, s->sessions, shown, false)) {
-        err_set(&err, ERR_UNAUTHENTICATED, "open the address that skein console printed");
+        err_set(&err, ERR_UNAUTHENTICATED, "open the URL that skein console printed");
         return answer_err(c, 401, &err);
     }
     if (r->too_large) {
-        err_set(&err, ERR_LIMIT, "the body is larger than %zu KiB", BODY_MAX >> 10);
+        err_set(&err, ERR_LIMIT, "the request body is larger than %zu KiB", BODY_MAX >> 10);
         return answer_err(c, 413, &err);
     }
     if (!get && strcmp(path, "/console/sign") == 0)
@@ -313,8 +313,7 @@ int console_server_open(const struct cli *cli, const struct signer *signer, unsi
     if (s->daemon == NULL) {
         console_server_close(s);
         return err_set(err, ERR_UNAVAILABLE,
-                       "port %u of this machine cannot be opened; choose another with --port",
-                       port);
+                       "cannot listen on local port %u; choose another with --port", port);
     }
     s->port = MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
     *ret = s;

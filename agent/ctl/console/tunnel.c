@@ -60,7 +60,7 @@ static void *keep_open(void *unused _unused_)
             waitpid(running, NULL, 0);
         if (unlink(here) == 0) { /* it had got there */
             pause = 1;
-            fprintf(stderr, "skein: the connection to %s has ended; trying again\n", destination);
+            fprintf(stderr, "skein: the connection to %s was lost; reconnecting\n", destination);
         }
         sleep(pause);
         running = start_ssh(true);
@@ -82,14 +82,14 @@ int tunnel_open(const char *host, const char **socket, struct err *err)
     there = *socket;
     running = start_ssh(false);
     if (running < 0)
-        return err_set(err, ERR_IO, "a process: %m");
+        return err_set(err, ERR_IO, "cannot start ssh: %m");
     while (access(here, F_OK) < 0) {
         if (waitpid(running, NULL, WNOHANG) != 0)
-            return err_set(err, ERR_UNAVAILABLE, "ssh does not get to %.100s", host);
+            return err_set(err, ERR_UNAVAILABLE, "cannot connect to %.100s with ssh", host);
         usleep(LOOK_EVERY_US);
     }
     if (pthread_create(&keeper, NULL, keep_open, NULL) != 0)
-        return err_set(err, ERR_IO, "no thread to watch ssh");
+        return err_set(err, ERR_IO, "cannot create a thread to monitor ssh");
     *socket = here;
     return 0;
 }

@@ -14,8 +14,8 @@
 #define SCHEMAS "skein.audit" /* what all of them begin with */
 
 #define NO_ROOT                                                                                    \
-    "%s stands under no root that is given; what was signed before a root was replaced wants "     \
-    "that one, too: --roots may hold several"
+    "%s was not signed under any of the given root CAs; if a root CA was replaced, pass --roots "  \
+    "a file that contains both the old and the new one"
 
 /* A checkpoint known from somewhere: what a host signed of its log. */
 struct known {
@@ -107,14 +107,15 @@ static int learn_cluster(struct check *k, const json_t *doc, struct err *err)
     const char *name = json_string_value(json_object_get(doc, "cluster"));
     const char *uuid = json_string_value(json_object_get(doc, "cluster_uuid"));
     if (name == NULL || uuid == NULL || !uuid_is_valid(uuid) || name_check("cluster", name, err))
-        return err_set(err, ERR_INVALID, "it does not say of which cluster it is");
+        return err_set(err, ERR_INVALID, "the document has no valid cluster name and UUID");
     if (k->cluster.name[0] == '\0') {
         snprintf(k->cluster.name, sizeof k->cluster.name, "%s", name);
         snprintf(k->cluster.uuid, sizeof k->cluster.uuid, "%s", uuid);
     }
     if (strcmp(k->cluster.uuid, uuid) != 0 || strcmp(k->cluster.name, name) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "it is of cluster %s (%s), not of %s (%s)", name,
-                       uuid, k->cluster.name, k->cluster.uuid);
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the document belongs to cluster %s (%s), not to %s (%s)", name, uuid,
+                       k->cluster.name, k->cluster.uuid);
     return 0;
 }
 
@@ -163,7 +164,8 @@ static int check_revoked(const struct check *k, const json_t *doc, const struct 
     const json_t *cosignatures = json_object_get(doc, "cosignatures");
     msec end = revoked_at(k, doc);
     if (end <= c->at)
-        return err_set(err, ERR_DENIED, "checkpoint: signed at %s by %s, which was revoked before",
+        return err_set(err, ERR_DENIED,
+                       "checkpoint: signed at %s by %s, whose certificate was already revoked",
                        text_or(doc, "body.at", "?"), c->host);
     if (end == INT64_MAX || is_anchored(k, c))
         return 0;
@@ -172,8 +174,9 @@ static int check_revoked(const struct check *k, const json_t *doc, const struct 
             revoked_at(k, json_array_get(cosignatures, i)) == INT64_MAX)
             return 0;
     return err_set(err, ERR_DENIED,
-                   "checkpoint: %s was revoked since, and nobody but itself says that it signed "
-                   "this before; a checkpoint that was kept elsewhere would: --anchors FILE",
+                   "checkpoint: the certificate of %s has been revoked, and no other host confirms "
+                   "that the checkpoint was signed before the revocation; pass an externally "
+                   "stored checkpoint with --anchors FILE",
                    c->host);
 }
 
@@ -205,7 +208,7 @@ static int read_checkpoint(const struct check *k, const json_t *doc, struct chec
     if (!json_is_object(doc))
         return err_set(err, ERR_INVALID, "a checkpoint is missing");
     if (is_of_other_root(k, doc))
-        return err_set(err, ERR_UNAUTHENTICATED, NO_ROOT, "its checkpoint");
+        return err_set(err, ERR_UNAUTHENTICATED, NO_ROOT, "the checkpoint");
     if ((rc = canon_dump(doc, &text, &len, err)) < 0 ||
         (rc = checkpoint_verify(text, len, k->machines, &k->cluster, k->now, ret, witnesses, &n,
                                 err)) < 0 ||
@@ -226,8 +229,8 @@ static int know_doc(struct check *k, const json_t *doc, const char *where, bool 
     if (rc < 0)
         return rc;
     if (revoked_at(k, doc) <= c.at) {
-        note(k,
-             xasprintf("what %s signed of its log after it was revoked is not looked at", c.host));
+        note(k, xasprintf("ignored a checkpoint that %s signed after its certificate was revoked",
+                          c.host));
         return 0;
     }
     ARRAY_RESERVE(k->known, k->cap_known, k->n_known + 1);
@@ -241,7 +244,8 @@ static int know_head(struct check *k, const json_t *head, const char *where, str
 {
     if (!is_of_other_root(k, head))
         return know_doc(k, head, where, false, err);
-    note(k, xasprintf("the head of %s's log stands under a root that is not given: not looked at",
+    note(k, xasprintf("ignored the latest checkpoint of %s: it was not signed under any of the "
+                      "given root CAs",
                       text_or(head, "body.host", "?")));
     return 0;
 }
@@ -267,9 +271,9 @@ static int add_place(const struct section *s, struct err *err)
 {
     struct err what = *err;
     if (s->differs)
-        return err_set(err, what.code, "%s; look at records %" PRIu64 " to %" PRIu64, what.msg,
+        return err_set(err, what.code, "%s; check records %" PRIu64 " to %" PRIu64, what.msg,
                        s->good + 1, s->good + AUDIT_BLOCK);
-    return err_set(err, what.code, "%s; look at the records from %" PRIu64 " on", what.msg,
+    return err_set(err, what.code, "%s; check the records from %" PRIu64 " on", what.msg,
                    s->good + 1);
 }
 
@@ -288,7 +292,8 @@ static int meet_known(const struct check *k, struct err *err)
         computed = true;
         if (memcmp(root, known->c.root, HASH_SIZE) == 0)
             continue;
-        err_set(err, ERR_CONFLICT, "the log of %s up to record %" PRIu64 " is not what %s of it",
+        err_set(err, ERR_CONFLICT,
+                "the log of %s up to record %" PRIu64 " does not match the checkpoint that %s",
                 s->c.host, s->tree.size, known->where);
         return add_place(s, err);
     }
@@ -306,15 +311,15 @@ static int check_ends(struct check *k, struct err *err)
             continue;
         if (known->c.at <= s->c.at)
             return err_set(err, ERR_CONFLICT,
-                           "the log of %s ends after %" PRIu64 " records, but %" PRIu64
-                           " are what %s of it, and not later",
+                           "the log of %s ends after %" PRIu64
+                           " records, but it already had %" PRIu64 " in the checkpoint that %s",
                            s->c.host, s->c.size, known->c.size, known->where);
         longer = MAX(longer, known->c.size);
     }
     if (longer > 0)
-        note(k,
-             xasprintf("%s: by now its log has %" PRIu64 " records or more; this export is older",
-                       s->c.host, longer));
+        note(k, xasprintf("%s: this export is not the latest; the log now has at least %" PRIu64
+                          " records",
+                          s->c.host, longer));
     return 0;
 }
 
@@ -330,21 +335,23 @@ static int end_section(struct check *k, struct err *err)
     s->open = false;
     merkle_root(&s->tree, root);
     if (s->tree.size != s->c.size) {
-        err_set(
-            err, ERR_CONFLICT,
-            "the log of %s has %" PRIu64 " records here, its checkpoint %" PRIu64 ": some were %s",
-            s->c.host, s->tree.size, s->c.size, s->tree.size < s->c.size ? "removed" : "put in");
+        err_set(err, ERR_CONFLICT,
+                "the exported log of %s has %" PRIu64 " records, but its checkpoint has %" PRIu64
+                ": records were %s",
+                s->c.host, s->tree.size, s->c.size,
+                s->tree.size < s->c.size ? "removed" : "inserted");
         return add_place(s, err);
     }
     if (memcmp(root, s->c.root, HASH_SIZE) != 0) {
         err_set(err, ERR_CONFLICT,
-                "the log of %s is not what it signed: a record was altered or moved", s->c.host);
+                "the log of %s does not match its signed checkpoint: a record was altered or moved",
+                s->c.host);
         return add_place(s, err);
     }
     if (s->differs || json_array_size(s->blocks) != s->tree.size / AUDIT_BLOCK)
         return err_set(err, ERR_CONFLICT,
-                       "the log of %s is what it signed, but \"blocks\" in the export's first line "
-                       "is not of it: that was altered",
+                       "the log of %s matches its signed checkpoint, but \"blocks\" in the first "
+                       "line of the export was altered",
                        s->c.host);
     if (check_ends(k, err) < 0)
         return -(int)err->code;
@@ -361,8 +368,10 @@ static int enough_cosigned(const struct check *k, const struct checkpoint *c,
 {
     if ((int)json_array_size(cosigned_by) >= k->args->cosigned)
         return 0;
-    return err_set(err, ERR_DENIED, "the checkpoint of %s is cosigned by %zu others, wants %d",
-                   c->host, json_array_size(cosigned_by), k->args->cosigned);
+    return err_set(
+        err, ERR_DENIED,
+        "the checkpoint of %s is cosigned by %zu other hosts, but --cosigned requires %d", c->host,
+        json_array_size(cosigned_by), k->args->cosigned);
 }
 
 static int begin_section(struct check *k, const json_t *doc, struct err *err)
@@ -376,7 +385,8 @@ static int begin_section(struct check *k, const json_t *doc, struct err *err)
         read_checkpoint(k, json_object_get(doc, "checkpoint"), &s->c, &s->cosigned_by, err) < 0)
         return -(int)err->code;
     if (host == NULL || strcmp(host, s->c.host) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "the export says host %s, its checkpoint %s",
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the export is for host %s, but its checkpoint is for %s",
                        host != NULL ? host : "?", s->c.host);
     s->open = true;
     return enough_cosigned(k, &s->c, s->cosigned_by, err);
@@ -387,7 +397,9 @@ static int take_record(struct check *k, const char *line, size_t len, struct err
     struct section *s = &k->section;
     uint8_t leaf[HASH_SIZE];
     if (!s->open)
-        return err_set(err, ERR_INVALID, "a record before any checkpoint: not an export, or cut");
+        return err_set(err, ERR_INVALID,
+                       "a record appears before any checkpoint: the file is not an audit export, "
+                       "or its first line is missing");
     merkle_leaf(line, len, leaf);
     if (merkle_append(&s->tree, leaf, see_node, s, err) < 0)
         return -(int)err->code;
@@ -432,7 +444,7 @@ static int take_inclusion(struct check *k, const json_t *doc, struct err *err)
     if (begin_proof(k, doc, &c, &proof, err) < 0)
         return -(int)err->code;
     if (record == NULL || seq < 1)
-        return err_set(err, ERR_INVALID, "record or seq is missing");
+        return err_set(err, ERR_INVALID, "the proof has no \"record\" or \"seq\" field");
     merkle_leaf(record, strlen(record), leaf);
     if (!merkle_includes(leaf, (uint64_t)seq - 1, c.size, &proof, c.root))
         return err_set(err, ERR_CONFLICT, "record %lld is not in the log that %s signed",
@@ -456,14 +468,16 @@ static int take_consistency(struct check *k, const json_t *doc, struct err *err)
             continue;
         found = true;
         if (!merkle_continues(known->c.size, known->c.root, c.size, c.root, &proof))
-            return err_set(err, ERR_CONFLICT,
-                           "the log of %s does not go on from what %s of its first %lld records",
-                           c.host, known->where, (long long)from);
+            return err_set(
+                err, ERR_CONFLICT,
+                "the log of %s does not continue from the checkpoint that %s at %lld records",
+                c.host, known->where, (long long)from);
     }
     if (!found)
-        return err_set(err, ERR_NOT_FOUND,
-                       "no checkpoint of %s with %lld records is given; try: --anchors FILE",
-                       c.host, (long long)from);
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "no checkpoint of %s with %lld records was given; pass one with --anchors FILE", c.host,
+            (long long)from);
     json_array_append_new(k->proofs, json_pack("{s:s, s:I, s:I}", "host", c.host, "from",
                                                (json_int_t)from, "size", (json_int_t)c.size));
     return 0;
@@ -491,7 +505,7 @@ static int take_line(struct check *k, const char *line, size_t len, struct err *
         return take_inclusion(k, doc, err);
     if (strcmp(schema, "skein.audit-consistency/1") == 0)
         return take_consistency(k, doc, err);
-    return err_set(err, ERR_INVALID, "a line of schema \"%.60s\"", schema);
+    return err_set(err, ERR_INVALID, "unsupported schema \"%.60s\"", schema);
 }
 
 /* Nothing in an export's first line can be altered or left out: its host signed all of it. */
@@ -505,10 +519,12 @@ static int check_seal(const struct check *k, const json_t *doc, struct err *err)
     if (rc < 0)
         return rc;
     if (strcmp(subject.name, text_or(doc, "host", "")) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "exported by %s in the name of %s", subject.name,
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the export is signed by %s, but claims to be from %s", subject.name,
                        text_or(doc, "host", "?"));
     if (revoked_at(k, seal) <= time_at(seal, "body.at"))
-        return err_set(err, ERR_DENIED, "exported at %s by %s, which was revoked before",
+        return err_set(err, ERR_DENIED,
+                       "exported at %s by %s, whose certificate was already revoked",
                        text_or(seal, "body.at", "?"), subject.name);
     return 0;
 }
@@ -526,8 +542,8 @@ static int learn_line(struct check *k, const char *line, size_t len, struct err 
         (strcmp(schema_of(doc), EXPORT_SCHEMA) == 0 && check_seal(k, doc, err) < 0))
         return -(int)err->code;
     const char *host = json_string_value(json_object_get(doc, "host"));
-    _cleanup_(freep) char *where =
-        xasprintf("the voters committed, as %s exported it,", host != NULL ? host : "?");
+    _cleanup_(freep) char *where = xasprintf("the voters committed (according to the export of %s)",
+                                             host != NULL ? host : "?");
     size_t i;
     const json_t *head;
     json_array_foreach(json_object_get(doc, "heads"), i, head)
@@ -638,9 +654,11 @@ static int check_absent(struct check *k, struct err *err)
     if (names.len == 0)
         return 0;
     if (k->args->all)
-        return err_set(err, ERR_NOT_FOUND, "these hosts' logs have records and are not given: %s",
+        return err_set(err, ERR_NOT_FOUND,
+                       "--all requires the logs of these hosts, which also have records: %s",
                        names.data);
-    note(k, xasprintf("not given, though there are records: the logs of %s", names.data));
+    note(k, xasprintf("logs were not given for these hosts, although they have records: %s",
+                      names.data));
     return 0;
 }
 
@@ -655,7 +673,7 @@ int audit_check(const struct audit_check_args *args, char *const *files, int n_f
     if (rc < 0 || (rc = check_absent(&k, err)) < 0)
         return rc;
     if (json_array_size(k.logs) + json_array_size(k.proofs) == 0)
-        return err_set(err, ERR_INVALID, "%s: nothing that could be verified", files[0]);
+        return err_set(err, ERR_INVALID, "%s contains no audit log or proof to verify", files[0]);
     *ret = json_pack("{s:b, s:O, s:O, s:O}", "intact", 1, "logs", k.logs, "proofs", k.proofs,
                      "notes", k.notes);
     return 0;

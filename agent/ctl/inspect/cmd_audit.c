@@ -16,13 +16,10 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein audit list [--from SEQ] [--limit N] [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The newest records of this host's audit, or those from SEQ on.\n"
-    "\n"
-    "  --from SEQ  begin with this record\n"
-    "  --limit N   at most so many (default: 100)\n"
-    "\n"
+    "usage: skein audit list [--from SEQ] [--limit N] [-o table|json] [--socket PATH]\n\n"
+    "List the newest records in this host's audit log.\n\n"
+    "  --from SEQ  start at this sequence number instead\n"
+    "  --limit N   show at most N records (default: 100)\n\n"
     "Examples:\n"
     "  skein audit list --limit 20\n"
     "  skein audit list -o json | jq '.entries[].record | select(.event == \"move.failed\")'\n";
@@ -87,20 +84,16 @@ static int cmd_audit_list(int argc, char **argv)
 static const char verify_help[] =
     "usage: skein audit verify [-o table|json] [--socket PATH]\n"
     "       skein audit verify [--roots PATH] [--anchors FILE] [--cosigned N] [--all] [-o FORMAT] "
-    "FILE...\n"
-    "\n"
-    "Without FILE: let the agent recompute its whole audit log and hold it against what was "
-    "signed\n"
-    "of it and what the voters committed. With FILE (of audit export or prove; - is standard\n"
-    "input): verify here, with no agent, with the export and the machines' root alone. Exit "
-    "status\n"
-    "1 when a record was altered, removed, put in or moved.\n"
-    "\n"
-    "  --roots PATH    machines.pem, or the directory that holds it (default: /etc/pki/skein)\n"
-    "  --anchors FILE  checkpoints that were kept elsewhere, one a line: each must be met\n"
-    "  --cosigned N    so many other hosts must have cosigned (default: 0)\n"
-    "  --all           every host's log must be among the files, as far as they tell of others\n"
-    "\n"
+    "FILE...\n\n"
+    "Verify that an audit log has not been changed. The exit status is 1 if a record was altered,\n"
+    "removed, inserted or moved.\n\n"
+    "Without FILE, the agent checks its whole log against the signed checkpoints and those that\n"
+    "the voters committed. With FILE, the command verifies the output of skein audit export or\n"
+    "skein audit prove offline, using only the host root CA. Use - for standard input.\n\n"
+    "  --roots PATH    machines.pem, or the directory that contains it (default: /etc/pki/skein)\n"
+    "  --anchors FILE  also check against these externally stored checkpoints, one per line\n"
+    "  --cosigned N    require cosignatures from N other hosts (default: 0)\n"
+    "  --all           fail if the exports mention a host whose log is not among the files\n\n"
     "Examples:\n"
     "  skein audit verify\n"
     "  skein audit verify --roots dc1/machines.pem hv1.audit hv2.audit hv3.audit\n"
@@ -132,7 +125,8 @@ static void print_logs(const json_t *doc)
     table_print(t, stdout);
     json_array_foreach(json_object_get(doc, "proofs"), i, log)
         printf("%s: record %lld is in its log: %s\n", text_or(log, "host", "?"),
-               (long long)number_at(log, "seq"), text_or(log, "record", "(it goes on from there)"));
+               (long long)number_at(log, "seq"),
+               text_or(log, "record", "(the log continues from the older checkpoint)"));
     json_array_foreach(json_object_get(doc, "notes"), i, text)
         printf("note: %s\n", json_string_value(text));
 }
@@ -167,7 +161,7 @@ static int verify_here(struct cli *cli)
                text_or(doc, "root", "?"));
     if (intact)
         return 0;
-    err_set(&err, ERR_CONFLICT, "the audit is broken at record %lld: %s",
+    err_set(&err, ERR_CONFLICT, "the audit log is corrupt at record %lld: %s",
             (long long)MAX(number_at(doc, "broken_seq"), 0),
             text_or(doc, "message", "no reason is given"));
     return cli_failed(&err);
@@ -190,20 +184,19 @@ static int cmd_audit_verify(int argc, char **argv)
     if (cosigned != NULL && args_number("--cosigned", cosigned, 16, &args.cosigned, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if (cli.n_operands == 0 && (args.anchors != NULL || cosigned != NULL || args.all))
-        return cli_usage(&cli, "--anchors, --cosigned and --all want exported files");
+        return cli_usage(&cli,
+                         "--anchors, --cosigned and --all can only be used with exported files");
     return cli.n_operands > 0 ? verify_files(&cli, &args) : verify_here(&cli);
 }
 
 /* ---- export ---- */
 
 static const char export_help[] =
-    "usage: skein audit export [--socket PATH]\n"
-    "\n"
-    "This host's whole audit log, for keeping and for audit verify on any machine: a line with a\n"
-    "fresh checkpoint, cosigned by voters, and the heads of the other hosts' logs; then the "
-    "records,\n"
-    "a line each. Do not edit it: the lines' bytes are what was signed.\n"
-    "\n"
+    "usage: skein audit export [--socket PATH]\n\n"
+    "Export this host's whole audit log, to archive it or to verify it on another machine. The\n"
+    "first line has a new checkpoint, cosigned by voters, and the latest checkpoints of the other\n"
+    "hosts. Each following line is one record. Do not edit or reformat the file, because the\n"
+    "signature covers the exact bytes.\n\n"
     "Examples:\n"
     "  skein audit export > hv1.audit\n"
     "  skein audit export | jq -c 'select(.event == \"move.failed\")'\n";
@@ -240,7 +233,7 @@ static int export_record(struct export_run *e, const char *text, struct err *err
     uint8_t leaf[HASH_SIZE];
     merkle_leaf(text, strlen(text), leaf);
     if (fprintf(e->records, "%s\n", text) < 0)
-        return err_set(err, ERR_IO, "a temporary file: %m");
+        return err_set(err, ERR_IO, "cannot write a temporary file: %m");
     return merkle_append(&e->tree, leaf, keep_block, e, err);
 }
 
@@ -274,7 +267,7 @@ static int export_records(const struct cli *cli, struct export_run *e, uint64_t 
     e->records = tmpfile();
     e->blocks = json_array();
     if (e->records == NULL)
-        return err_set(err, ERR_IO, "a temporary file: %m");
+        return err_set(err, ERR_IO, "cannot create a temporary file: %m");
     while (e->tree.size < size) {
         int rc = export_page(cli, e, size, err);
         if (rc < 0)
@@ -293,9 +286,10 @@ static int export_print(const struct export_run *e, json_t *head, struct err *er
     for (size_t n; (n = fread(chunk, 1, sizeof chunk, e->records)) > 0;)
         fwrite(chunk, 1, n, stdout);
     if (ferror(e->records) != 0)
-        return err_set(err, ERR_IO, "a temporary file: %m");
-    return fflush(stdout) == 0 && ferror(stdout) == 0 ? 0
-                                                      : err_set(err, ERR_IO, "standard output: %m");
+        return err_set(err, ERR_IO, "cannot read a temporary file: %m");
+    return fflush(stdout) == 0 && ferror(stdout) == 0
+               ? 0
+               : err_set(err, ERR_IO, "cannot write to standard output: %m");
 }
 
 static int cmd_audit_export(int argc, char **argv)
@@ -324,17 +318,14 @@ static int cmd_audit_export(int argc, char **argv)
 static const char prove_help[] =
     "usage: skein audit prove SEQ... [--socket PATH]\n"
     "       skein audit prove --plan PLAN [--action ACTION] [--socket PATH]\n"
-    "       skein audit prove --from N [--socket PATH]\n"
-    "\n"
-    "Prove to somebody who has only the machines' root that records stand in this host's log: a "
-    "line\n"
-    "of JSON each, with the record, its path, and a fresh checkpoint cosigned by voters. Or, with\n"
-    "--from, that the log only went on from the checkpoint of N records that somebody has kept.\n"
-    "\n"
-    "  --plan PLAN      all records about this plan (its id, or the beginning of one)\n"
-    "  --action ACTION  of them, those about this action: a move's whole story on this host\n"
-    "  --from N         the proof of consistency; N is the size of the older checkpoint\n"
-    "\n"
+    "       skein audit prove --from N [--socket PATH]\n\n"
+    "Print proof that records are in this host's audit log. Anyone who has the host root CA can\n"
+    "verify the proof. Each line of JSON contains a record, its Merkle path, and a new checkpoint\n"
+    "that voters have cosigned.\n\n"
+    "  --plan PLAN      prove all records about this plan (an ID or an ID prefix)\n"
+    "  --action ACTION  prove only the records about this action of the plan\n"
+    "  --from N         prove that the log was only appended to since the checkpoint of N "
+    "records\n\n"
     "Examples:\n"
     "  skein audit prove 117 > proof; skein audit verify --roots machines.pem proof\n"
     "  skein audit prove --plan 3f2a9c1b7d10 --action a1\n"
@@ -383,8 +374,8 @@ static int prove_plan(const struct cli *cli, const char *plan, const char *actio
     }
     return found ? 0
                  : err_set(err, ERR_NOT_FOUND,
-                           "this host's audit has no record about it; try on the source, the "
-                           "destination or the planner");
+                           "this host's audit log has no matching record; run the command on the "
+                           "source, the destination or the leader");
 }
 
 static int cmd_audit_prove(int argc, char **argv)
@@ -400,9 +391,9 @@ static int cmd_audit_prove(int argc, char **argv)
     if (rc != CLI_GO || (plan != NULL && (rc = cli_plan_id(&cli, plan)) != 0))
         return rc;
     if ((plan != NULL) + (from != NULL) + (cli.n_operands > 0) != 1)
-        return cli_usage(&cli, "one of SEQ, --plan and --from is wanted");
+        return cli_usage(&cli, "specify exactly one of SEQ, --plan and --from");
     if (action != NULL && plan == NULL)
-        return cli_usage(&cli, "--action wants --plan");
+        return cli_usage(&cli, "--action requires --plan");
     if (plan != NULL)
         return prove_plan(&cli, plan, action, &err) < 0 ? cli_failed(&err) : 0;
     if (from != NULL && args_number("--from", from, INT32_MAX, &number, &err) < 0)
@@ -421,10 +412,10 @@ static int cmd_audit_prove(int argc, char **argv)
 int cmd_audit(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", "the newest records, or those from one on", cmd_audit_list},
-        {"verify", "check this host's log, or exported ones with no agent", cmd_audit_verify},
-        {"export", "the whole log, with its checkpoint, as lines of JSON", cmd_audit_export},
-        {"prove", "a proof that a record stands in the log", cmd_audit_prove},
+        {"list", "List the records in this host's audit log", cmd_audit_list},
+        {"verify", "Verify this host's log, or verify exported logs offline", cmd_audit_verify},
+        {"export", "Export the whole log and its checkpoint as JSON lines", cmd_audit_export},
+        {"prove", "Print proof that a record is in the log", cmd_audit_prove},
     };
     return commands_run("skein audit", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

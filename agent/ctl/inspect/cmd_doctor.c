@@ -9,18 +9,16 @@
 
 static const char help[] =
     "usage: skein doctor [-o table|json] [--socket PATH] [VM HOST]\n"
-    "       skein doctor --codes [-o table|json]\n"
-    "\n"
-    "Without VM: what is wrong with the host of this agent: libvirt's and QEMU's settings, trust,\n"
-    "lock manager, clock, limits. With VM and HOST: all that is in the way of moving that VM "
-    "there:\n"
-    "what its own host finds, there too, through the other's libvirt, and what the planner holds\n"
-    "against it: rules, room for it and for disks that would be copied, people's orders; ask the\n"
-    "agent of the host where it runs. All of it is checked again before anything moves.\n"
-    "Each finding has a code, what was found, and what to do; one that forbids no move is advice.\n"
-    "Exit status 1 when there is one.\n"
-    "--codes explains every code, those of plans' refusals, too.\n"
-    "\n"
+    "       skein doctor --codes [-o table|json]\n\n"
+    "Without arguments, check this agent's host: libvirt and QEMU settings, certificates, lock\n"
+    "manager, clock and limits.\n\n"
+    "With VM and HOST, list everything that prevents the migration of VM to HOST. Run the command\n"
+    "on the host where the VM runs. It checks both hosts through libvirt, and also placement\n"
+    "rules, memory and disk capacity, and operator commands such as cordon and hold. The same\n"
+    "checks run again before every migration.\n\n"
+    "Each finding has a code, the evidence and a remedy. A finding that does not block migrations\n"
+    "is marked as advice. The exit status is 1 if there are any findings.\n\n"
+    "  --codes  explain every reason code, including those that appear in plans\n\n"
     "Examples:\n"
     "  skein doctor\n"
     "  skein doctor web1 hv2\n"
@@ -48,9 +46,10 @@ static int find_vm(const struct cli *cli, const char *name, const char *to, char
         if (strcmp(host, to) == 0)
             return err_set(err, ERR_CONFLICT, "%s is on %s already", name, to);
         if (own[0] != '\0' && strcmp(own, host) != 0)
-            return err_set(err, ERR_CONFLICT,
-                           "%s is on %s: ask the agent there, on that host or with --url", name,
-                           host);
+            return err_set(
+                err, ERR_CONFLICT,
+                "%s is on %s: run the command on that host, or connect to its agent with --url",
+                name, host);
         snprintf(uuid, UUID_SIZE, "%s", text_or(vm, "uuid", ""));
         return 0;
     }
@@ -80,7 +79,7 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
     struct err err = {0};
     if (cli_get(cli, "/v1/snapshot", &snapshot, &err) < 0 ||
         doctor_add_planners(snapshot, uuid, to, json_object_get(answer, "findings"), &err) < 0)
-        fprintf(stderr, "skein doctor: without what the planner knows: %s\n", err.msg);
+        fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
 static void print_findings(const json_t *answer, const char *none)
@@ -108,7 +107,7 @@ static void print_findings(const json_t *answer, const char *none)
 static int print_codes(const struct cli *cli)
 {
     if (cli->n_operands > 0)
-        return cli_usage(cli, "--codes goes without VM and HOST");
+        return cli_usage(cli, "--codes cannot be used with VM and HOST");
     if (cli->format == CLI_JSON) {
         _cleanup_json_ json_t *doc = doctor_codes_json();
         cli_print_json(doc);
@@ -132,7 +131,8 @@ int cmd_doctor(int argc, char **argv)
     if (codes)
         return print_codes(&cli);
     if (cli.n_operands == 1) {
-        fprintf(stderr, "skein doctor: wants VM and HOST, or neither; see skein doctor --help\n");
+        fprintf(stderr,
+                "skein doctor: specify both VM and HOST, or neither; see skein doctor --help\n");
         return 2;
     }
     const char *vm = cli.n_operands == 2 ? cli.operands[0] : NULL;

@@ -9,17 +9,13 @@
 #define LIMIT_MAX 500 /* the agent keeps no more */
 
 static const char help[] =
-    "usage: skein events [-f] [--limit N] [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The newest events of the hosts that this one is linked with, and of itself; -f goes on with\n"
-    "those to come. They are what the hosts write into their audit logs: plans, approvals, "
-    "permits,\n"
-    "moves, refusals. An agent remembers them from its start on; the whole is in audit list.\n"
-    "\n"
-    "  -f, --follow   do not end: show events as they happen\n"
-    "  -n, --limit N  at most so many past ones (default: 20)\n"
-    "  -o json        one JSON object a line: {\"host\", \"seq\", \"record\"}\n"
-    "\n"
+    "usage: skein events [-f] [--limit N] [-o table|json] [--socket PATH]\n\n"
+    "Show recent events from this host and the hosts that it is connected to. Events are audit\n"
+    "records about plans, approvals, permits, migrations and refusals. An agent only has the\n"
+    "events since it started; for a host's full history, use skein audit list.\n\n"
+    "  -f, --follow   keep running and show new events as they happen\n"
+    "  -n, --limit N  show at most N past events (default: 20)\n"
+    "  -o json        print one JSON object per line: {\"host\", \"seq\", \"record\"}\n\n"
     "Examples:\n"
     "  skein events -f\n"
     "  skein events -f -o json | jq -c 'select(.record.event | startswith(\"move.\"))'\n";
@@ -45,7 +41,7 @@ static int came(void *arg, const char *data, struct err *err)
     if (json_is_object(event))
         print_event(arg, event);
     if (ferror(stdout))
-        return err_set(err, ERR_IO, "standard output cannot be written");
+        return err_set(err, ERR_IO, "cannot write to standard output");
     return 0;
 }
 

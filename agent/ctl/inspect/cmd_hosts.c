@@ -5,22 +5,18 @@
 #include "proto/canon.h"
 
 static const char hosts_help[] =
-    "usage: skein hosts [-o table|wide|name|json] [--socket PATH]\n"
-    "\n"
-    "The hosts as this agent sees them. \"-\" is unknown, never zero. AGE is how long ago the "
-    "host\n"
-    "was heard of; the planner is marked with \"*\".\n"
-    "\n"
+    "usage: skein hosts [-o table|wide|name|json] [--socket PATH]\n\n"
+    "List the hosts with their state, load and temperatures, as this agent sees them. AGE is the\n"
+    "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
+    "value is unknown.\n\n"
     "Examples:\n"
     "  skein hosts\n"
     "  skein hosts -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n";
 
 static const char vms_help[] =
-    "usage: skein vms [-o table|wide|name|json] [--socket PATH]\n"
-    "\n"
-    "The VMs of all hosts, as the planner sees them; without a planner those of this host. \"-\" "
-    "is\nunknown, never zero.\n"
-    "\n"
+    "usage: skein vms [-o table|wide|name|json] [--socket PATH]\n\n"
+    "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
+    "\"-\" means that a value is unknown.\n\n"
     "Examples:\n"
     "  skein vms\n"
     "  skein vms -o json | jq -r '.vms[] | select(.host == \"hv1\") | .name'\n";
@@ -49,7 +45,7 @@ static int show_list(const struct listing *l, int argc, char **argv)
     else
         fleet_print(stdout, l->view, list, FLEET_BY_NAME, SIZE_MAX, cli.format == CLI_WIDE);
     if (json_is_true(json_object_get(doc, "partial")))
-        fputs("warning: the planner does not answer: only what this host knows\n", stderr);
+        fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
     return 0;
 }
 

@@ -13,20 +13,16 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein sensors [-o table|json] [--config FILE]\n"
-    "\n"
-    "What this machine's sensors say, which of them tells how warm its processor and the air\n"
-    "before it are and how much power it draws, and why the others do not. No agent need run.\n"
-    "Of a place's best sensors the hottest counts; one that says what cannot be is left out.\n"
-    "Wrong for your machine? Name the right sensor in skein-agent.conf(5): sensors.cpu,\n"
-    "sensors.inlet, sensors.outlet.\n"
-    "\n"
-    "  -c, --config FILE   the agent's configuration (default: /etc/skein/agent.conf, if "
-    "readable)\n"
-    "\n"
-    "In JSON: cpu_celsius, cpu_max_celsius, inlet_celsius, inlet_max_celsius, outlet_celsius and\n"
-    "watts, null where no sensor tells; and all sensors.\n"
-    "\n"
+    "usage: skein sensors [-o table|json] [--config FILE]\n\n"
+    "Show this machine's sensors, and which ones Skein uses for the CPU temperature, the air\n"
+    "temperatures and the power draw. The agent does not have to be running.\n\n"
+    "If several sensors are equally suitable, Skein uses the hottest. Implausible readings are\n"
+    "ignored. To choose another sensor, set sensors.cpu, sensors.inlet or sensors.outlet; see\n"
+    "skein-agent.conf(5).\n\n"
+    "  -c, --config FILE   the agent's configuration (default: /etc/skein/agent.conf, if\n"
+    "                      readable)\n\n"
+    "The JSON output has all sensors and the fields cpu_celsius, cpu_max_celsius, inlet_celsius,\n"
+    "inlet_max_celsius, outlet_celsius and watts. A field is null if there is no sensor for it.\n\n"
     "Examples:\n"
     "  skein sensors\n"
     "  skein sensors -o json | jq .cpu_celsius\n";
@@ -73,7 +69,7 @@ static void print_summary(const json_t *doc)
         const char *name, *key, *max, *unit, *unknown;
     } lines[] = {
         {"processor", "cpu_celsius", "cpu_max_celsius", "°C",
-         "load its driver: modprobe coretemp (Intel) or k10temp (AMD)"},
+         "load the sensor driver: modprobe coretemp (Intel) or k10temp (AMD)"},
         {"inlet air", "inlet_celsius", "inlet_max_celsius", "°C", NULL},
         {"outlet air", "outlet_celsius", "", "°C", NULL},
         {"power", "watts", "", "W", NULL},

@@ -5,11 +5,9 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein status [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The cluster on one screen: health, planner and voters, hosts, plans, what moves, what waits\n"
-    "for whom, and why nothing is happening.\n"
-    "\n"
+    "usage: skein status [-o table|json] [--socket PATH]\n\n"
+    "Show a summary of the cluster: health, leader and voters, hosts, plans, running migrations\n"
+    "and pending approvals. If nothing is migrating, the output explains why.\n\n"
     "Examples:\n"
     "  skein status\n"
     "  skein status -o json | jq -r '.health[].code'\n";

@@ -15,13 +15,10 @@
 
 static const char help[] =
     "usage: skein top [--sort cpu|memory|heat|name] [--every SECONDS] [--times N] [-o table|json]\n"
-    "                 [--socket PATH]\n"
-    "\n"
-    "The cluster as it is, every two seconds: what skein status says, and the hosts and VMs that\n"
-    "use most. On a terminal c, m, h and n sort by cpu, memory, heat and name; q ends it. "
-    "Elsewhere\n"
-    "it is printed once, unless --times says otherwise.\n"
-    "\n"
+    "                 [--socket PATH]\n\n"
+    "Show the cluster status and the busiest hosts and VMs, refreshed every two seconds. Press c,\n"
+    "m, h or n to sort by CPU, memory, temperature or name, and q to quit. If the output is not a\n"
+    "terminal, it is printed once, or N times with --times.\n\n"
     "Examples:\n"
     "  skein top\n"
     "  skein top --sort heat --every 10\n"
@@ -167,7 +164,8 @@ static int take_number(const struct cli *cli, const char *name, const char *text
     errno = 0;
     long long n = strtoll(text, &end, 10);
     if (errno != 0 || *end != '\0' || end == text || n < 1 || n > 1000000)
-        return cli_usage(cli, "--%s wants a whole number from 1 on, not \"%.20s\"", name, text);
+        return cli_usage(cli, "--%s must be a whole number from 1 to 1000000, not \"%.20s\"", name,
+                         text);
     *ret = n;
     return 0;
 }
@@ -181,7 +179,7 @@ static int take_order(const struct cli *cli, const char *text, enum fleet_order 
         }
     return text == NULL
                ? 0
-               : cli_usage(cli, "--sort \"%.20s\": there are cpu, memory, heat and name", text);
+               : cli_usage(cli, "--sort \"%.20s\": must be cpu, memory, heat or name", text);
 }
 
 int cmd_top(int argc, char **argv)

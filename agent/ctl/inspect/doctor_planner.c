@@ -106,8 +106,8 @@ static void add_rest(const char *why, json_t *findings)
         json_array_append_new(
             findings,
             json_pack("{s:s, s:s, s:s, s:b}", "code", "BACK_OFF", "evidence", why, "remedy",
-                      "see why they failed (skein report); policies leave it alone until then, "
-                      "skein migrate does not wait",
+                      "run skein report to see why the migrations failed; policies skip the VM "
+                      "until the backoff ends, but skein migrate still works",
                       "advice", 1));
 }
 
@@ -161,7 +161,7 @@ int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to
     _cleanup_json_ json_t *doc = without_back_off(snapshot, uuid, &rest);
     _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT);
     if (text == NULL)
-        return err_set(err, ERR_INTERNAL, "the agent's snapshot cannot be written");
+        return err_set(err, ERR_INTERNAL, "cannot serialise the cluster snapshot");
     int rc = model_parse(text, strlen(text), &m, err);
     if (rc < 0)
         return rc;

@@ -61,10 +61,10 @@ static void print_world(FILE *to, const json_t *status)
     const json_t *world = json_object_get(status, "world");
     const json_t *speed = json_object_get(world, "speed");
     if (json_is_number(speed))
-        fprintf(to, "world    simulated: %s there, %g times as fast as real time\n",
+        fprintf(to, "world    simulated: the time is %s, running at %g times real time\n",
                 text_or(world, "at", "?"), json_number_value(speed));
     else if (world != NULL)
-        fputs("world    simulated; its time is not known yet\n", to);
+        fputs("world    simulated; the simulated time is not known yet\n", to);
 }
 
 static void print_head(FILE *to, const json_t *status)
@@ -80,10 +80,10 @@ static void print_head(FILE *to, const json_t *status)
     print_voters(to, status);
     fprintf(to, "hosts    %s;  VMs %lld\n", hosts, (long long)number_at(status, "vms"));
     if (number_at(status, "hosts.draining") > 0)
-        fputs("         how far they are drained: skein drain --list\n", to);
+        fputs("         to see the drain progress, run: skein drain --list\n", to);
     fprintf(to, "plans    %s%s\n", plans,
             json_is_true(json_object_get(status, "one_person"))
-                ? ";  one person suffices: who asks may approve"
+                ? ";  users may approve their own plans"
                 : "");
 }
 
@@ -100,7 +100,7 @@ static void print_roll(FILE *to, const json_t *roll)
             buf_addf(&turn, ", %s is %s", text_or(host, "host", "?"), stage);
     }
     if (i > 0)
-        fprintf(to, "roll     %s: %zu of %zu hosts are through%s;  try: skein roll show\n",
+        fprintf(to, "roll     %s: %zu of %zu hosts finished%s;  try: skein roll show\n",
                 text_or(roll, "state", "?"), through, i, turn.len > 0 ? turn.data : "");
 }
 
@@ -170,7 +170,8 @@ static void print_managed(FILE *to, const json_t *status)
     json_array_foreach(list, i, vm)
     {
         if (i < MANAGED_NAMES)
-            fprintf(to, "%s%s (%s)", i == 0 ? "run by others, and left alone: " : ", ",
+            fprintf(to, "%s%s (%s)",
+                    i == 0 ? "managed by other software, not migrated by Skein: " : ", ",
                     text_or(vm, "vm", "?"), text_or(vm, "manager", "?"));
     }
     if (i > MANAGED_NAMES)

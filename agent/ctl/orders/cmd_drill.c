@@ -10,15 +10,14 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein drill --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n"
-    "\n"
-    "Ask that a host is put on standby and woken: it proves that it wakes, without which no\n"
-    "policy puts it on standby. One that sleeps is only woken. The request is answered by a plan,\n"
-    "whose id is printed, and which waits for somebody else's approval. A host that votes, or on\n"
-    "which a VM runs, does not sleep. Operators and admins may.\n"
-    "\n" SIGN_HELP WAIT_HELP
-    "  -o json                 the agent's answer, or with --wait the plan at its end\n"
-    "\n"
+    "usage: skein drill --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
+    "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
+    "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
+    "with running VMs cannot be put into standby.\n\n"
+    "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
+    "role.\n\n" SIGN_HELP "" WAIT_HELP
+    "  -o json                 print the agent's response, or with --wait\n"
+    "the finished plan\n\n"
     "Examples:\n"
     "  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n";
 

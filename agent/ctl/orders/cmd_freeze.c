@@ -14,24 +14,22 @@
 
 static const char freeze_help[] =
     "usage: skein freeze --key FILE --for TIME [--reason TEXT]\n"
-    "       skein freeze --list [-o json]\n"
-    "\n"
-    "Nothing new starts anywhere until the time is over or the freeze is ended; moves that run "
-    "come to\ntheir end, and plans are still made. Operators, approvers and admins may; its owner "
-    "or an admin\nends it.\n"
-    "\n" SIGN_HELP "  --for TIME              90s, 30m, 2h, 7d; at most 30 days\n"
-    "  --list                  the freezes in force\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "       skein freeze --list [-o json]\n\n"
+    "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
+    "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
+    "operator, approver or admin role.\n\n" SIGN_HELP
+    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 30\n"
+    "days)\n"
+    "  --list                  list the active freezes\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
-    "  skein freeze --key olga.key --for 4h --reason \"quarter's end\"\n";
+    "  skein freeze --key olga.key --for 4h --reason \"end of quarter\"\n";
 
 static const char unfreeze_help[] =
-    "usage: skein unfreeze --key FILE [--reason TEXT] [FREEZE]\n"
-    "\n"
-    "End a freeze, or all of them when none is named. Its owner may, and admins.\n"
-    "\n" SIGN_HELP "  -o json                 the agent's answer\n"
-    "\n"
+    "usage: skein unfreeze --key FILE [--reason TEXT] [FREEZE]\n\n"
+    "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
+    "freeze, or an admin, can end it.\n\n" SIGN_HELP
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein unfreeze --key olga.key\n"
     "  skein unfreeze --key adam.key 3f2a9c1b7d10\n";
@@ -39,40 +37,38 @@ static const char unfreeze_help[] =
 static const char hold_help[] =
     "usage: skein hold --key FILE --for TIME [--reason TEXT] VM\n"
     "       skein hold --key FILE --release VM\n"
-    "       skein hold --list [-o json]\n"
-    "\n"
-    "Leave a VM alone. No plan that was made before may move it, and no later one but of the "
-    "classes\nsafety, drain and user, which say so. Operators, approvers and admins may; its owner "
-    "or an admin\nends it. VM is a name or a UUID.\n"
-    "\n" SIGN_HELP "  --for TIME              90s, 30m, 2h, 7d; at most 365 days\n"
+    "       skein hold --list [-o json]\n\n"
+    "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
+    "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
+    "override the hold.\n\n"
+    "VM is a name or a UUID. Requires the operator, approver or admin role. Only the user who\n"
+    "created a hold, or an admin, can release it.\n\n" SIGN_HELP
+    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365\n"
+    "days)\n"
     "  --release               end the hold\n"
-    "  --list                  the holds in force\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "  --list                  list the active holds\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
-    "  skein hold --key olga.key --for 2h --reason \"vendor looks at it\" db1\n"
+    "  skein hold --key olga.key --for 2h --reason \"vendor is debugging\" db1\n"
     "  skein hold --key olga.key --release db1\n";
 
 static const char except_help[] =
     "usage: skein except --key FILE --without WHAT --for TIME --reason TEXT VM\n"
     "       skein except --key FILE --end VM\n"
-    "       skein except --list [-o json]\n"
-    "\n"
-    "Let a VM move without what every move wants: an admin's word, kept by the voters and in the "
-    "audit.\n"
-    "  disk-lock  that excludes a second running copy of it. Without one, a host that comes back "
-    "at\n"
-    "             the wrong moment may run a copy beside the one that has moved, on the same disk\n"
-    "  tls        between the two hosts. Whoever is on the network then reads the VM's memory; "
-    "such a\n"
-    "             move has to be asked for (skein migrate --no-tls)\n"
-    "VM is a name or a UUID. Only admins may.\n"
-    "\n" SIGN_HELP "  --without WHAT          disk-lock, tls or disk-lock,tls\n"
-    "  --for TIME              90s, 30m, 2h, 7d; at most 365 days\n"
-    "  --end                   the VM is as all others again\n"
-    "  --list                  the exceptions in force\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "       skein except --list [-o json]\n\n"
+    "Exempt a VM from a safety requirement of migrations for a limited time. The exception is\n"
+    "recorded in the audit log. VM is a name or a UUID. Requires the admin role.\n\n"
+    "WHAT is one or both of these requirements:\n"
+    "  disk-lock  A disk lock prevents the VM from running twice. Without it, a host that\n"
+    "             recovers at the wrong moment can run a second copy that writes to the same\n"
+    "             disk.\n"
+    "  tls        TLS encrypts the migration. Without it, anyone on the network can read the VM's\n"
+    "             memory. You must request each such migration with skein migrate "
+    "--no-tls.\n\n" SIGN_HELP "  --without WHAT          disk-lock, tls or disk-lock,tls\n"
+    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365 days)\n"
+    "  --end                   end the VM's exception\n"
+    "  --list                  list the active exceptions\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein except --key adam.key --without disk-lock --for 30d --reason \"test lab\" web1\n"
     "  skein except --key adam.key --end web1\n";
@@ -141,7 +137,7 @@ int cmd_freeze(int argc, char **argv)
     if (lists)
         return list(&cli, "/v1/freezes", "freezes", "id");
     if (time == NULL)
-        return cli_usage(&cli, "--for is missing: a freeze must end some time");
+        return cli_usage(&cli, "--for is missing: a freeze needs a duration");
     if (duration_parse("--for", time, FREEZE_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if ((rc = sign_check(&cli, &sign)) != 0)
@@ -166,7 +162,7 @@ int cmd_unfreeze(int argc, char **argv)
     json_t *command = json_pack("{s:s, s:s}", "type", "unfreeze", "freeze",
                                 cli.n_operands > 0 ? cli.operands[0] : "");
     if (command == NULL)
-        return cli_usage(&cli, "the freeze's id is not UTF-8");
+        return cli_usage(&cli, "the freeze ID is not UTF-8");
     if (sign_command(&cli, &sign, command, "/v1/freezes", &answer, &err) < 0)
         return cli_failed(&err);
     return say(&cli, answer, "unfrozen");
@@ -215,9 +211,9 @@ int cmd_hold(int argc, char **argv)
     if (lists)
         return list(&cli, "/v1/holds", "holds", "vm");
     if (cli.n_operands == 0)
-        return cli_usage(&cli, "wants a VM");
+        return cli_usage(&cli, "specify a VM");
     if ((time == NULL) != release)
-        return cli_usage(&cli, "wants --for TIME or --release");
+        return cli_usage(&cli, "specify either --for TIME or --release");
     if (!release && duration_parse("--for", time, HOLD_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if ((rc = sign_check(&cli, &sign)) != 0)
@@ -259,9 +255,9 @@ int cmd_except(int argc, char **argv)
     if (lists)
         return list(&cli, "/v1/exceptions", "exceptions", "vm");
     if (cli.n_operands == 0)
-        return cli_usage(&cli, "wants a VM");
+        return cli_usage(&cli, "specify a VM");
     if ((time == NULL) != ends || (without == NULL) != ends)
-        return cli_usage(&cli, "wants --without WHAT and --for TIME, or --end");
+        return cli_usage(&cli, "specify either --without WHAT and --for TIME, or --end");
     if (!ends && duration_parse("--for", time, HOLD_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if ((rc = sign_check(&cli, &sign)) != 0)
@@ -271,8 +267,8 @@ int cmd_except(int argc, char **argv)
         json_object_set_new(command, "without", words_of(without));
     if (order_vm(&cli, &sign, command, "/v1/exceptions", &answer, &err) < 0)
         return cli_failed(&err);
-    _cleanup_(freep) char *what = xasprintf(
-        "%s %s %s", cli.operands[0], ends ? "wants again all that others want" : "may move without",
-        ends ? "" : without);
+    _cleanup_(freep) char *what =
+        xasprintf("%s %s %s", cli.operands[0],
+                  ends ? "had its exception ended" : "may move without", ends ? "" : without);
     return say(&cli, answer, what);
 }

@@ -12,11 +12,10 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein order list [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The standing orders in force: which policies' plans are carried out without a person's\n"
-    "approval, within which bounds, by whose signature and until when.\n"
-    "\n"
+    "usage: skein order list [-o table|json] [--socket PATH]\n\n"
+    "List the active standing orders. A standing order approves the plans of one policy\n"
+    "automatically. The list shows each order's limits, its expiry time and the admin who signed\n"
+    "it.\n\n"
     "Examples:\n"
     "  skein order list\n"
     "  skein order list -o json | jq -r '.orders[].id'\n";
@@ -71,35 +70,33 @@ static int cmd_order_list(int argc, char **argv)
 /* ---- add ---- */
 
 static const char add_help[] =
-    "usage: skein order add --policy-file FILE --moves-per-hour N --key FILE [OPTION]...\n"
-    "\n"
-    "Sign, as an admin, that plans of exactly this version of a policy are carried out without\n"
-    "anybody's approval, within the bounds given. Every agent that acts verifies it and counts\n"
-    "for itself. It ends after --lifetime, or when it is removed; a changed policy needs a new "
-    "one.\n"
-    "\n"
-    "  --policy-file FILE      the policy's source, or the name of a shipped one; its name and\n"
-    "                          digest are signed\n"
-    "  --param NAME=VALUE      of the version that carries this parameter; any number of times\n"
-    "  --moves-per-hour N      the budget: of the fleet, and once more of each host\n"
-    "  --name NAME             what it is called (default: the policy's name)\n"
-    "  --classes LIST          only plans of these classes, separated by commas\n"
-    "  --hosts LIST            only moves from and to these hosts\n"
-    "  --max-actions N         only plans of at most so many actions\n"
-    "  --windows LIST          only within these times, UTC: \"mon-fri 22:00-06:00,sat "
-    "00:00-24:00\"\n"
-    "  --alerts-from PERSON    the policy sees the alerts that Alertmanager sends with this\n"
-    "                          person's certificate; without --moves-per-hour that is all, and\n"
-    "                          its plans still wait for approval\n"
-    "  --rollback              putting things back is approved too\n" SIGN_HELP
-    "                          a standing order's lifetime is at most 31 days (default: 30)\n"
-    "\n"
+    "usage: skein order add --policy-file FILE --moves-per-hour N --key FILE [OPTION]...\n\n"
+    "Make a policy automatic. A standing order approves the plans of one exact version of a\n"
+    "policy in advance, within the limits that you set. Every agent verifies the order and counts\n"
+    "the migrations itself. Requires the admin role.\n\n"
+    "A standing order expires after --lifetime, which defaults to 30 days for this command (at\n"
+    "most 31 days). If you change the policy, you must add a new standing order.\n\n"
+    "  --policy-file FILE      the policy's source file, or the name of a shipped policy; the\n"
+    "                          order covers its name and digest\n"
+    "  --param NAME=VALUE      cover the policy version that has this parameter (repeatable)\n"
+    "  --moves-per-hour N      allow at most N migrations per hour; the cluster and each host\n"
+    "                          enforce this limit\n"
+    "  --name NAME             the name of the order (default: the policy's name)\n"
+    "  --classes LIST          approve only plans of these comma-separated classes\n"
+    "  --hosts LIST            approve only migrations between these hosts\n"
+    "  --max-actions N         approve only plans with at most N actions\n"
+    "  --windows LIST          approve only within these time windows (UTC), for example\n"
+    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\"\n"
+    "  --alerts-from PERSON    pass the policy the alerts that Alertmanager sends with this\n"
+    "                          user's certificate; if you set no hourly limit, the order approves\n"
+    "                          no plans\n"
+    "  --rollback              also approve rollbacks of the plans\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein order add --policy-file policies/thermal_relief.lua --moves-per-hour 20 \\\n"
     "      --key admin.key\n"
     "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"
     "  skein order add --policy-file night.lua --moves-per-hour 60 --windows \"22:00-05:00\" \\\n"
-    "      --lifetime 604800 --key admin.key --reason \"CHG-4711\"\n";
+    "      --lifetime 7d --key admin.key --reason \"CHG-4711\"\n";
 
 struct order_args {
     struct sign_args sign;
@@ -123,7 +120,8 @@ static int check_classes(const json_t *classes, const struct policy_version *pol
         if (strcmp(word, policy->class) == 0 || (rollback && strcmp(word, "rollback") == 0))
             return 0;
     }
-    return err_set(err, ERR_INVALID, "--classes: plans of policy %s are of class \"%s\"",
+    return err_set(err, ERR_INVALID,
+                   "--classes does not match policy %s, whose plans are of class \"%s\"",
                    policy->name, policy->class);
 }
 
@@ -203,11 +201,9 @@ static int cmd_order_add(int argc, char **argv)
 /* ---- remove ---- */
 
 static const char remove_help[] =
-    "usage: skein order remove --key FILE [--cert FILE] [--reason TEXT] ORDER\n"
-    "\n"
-    "Take a standing order back. Plans that stand under it lose the approval: what waits goes on\n"
-    "waiting, and nothing new of what runs begins. Approvers and admins may.\n"
-    "\n" SIGN_HELP "\n"
+    "usage: skein order remove --key FILE [--cert FILE] [--reason TEXT] ORDER\n\n"
+    "Remove a standing order. The plans that it approved lose their approval and start no further\n"
+    "migrations. Requires the approver or admin role.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein order remove --key admin.key 9c1b7d103f2a\n";
 
@@ -233,9 +229,9 @@ static int cmd_order_remove(int argc, char **argv)
 int cmd_order(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", "the standing orders in force", cmd_order_list},
-        {"add", "sign that a policy's plans need no approval, within bounds", cmd_order_add},
-        {"remove", "take one back", cmd_order_remove},
+        {"list", "List the active standing orders", cmd_order_list},
+        {"add", "Approve a policy's plans automatically, within limits", cmd_order_add},
+        {"remove", "Remove a standing order", cmd_order_remove},
     };
     return commands_run("skein order", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

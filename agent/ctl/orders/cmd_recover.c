@@ -12,34 +12,31 @@
 #define ARGUMENTS_MAX 12
 
 static const char help[] =
-    "usage: skein recover [-c CONFIG] [--out FILE | --from FILE] [--yes --reason TEXT]\n"
-    "\n"
-    "Gives the cluster other voters when a majority of them is lost and will not come back. Runs\n"
-    "on a host whose agent is stopped; CONFIG is its configuration (/etc/skein/agent.conf), whose\n"
-    "raft.voters names those that shall vote from now on. Without --yes it says what this host\n"
-    "holds and what would be done, and does nothing. What is done stands in the host's audit.\n"
-    "\n"
-    "  --out FILE     write the log for the other new voters, too\n"
-    "  --from FILE    take the log that another new voter wrote\n"
-    "  --yes          do it\n"
-    "  --reason TEXT  why: for the audit\n"
-    "\n"
-    "In this order:\n"
-    "  1. Make sure that the lost voters stay away: power off, state directories removed.\n"
-    "  2. Stop all agents that are left. Guests are not touched.\n"
-    "  3. On each voter that is left: skein recover. Go on where term, then entry are highest.\n"
-    "  4. In every agent.conf: raft.voters, those that shall vote from now on.\n"
-    "  5. There:                       skein recover --out log.db --yes --reason \"...\"\n"
-    "  6. On every other new voter:    skein recover --from log.db --yes --reason \"...\"\n"
-    "  7. Start all agents, and look at the plans that were under way: skein plan list\n"
-    "\n"
-    "Where no host is left that has voted, there is no log to go on from: do steps 1, 2 and 4,\n"
-    "with at least one voter that was none before, and start all agents. What people had ordered\n"
-    "(drains, rules, standing orders, tokens) is to be ordered anew.\n"
-    "\n"
+    "usage: skein recover [-c CONFIG] [--out FILE | --from FILE] [--yes --reason TEXT]\n\n"
+    "Replace the voters after the cluster has permanently lost its quorum. Run the command on a\n"
+    "host whose agent is stopped. The new voters are taken from raft.voters in CONFIG (default:\n"
+    "/etc/skein/agent.conf). The recovery is recorded in the host's audit log.\n\n"
+    "Without --yes, the command only shows the state of this host's Raft log and the planned\n"
+    "changes.\n\n"
+    "  --out FILE     also write the Raft log to FILE, for the other new voters\n"
+    "  --from FILE    use the Raft log that another new voter wrote\n"
+    "  --yes          perform the recovery\n"
+    "  --reason TEXT  the reason to record in the audit log\n\n"
+    "Follow these steps in order:\n"
+    "  1. Power off the lost voters and remove their state directories.\n"
+    "  2. Stop all remaining agents. VMs keep running.\n"
+    "  3. Run skein recover on each remaining voter. Choose the voter with the highest term,\n"
+    "     and among those the one with the highest entry.\n"
+    "  4. Set raft.voters to the new voters in every agent.conf.\n"
+    "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
+    "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
+    "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
+    "If no voter survives, there is no log to recover. Do steps 1, 2 and 4, include at least one\n"
+    "host that was not a voter before, and start all agents. Then recreate all drains, rules,\n"
+    "standing orders and tokens.\n\n"
     "Examples:\n"
     "  skein recover\n"
-    "  skein recover --out log.db --yes --reason \"rack 7 burnt\"\n";
+    "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n";
 
 static int become_agent(const char *const *options, const char *const *values, bool yes)
 {
@@ -73,8 +70,8 @@ int cmd_recover(int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     if (values[1] != NULL && values[2] != NULL)
-        return cli_usage(&cli, "either --out or --from");
+        return cli_usage(&cli, "--out cannot be used with --from");
     if (yes && values[3] == NULL)
-        return cli_usage(&cli, "--yes wants a reason for the audit: --reason TEXT");
+        return cli_usage(&cli, "--yes requires --reason TEXT, which is recorded in the audit log");
     return become_agent(names, values, yes);
 }

@@ -17,28 +17,31 @@
 
 static const char start_help[] =
     "usage: skein roll start --program NAME --key FILE [--wait[=SECONDS]] [OPTION]... [HOST]...\n"
-    "       skein roll start --dry-run [OPTION]... [HOST]...\n"
-    "\n"
-    "Patch or reboot a fleet: each host in turn is emptied, runs a program, and takes VMs again\n"
-    "when it is well. An admin's signature approves all of it. The roll stops at the first host\n"
-    "that fails or does not come back. Without hosts: all that are up or cordoned.\n"
-    "\n"
-    "  --program NAME          /etc/skein/hooks/roll/NAME on each host, put there by its root; it\n"
-    "                          may end with a reboot. Optional: NAME.needed (status 77 skips the\n"
-    "                          host) and NAME.well (status 0 when the host may take VMs)\n"
-    "  --domain DOMAIN         the hosts of this failure domain\n"
-    "  --parallel N            so many hosts of one failure domain at a time, as room allows (1)\n"
-    "  --n-plus N              the others must bear the loss of so many more hosts meanwhile (0)\n"
-    "  --windows LIST          drains and programs begin only then, UTC: \"sun 01:00-05:00\"\n"
-    "  --timeout TIME          of a host's drain, and again of its program until it is well (1h)\n"
-    "  --away TIME             a host may be silent so long (15m)\n"
-    "  --settle TIME           a host must stay well so long (10s)\n"
-    "  --dry-run               print the forecast, and sign nothing\n"
-    "  --force                 start although some hosts cannot be emptied now: they come last\n"
-    "  --wait[=SECONDS]        follow it (so long at most); exit status 0 only if it is "
-    "done\n" SIGN_HELP
-    "                          a roll's lifetime is a day, with --windows 8 days; at most 31\n"
-    "\n"
+    "       skein roll start --dry-run [OPTION]... [HOST]...\n\n"
+    "Start a rolling update to patch or reboot hosts. Each host in turn is drained, runs a\n"
+    "program, and returns to service when it is healthy. The update stops if a host fails or\n"
+    "stays unreachable. Without HOST, it covers all hosts that are up or cordoned.\n\n"
+    "Requires the admin role, because your signature approves all the drains. For this command,\n"
+    "the lifetime of the signature defaults to 1 day, or 8 days with --windows (at most 31 "
+    "days).\n\n"
+    "  --program NAME          run /etc/skein/hooks/roll/NAME, which root must install on each\n"
+    "                          host; it may reboot the host. If NAME.needed exists and exits with\n"
+    "                          77, the host is skipped. If NAME.well exists, it must exit with 0\n"
+    "                          before the host accepts VMs\n"
+    "  --domain DOMAIN         update the hosts of this failure domain\n"
+    "  --parallel N            update up to N hosts of one failure domain at a time, if capacity\n"
+    "                          allows (default: 1)\n"
+    "  --n-plus N              keep enough capacity for N more hosts to fail (default: 0)\n"
+    "  --windows LIST          start drains and programs only within these time windows (UTC),\n"
+    "                          for example \"sun 01:00-05:00\"\n"
+    "  --timeout TIME          the time limit for a drain, and separately for the program and the\n"
+    "                          health check (default: 1h)\n"
+    "  --away TIME             how long a host may be unreachable (default: 15m)\n"
+    "  --settle TIME           how long a host must stay healthy (default: 10s)\n"
+    "  --dry-run               print the forecast without starting the update\n"
+    "  --force                 start even if some hosts cannot be drained now; they go last\n"
+    "  --wait[=SECONDS]        follow the update; the exit status is 0 only if it "
+    "completes\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein roll start --dry-run --n-plus 1\n"
     "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key admin.key\n"
@@ -122,13 +125,16 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
         if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0)
             json_array_append(names, json_object_get(host, "name"));
         else
-            fprintf(stderr, "%s is left out: it is %s\n", name, state);
+            fprintf(stderr, "skipping host %s, whose state is %s\n", name, state);
     }
     if (json_array_size(names) > HOSTS_MAX)
-        return err_set(err, ERR_LIMIT, "a roll takes %d hosts at most; try: --domain", HOSTS_MAX);
+        return err_set(err, ERR_LIMIT,
+                       "a rolling update can include at most %d hosts; select fewer with --domain",
+                       HOSTS_MAX);
     return json_array_size(names) > 0
                ? 0
-               : err_set(err, ERR_NOT_FOUND, "no host is to be rolled; try: skein hosts -o wide");
+               : err_set(err, ERR_NOT_FOUND,
+                         "no hosts match this rolling update; try: skein hosts -o wide");
 }
 
 /* Gives the command its hosts. */
@@ -151,8 +157,9 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         roll_print_forecast(cli->format == CLI_JSON ? stderr : stdout, doc);
     if (a->dry_run || a->force || json_array_size(json_object_get(doc, "blocked")) == 0)
         return 0;
-    return err_set(err, ERR_CONFLICT,
-                   "not every host can be emptied: name the others, or start with --force");
+    return err_set(
+        err, ERR_CONFLICT,
+        "some hosts cannot be drained; list only the other hosts, or start with --force");
 }
 
 static int start(const struct cli *cli, const struct start_args *a, json_t *command,
@@ -198,9 +205,10 @@ static int cmd_roll_start(int argc, char **argv)
     if (rc != CLI_GO || (rc = wait_check(&cli, &a.wait)) != 0)
         return rc;
     if (a.program == NULL && !a.dry_run)
-        return cli_usage(&cli, "--program is missing: a file's name in /etc/skein/hooks/roll");
+        return cli_usage(
+            &cli, "--program is missing: specify the name of a program in /etc/skein/hooks/roll");
     if (a.domain != NULL && cli.n_operands > 0)
-        return cli_usage(&cli, "wants hosts or --domain, not both");
+        return cli_usage(&cli, "specify either hosts or --domain, not both");
     if (put_terms(&a, command, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     a.sign.lifetime_default = (a.windows != NULL ? 8 : 1) * DAY_S;
@@ -212,12 +220,10 @@ static int cmd_roll_start(int argc, char **argv)
 /* ---- show ---- */
 
 static const char show_help[] =
-    "usage: skein roll show [--follow] [-o json]\n"
-    "\n"
-    "The newest roll: its state, and how far each host is.\n"
-    "\n"
-    "  -f, --follow            until it is over or has stopped; exit status 0 only if it is done\n"
-    "\n"
+    "usage: skein roll show [--follow] [-o json]\n\n"
+    "Show the state of the latest rolling update and the progress of each host.\n\n"
+    "  -f, --follow            follow the update until it ends or stops; the exit status is 0\n"
+    "                          only if it completes\n\n"
     "Examples:\n"
     "  skein roll show\n"
     "  skein roll show -o json | jq -r '.roll.hosts[] | select(.failed) | .host'\n";
@@ -241,39 +247,33 @@ static int cmd_roll_show(int argc, char **argv)
     else if (json_is_object(json_object_get(doc, "roll")))
         roll_print(stdout, json_object_get(doc, "roll"));
     else
-        puts("there has been no roll; try: skein roll start --dry-run");
+        puts("no rolling update has been started; try: skein roll start --dry-run");
     return 0;
 }
 
 /* ---- pause, resume, cancel ---- */
 
 static const char pause_help[] =
-    "usage: skein roll pause --key FILE [OPTION]...\n"
-    "\n"
-    "No further host begins. A host that is being emptied takes VMs again; a program that has\n"
-    "begun is seen to its end.\n"
-    "\n" SIGN_HELP "\n"
+    "usage: skein roll pause --key FILE [OPTION]...\n\n"
+    "Pause the rolling update, so that no further host starts. A host that is being drained\n"
+    "returns to service. A program that is already running is allowed to finish.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein roll pause --key olga.key --reason \"storage is slow\"\n";
 
 static const char resume_help[] =
-    "usage: skein roll resume --key FILE [--skip] [OPTION]...\n"
-    "\n"
-    "A paused or stopped roll goes on. A program that failed runs again; a host that took too\n"
-    "long gets its time again, and its program does not run twice.\n"
-    "\n"
-    "  --skip                  go on without the host that failed. If its program has begun, it\n"
-    "                          stays drained until skein restore\n" SIGN_HELP "\n"
+    "usage: skein roll resume --key FILE [--skip] [OPTION]...\n\n"
+    "Resume a paused or stopped rolling update. A program that failed runs again. If a host timed\n"
+    "out, its timeout restarts, but its program does not run a second time.\n\n"
+    "  --skip                  skip the host that failed; if its program had started, the host\n"
+    "                          stays drained until you run skein restore\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein roll resume --key olga.key\n"
     "  skein roll resume --skip --key olga.key --reason \"hv4 needs a new mainboard\"\n";
 
 static const char cancel_help[] =
-    "usage: skein roll cancel --key FILE [OPTION]...\n"
-    "\n"
-    "End the roll. A program that has begun is seen to its end; a host that failed in its program\n"
-    "stays drained until skein restore.\n"
-    "\n" SIGN_HELP "\n"
+    "usage: skein roll cancel --key FILE [OPTION]...\n\n"
+    "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
+    "whose program failed stays drained until you run skein restore.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein roll cancel --key olga.key\n";
 
@@ -292,7 +292,7 @@ static int steer(int argc, char **argv, const char *help)
     if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
         return rc;
     if (cli_get(&cli, "/v1/roll", &before, &err) == 0 && text_at(before, "roll.id") == NULL)
-        err_set(&err, ERR_NOT_FOUND, "there is no roll");
+        err_set(&err, ERR_NOT_FOUND, "no rolling update has been started");
     if (text_at(before, "roll.id") == NULL)
         return cli_failed(&err);
     json_t *command = json_pack("{s:s, s:s, s:o*}", "type", type, "roll",
@@ -324,12 +324,11 @@ static int cmd_roll_cancel(int argc, char **argv)
 int cmd_roll(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"start", "empty each host in turn and run a program there; a forecast first",
-         cmd_roll_start},
-        {"show", "how far it is (-f follows)", cmd_roll_show},
-        {"pause", "no further host begins", cmd_roll_pause},
-        {"resume", "it goes on, after a pause or a failure", cmd_roll_resume},
-        {"cancel", "end it", cmd_roll_cancel},
+        {"start", "Drain each host in turn and run a program on it", cmd_roll_start},
+        {"show", "Show the progress of the rolling update", cmd_roll_show},
+        {"pause", "Pause the rolling update", cmd_roll_pause},
+        {"resume", "Resume after a pause or a failure", cmd_roll_resume},
+        {"cancel", "Cancel the rolling update", cmd_roll_cancel},
     };
     return commands_run("skein roll", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -21,16 +21,15 @@
 
 static const char help[] =
     "usage: skein vacate [--timeout TIME] [--at-shutdown] [--socket PATH]\n"
-    "       skein vacate --cancel\n"
-    "\n"
-    "Empty this host before it goes down; skein-shutdown.service does that. Root needs no key for\n"
-    "it: a standing order for the policy maintenance_drain approves the moves. The host takes VMs\n"
-    "again when its agent starts anew. Exit status 0 only if nothing runs here any more.\n"
-    "\n"
-    "  --timeout TIME          give up after so long (10m); also when nothing can move any more\n"
+    "       skein vacate --cancel\n\n"
+    "Drain this host before it shuts down. skein-shutdown.service runs this command. Run it as\n"
+    "root; no key is needed, but a standing order for the policy maintenance_drain must approve\n"
+    "the migrations. The host accepts VMs again when its agent restarts. The exit status is 0\n"
+    "only if no VM is left running on the host.\n\n"
+    "  --timeout TIME          give up after this time (default: 10m); the command also gives up\n"
+    "                          when no remaining VM can be migrated\n"
     "  --at-shutdown           do nothing unless systemd is shutting the machine down\n"
-    "  --cancel                it does not go down after all\n"
-    "\n"
+    "  --cancel                cancel the drain and return the host to service\n\n"
     "Examples:\n"
     "  skein order add --policy-file maintenance_drain.lua --moves-per-hour 200 --key ada.key\n"
     "  skein vacate --timeout 20m && systemctl kexec\n";
@@ -58,7 +57,8 @@ static int tell_agent(const struct cli *cli, int number, struct err *err)
         getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
         rc = err_set(err, ERR_UNAVAILABLE, "%s: %m", cli->socket);
     else if (peer.pid <= 0 || kill(peer.pid, number) < 0)
-        rc = err_set(err, ERR_DENIED, "only root of the agent's own host may tell it that");
+        rc = err_set(err, ERR_DENIED,
+                     "cannot signal the agent; run skein vacate as root on the agent's host");
     if (fd >= 0)
         close(fd);
     return rc;
@@ -121,10 +121,11 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
         if (record == NULL || strcmp(text_or(record, "state", ""), "cordoned") == 0) {
             if (now - heard < SILENT_MS)
                 continue;
-            return rc < 0
-                       ? rc
-                       : err_set(err, ERR_UNAVAILABLE,
-                                 "the planner does not drain %s: are all voters upgraded?", host);
+            return rc < 0 ? rc
+                          : err_set(err, ERR_UNAVAILABLE,
+                                    "the leader did not start to drain %s; check that all voters "
+                                    "have been upgraded",
+                                    host);
         }
         heard = now;
         if (left != said)
@@ -137,8 +138,9 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
             return 0;
         const json_t *first = json_array_get(json_object_get(record, "blocked"), 0);
         if (now - began >= limit || now - moved >= patience(record))
-            return err_set(err, ERR_TIMEOUT, "%zu VMs stay on %s: %s", left, host,
-                           text_or(first, "message", text_or(record, "outcome", "time is over")));
+            return err_set(
+                err, ERR_TIMEOUT, "%zu VMs remain on %s: %s", left, host,
+                text_or(first, "message", text_or(record, "outcome", "the timeout expired")));
     }
 }
 
@@ -150,19 +152,21 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     if (rc < 0)
         return rc;
     if (json_object_get(status, "roll") == NULL) /* the signal would end it */
-        return err_set(err, ERR_UNSUPPORTED, "the agent is of an older version: restart it");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the running agent is too old for skein vacate; restart it to load the "
+                       "installed version");
     if ((rc = find(cli, "/v1/hosts", "name", host, &own, err)) < 0 ||
         (rc = tell_agent(cli, SIGUSR1, err)) < 0)
         return rc;
     if (number_at(own, "vms") == 0 && number_at(own, "in_flight") <= 0) {
-        printf("%s: nothing runs here\n", host);
+        printf("%s: no VMs are running\n", host);
         return 0;
     }
     if (nobody_approves(cli)) {
         tell_agent(cli, SIGUSR2, err);
         return err_set(err, ERR_DENIED,
-                       "no standing order approves drains, so the VMs of %s stay; try: skein order "
-                       "add --policy-file maintenance_drain.lua --moves-per-hour 200",
+                       "cannot drain %s, because no standing order approves drains; try: skein "
+                       "order add --policy-file maintenance_drain.lua --moves-per-hour 200",
                        host);
     }
     return follow(cli, host, limit, err);
@@ -183,7 +187,8 @@ int cmd_vacate(int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     if (cli.url != NULL)
-        return cli_usage(&cli, "it is about this host: for another, try skein drain");
+        return cli_usage(
+            &cli, "this command only drains the local host; use skein drain for another host");
     if (timeout != NULL && duration_parse("--timeout", timeout, 86400, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if (at_shutdown && !system_stops())

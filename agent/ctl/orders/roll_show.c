@@ -38,13 +38,15 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
         table_set(t, 3, text_ms(number_at(one, "ms"), text));
     }
     table_print(t, to);
-    fprintf(to, "%zu hosts, %lld VMs, %lld moves: about %s of moving, plus %zu times the program\n",
+    fprintf(to,
+            "%zu hosts, %lld VMs, %lld moves: about %s for the migrations, plus %zu times the "
+            "program's run time\n",
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             text_ms(number_at(forecast, "ms"), text), json_array_size(waves));
     json_array_foreach(json_object_get(forecast, "blocked"), i, one)
     {
         const char *vm = text_at(one, "vm");
-        fprintf(to, "%s cannot be emptied: %s%s%s%s: %s\n", text_or(one, "host", "?"),
+        fprintf(to, "%s cannot be drained: %s%s%s%s: %s\n", text_or(one, "host", "?"),
                 vm != NULL ? "VM " : "", vm != NULL ? vm : "", vm != NULL ? ": " : "",
                 text_or(one, "code", "?"), text_or(one, "message", "?"));
     }
@@ -111,8 +113,8 @@ void roll_print(FILE *to, const json_t *roll)
     }
     table_print(t, to);
     if (strcmp(text_or(roll, "state", ""), "stopped") == 0)
-        fputs("try again: skein roll resume; go on without it: skein roll resume --skip; end it: "
-              "skein roll cancel\n",
+        fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
+              "up: skein roll cancel\n",
               to);
 }
 
@@ -167,7 +169,8 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
         text_tidy_json(&doc);
         json_t *roll = json_object_get(doc, "roll");
         if (!json_is_object(roll))
-            return err_set(err, ERR_NOT_FOUND, "there is no roll; try: skein roll start --help");
+            return err_set(err, ERR_NOT_FOUND,
+                           "no rolling update has been started; try: skein roll start --help");
         print_news(cli->format == CLI_JSON ? stderr : stdout, before, roll);
         if (json_is_true(json_object_get(roll, "over")) ||
             strcmp(text_or(roll, "state", ""), "stopped") == 0)
@@ -175,5 +178,7 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
         json_decref(before);
         before = json_incref(roll);
     }
-    return err_set(err, ERR_TIMEOUT, "the roll goes on; try: skein roll show --follow");
+    return err_set(
+        err, ERR_TIMEOUT,
+        "the wait timed out, but the rolling update continues; try: skein roll show --follow");
 }

@@ -11,12 +11,9 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein plan list [--limit N] [-o table|wide|name|json] [--socket PATH]\n"
-    "\n"
-    "All plans that the voters remember, the newest first.\n"
-    "\n"
-    "  --limit N  at most so many (default: 100)\n"
-    "\n"
+    "usage: skein plan list [--limit N] [-o table|wide|name|json] [--socket PATH]\n\n"
+    "List the plans that the cluster has stored, newest first.\n\n"
+    "  --limit N  show at most N plans (default: 100)\n\n"
     "Examples:\n"
     "  skein plan list\n"
     "  skein plan list -o json | jq -r '.plans[] | select(.state == \"FAILED\") | .id'\n";
@@ -109,13 +106,11 @@ static int get_plan(const struct cli *cli, json_t **ret, struct err *err)
 }
 
 static const char show_help[] =
-    "usage: skein plan show [-f] [-o table|wide|json] [--socket PATH] PLAN\n"
-    "\n"
-    "What a plan does, why, and how far it is. PLAN is its id, or the first digits of it.\n"
-    "\n"
-    "  -f, --follow  go on until the plan has ended\n"
-    "  -o wide       the parameters of each move, and all that is not moved, too\n"
-    "\n"
+    "usage: skein plan show [-f] [-o table|wide|json] [--socket PATH] PLAN\n\n"
+    "Show a plan's actions, their reasons and their progress. PLAN is a plan ID or an ID "
+    "prefix.\n\n"
+    "  -f, --follow  show the progress until the plan ends\n"
+    "  -o wide       also show the parameters of each migration and all refused migrations\n\n"
     "Examples:\n"
     "  skein plan show 3f2a9c\n"
     "  skein plan show -f 3f2a9c\n"

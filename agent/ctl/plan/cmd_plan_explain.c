@@ -12,16 +12,12 @@
 #define PLAN_MAX ((size_t)64 << 20)
 
 static const char explain_help[] =
-    "usage: skein plan explain [--vm VM] [-o table|json] [--socket PATH] PLAN\n"
-    "\n"
-    "Why a plan makes these moves and not others: for each move why that host, what other hosts\n"
-    "and not moving would have cost more (or why a host refuses), and for each VM that stays "
-    "every\n"
-    "refusal with the smallest change that would have allowed it; or why there is nothing to do.\n"
-    "PLAN is a plan's id, the first digits of it, or a file that skein plan make -o json wrote.\n"
-    "\n"
-    "  --vm VM  about this VM only\n"
-    "\n"
+    "usage: skein plan explain [--vm VM] [-o table|json] [--socket PATH] PLAN\n\n"
+    "Explain the decisions in a plan. For each migration, show why the destination was chosen,\n"
+    "the extra cost of each alternative, and why other hosts were refused. For each VM that\n"
+    "cannot migrate, show the reasons and the smallest change that would allow the migration.\n\n"
+    "PLAN is a plan ID, an ID prefix, or a file written by skein plan make -o json.\n\n"
+    "  --vm VM  explain only this VM\n\n"
     "Examples:\n"
     "  skein plan explain 3f2a9c\n"
     "  skein plan explain 3f2a9c --vm db1\n"
@@ -46,7 +42,7 @@ static void explain_staying(int64_t cost, bool first)
     if (cost >= 0)
         printf("%snot moving %+lld", first ? "          would cost: " : ", ", (long long)cost);
     else
-        printf("%sthe move costs %lld more than not moving, which the goal does not allow",
+        printf("%sthe move costs %lld more than not moving, but the goal requires it",
                first ? "          " : "; ", -(long long)cost);
 }
 
@@ -90,7 +86,7 @@ static void explain_action(const json_t *action, size_t step)
         printf("  %s", text_or(action, "type", "?"));
     printf(": %s\n", text_or(action, "reason", "no reason is given"));
     if (fit != QUANTITY_UNKNOWN)
-        printf("          %lld host%s can take it\n", (long long)fit, fit == 1 ? "" : "s");
+        printf("          %lld host%s can run this VM\n", (long long)fit, fit == 1 ? "" : "s");
     explain_alternatives(action);
 }
 

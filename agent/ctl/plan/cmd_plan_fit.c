@@ -12,22 +12,21 @@
 
 static const char fit_help[] =
     "usage: skein plan fit --snapshot FILE --vcpus N --memory-mib N [--n-plus K] [-o json]\n"
-    "       skein plan fit --snapshot FILE --like VM [--n-plus K] [-o json]\n"
-    "\n"
-    "How many more VMs of this size fit on the hosts that are up, were any K hosts lost too: the\n"
-    "VMs that run now and the new ones must then still find room elsewhere. Rules are not asked.\n"
-    "\n"
-    "  --snapshot FILE     skein.snapshot/1 (JSON)\n"
-    "  --vcpus N           vCPUs of each\n"
-    "  --memory-mib N      memory of each\n"
-    "  --like VM           of the size, and with the needs, of this VM; the two above go over it\n"
-    "  --n-plus K          hosts whose loss is to be survived (default: the snapshot's limit)\n"
-    "  --most N            count no further (default: 10000)\n"
+    "       skein plan fit --snapshot FILE --like VM [--n-plus K] [-o json]\n\n"
+    "Calculate how many more VMs of a given size fit on the hosts that are up. With --n-plus K,\n"
+    "the existing and the new VMs must still fit after any K hosts fail. Placement rules are\n"
+    "ignored.\n\n"
+    "  --snapshot FILE     the cluster snapshot (JSON, schema skein.snapshot/1)\n"
+    "  --vcpus N           the number of vCPUs of each new VM\n"
+    "  --memory-mib N      the memory of each new VM\n"
+    "  --like VM           copy the size and requirements of this VM; the two options above\n"
+    "                      override its size\n"
+    "  --n-plus K          the number of host failures to tolerate (default: from the snapshot)\n"
+    "  --most N            stop counting at N (default: 10000)\n"
     "  --fail HOST, --add-host FILE, --remove-rule NAME\n"
-    "                      in the snapshot altered so; see skein plan make --help\n"
-    "  -o json             {fits, fits_anyhow, n_plus, n_plus_holds, hosts: [{host, more, "
-    "short}]}\n"
-    "\n"
+    "                      change the snapshot first; see skein plan make --help\n"
+    "  -o json             {fits, fits_anyhow, n_plus, n_plus_holds, hosts: [{host, more,\n"
+    "                      short}]}\n\n"
     "Examples:\n"
     "  skein plan fit --snapshot now.json --vcpus 4 --memory-mib 8192 --n-plus 1\n"
     "  skein plan fit --snapshot now.json --like web1 --add-host hv9.json -o json\n";
@@ -56,10 +55,10 @@ static int choose_size(const struct plan_args *a, const struct model *m, struct 
     ret->vcpus = a->vcpus != QUANTITY_UNKNOWN ? a->vcpus : ret->vcpus;
     ret->memory_mib = a->memory_mib != QUANTITY_UNKNOWN ? a->memory_mib : ret->memory_mib;
     if (ret->vcpus == QUANTITY_UNKNOWN || ret->memory_mib == QUANTITY_UNKNOWN)
-        return err_set(err, ERR_INVALID,
-                       "the vCPUs or the memory of %s are not known: say --vcpus "
-                       "and --memory-mib",
-                       vm_label(ret));
+        return err_set(
+            err, ERR_INVALID,
+            "the vCPU count or memory size of %s is unknown; specify --vcpus and --memory-mib",
+            vm_label(ret));
     return 0;
 }
 
@@ -95,17 +94,18 @@ static void print_text(const struct headroom_ask *ask, const struct headroom_ans
     if (ask->n_plus == 0)
         printf("\n");
     else if (!r->n_plus_holds)
-        printf(": as it is, the loss of %" PRId64 " host%s is too much already (%" PRId64
-               " fit without that)\n",
+        printf(": the cluster already cannot tolerate the failure of %" PRId64 " host%s (%" PRId64
+               " fit without spare capacity)\n",
                ask->n_plus, ask->n_plus == 1 ? "" : "s", r->fits_anyhow);
     else
-        printf(", the loss of any %" PRId64 " host%s survived (%" PRId64 " without that)\n",
+        printf(", with spare capacity for the failure of any %" PRId64 " host%s (%" PRId64
+               " without spare capacity)\n",
                ask->n_plus, ask->n_plus == 1 ? "" : "s", r->fits_anyhow);
     for (int h = 0; h < m->n_hosts; h++)
         if (r->on[h] > 0)
             printf("  %s: %" PRId64 "\n", m->hosts[h].name, r->on[h]);
         else if (r->full[h][0] != '\0')
-            printf("  %s: none, short of %s\n", m->hosts[h].name, r->full[h]);
+            printf("  %s: none, not enough %s\n", m->hosts[h].name, r->full[h]);
 }
 
 static int fit(const struct plan_args *a, struct err *err)
@@ -147,8 +147,9 @@ int cmd_plan_fit(int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     if (a.cli.n_operands > 0)
-        return cli_usage(&a.cli, "\"%s\" is not expected", a.cli.operands[0]);
+        return cli_usage(&a.cli, "unexpected argument \"%s\"", a.cli.operands[0]);
     if (a.like == NULL && (a.vcpus == QUANTITY_UNKNOWN || a.memory_mib == QUANTITY_UNKNOWN))
-        return cli_usage(&a.cli, "the size is missing: --vcpus and --memory-mib, or --like");
+        return cli_usage(&a.cli,
+                         "the size is missing: specify --vcpus and --memory-mib, or --like");
     return fit(&a, &err) < 0 ? cli_failed(&err) : 0;
 }

@@ -15,16 +15,13 @@
 #include "tls/pki/file.h"
 
 static const char help[] =
-    "usage: skein plan replay [--policy FILE] [-o table|json] [--socket PATH] PLAN\n"
-    "\n"
-    "Make a plan again, on this machine, from what its planner had: the stored snapshot, the\n"
-    "policy's version, seed and effort. The result must be the same, byte for byte; and the\n"
-    "independent checker must find it safe. What people asked for (moves, rollbacks, drills) "
-    "comes\n"
-    "from no policy: it is checked alone. Exit status 0: so it is; 1: it is not.\n"
-    "\n"
-    "  --policy FILE  the policy's version, where the cluster does not hold it any more\n"
-    "\n"
+    "usage: skein plan replay [--policy FILE] [-o table|json] [--socket PATH] PLAN\n\n"
+    "Recompute a plan on this machine from its stored inputs: the cluster snapshot, the policy\n"
+    "version, the seed and the search effort. The exit status is 0 if the result is identical and\n"
+    "the independent checker finds it safe, and 1 otherwise.\n\n"
+    "A plan that a user requested (a migration, rollback or drill) has no policy, so it is only\n"
+    "checked.\n\n"
+    "  --policy FILE  read the policy from FILE, if the cluster no longer has that version\n\n"
     "Examples:\n"
     "  skein plan replay 3f2a9c\n"
     "  skein plan replay --policy old/balance.lua -o json 3f2a9c | jq .same\n";
@@ -51,10 +48,13 @@ static int fetch_snapshot(struct run *r, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     const char *digest = text_or(r->plan, "body.snapshot_digest", "");
     if (strlen(digest) != HASH_HEX_SIZE - 1 || digest[strspn(digest, "0123456789abcdef")] != '\0')
-        return err_set(err, ERR_INVALID, "the plan names no snapshot");
+        return err_set(err, ERR_INVALID, "the plan has no valid snapshot digest");
     _cleanup_(freep) char *path = xasprintf("/v1/snapshots/%s", digest);
     if (cli_call(r->cli, path, NULL, &doc, err) < 0)
-        return err_wrap(err, "snapshot %.12s (the planner and the voters keep it a while)", digest);
+        return err_wrap(err,
+                        "cannot fetch snapshot %.12s, which only the leader and the voters keep, "
+                        "for a limited time",
+                        digest);
     return canon_dump(doc, &r->snapshot, &r->snapshot_len, err);
 }
 
@@ -70,23 +70,23 @@ static int fetch_policy(struct run *r, struct err *err)
         settings_digest(r->policy, r->policy_len, found);
         return strcmp(found, digest) == 0
                    ? 0
-                   : err_set(err, ERR_CONFLICT, "%s is version %.12s; the plan is of %.12s",
+                   : err_set(err, ERR_CONFLICT,
+                             "%s is version %.12s, but the plan was made with version %.12s",
                              r->policy_file, found, digest);
     }
     _cleanup_json_ json_t *record = NULL;
     if (name[0] == '\0' || name[strspn(name, POLICY_NAME_CHARS)] != '\0')
-        return err_set(err, ERR_INVALID, "the plan's policy has no usable name");
+        return err_set(err, ERR_INVALID, "the plan's policy name is invalid");
     _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
     int rc = cli_call(r->cli, path, NULL, &record, err);
     if (rc < 0 && err->code != ERR_NOT_FOUND)
         return rc;
     r->policy = policy_held(record, digest, &r->policy_len);
-    return r->policy != NULL
-               ? 0
-               : err_set(err, ERR_NOT_FOUND,
-                         "the cluster holds no version %.12s of policy %s any more; try: --policy "
-                         "FILE",
-                         digest, name);
+    return r->policy != NULL ? 0
+                             : err_set(err, ERR_NOT_FOUND,
+                                       "the cluster no longer has version %.12s of policy %s; pass "
+                                       "it with --policy FILE",
+                                       digest, name);
 }
 
 /* ---- again ---- */
@@ -150,7 +150,7 @@ static void tell(const struct run *r, const char *digest, bool same, const struc
 {
     const json_t *body = json_object_get(r->plan, "body");
     if (digest == NULL)
-        printf("plan %s was asked for by people: no policy has to be run again\n",
+        printf("plan %s was requested by a user, so there is no policy to replay\n",
                text_or(r->plan, "id", "?"));
     else if (same)
         printf("plan %s comes out the same, byte for byte (policy %s %.12s, seed %lld, %lld "
@@ -159,11 +159,11 @@ static void tell(const struct run *r, const char *digest, bool same, const struc
                text_or(body, "policy.digest", "?"), (long long)number_at(body, "seed"),
                (long long)number_at(body, "effort"));
     else
-        printf("plan %s comes out otherwise: %.12s. It is not what its policy says of that "
-               "snapshot, or another version of skein made it\n",
+        printf("plan %s comes out differently, as %.12s: either another version of Skein made it, "
+               "or it is not the policy's result for that snapshot\n",
                text_or(r->plan, "id", "?"), digest);
     if (c->ok)
-        puts("the independent checker finds it safe on that snapshot");
+        puts("the independent checker finds the plan safe on that snapshot");
     for (int i = 0; i < c->n_findings; i++)
         printf("refused by the checker: %s: %s\n", c->findings[i].code, c->findings[i].message);
 }

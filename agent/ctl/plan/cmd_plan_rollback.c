@@ -13,17 +13,15 @@
 #define MOVES_MAX 150 /* what fits into one signed command */
 
 static const char help[] =
-    "usage: skein plan rollback --key FILE [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n"
-    "\n"
-    "Put back what an ended plan has moved: show the moves, ask, sign exactly these, and print the "
-    "id\nof the plan that makes them. It is planned and held to every rule like any other. Where "
-    "an\n"
-    "approval of the first plan said --rollback and still counts, it needs no other; else it "
-    "waits\n"
-    "for one. Operators and admins may. A plan that runs is cancelled first.\n"
-    "\n" SIGN_HELP "  --dry-run               show the moves, and sign nothing\n" WAIT_HELP
-    "  -o json                 the agent's answer, or with --wait the plan at its end\n"
-    "\n"
+    "usage: skein plan rollback --key FILE [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n\n"
+    "Migrate the VMs of a finished plan back to their original hosts. The command shows the\n"
+    "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
+    "running, cancel it first. Requires the operator or admin role.\n\n"
+    "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
+    "plan approve --rollback and that approval is still valid.\n\n" SIGN_HELP
+    "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
+    "  -o json                 print the agent's response, or with --wait the finished\n"
+    "plan\n\n"
     "Examples:\n"
     "  skein plan rollback --dry-run 3f2a9c1b7d10\n"
     "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n";
@@ -77,9 +75,12 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
     }
     fflush(to);
     if (json_array_size(moves) == 0)
-        return err_set(err, ERR_CONFLICT, "plan %s has moved nothing", text_or(doc, "id", "?"));
+        return err_set(err, ERR_CONFLICT,
+                       "plan %s has not migrated any VM, so there is nothing to roll back",
+                       text_or(doc, "id", "?"));
     if (json_array_size(moves) > MOVES_MAX)
-        return err_set(err, ERR_LIMIT, "%zu moves: %d may be rolled back at once",
+        return err_set(err, ERR_LIMIT,
+                       "the plan has %zu migrations, but a rollback can have at most %d",
                        json_array_size(moves), MOVES_MAX);
     *ret = TAKE_PTR(moves);
     return 0;
@@ -96,11 +97,13 @@ static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_S
     if ((rc = plan_body_digest(json_object_get(*ret, "body"), digest, err)) < 0)
         return rc;
     if (strncmp(digest, cli->operands[0], strlen(cli->operands[0])) != 0)
-        return err_set(err, ERR_CONFLICT, "plan %.64s was asked for, %.12s was given",
+        return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
                        cli->operands[0], digest);
     if (!plan_has_ended(text_or(*ret, "state", "")))
-        return err_set(err, ERR_CONFLICT, "plan %.12s is %s; try: skein plan cancel %.12s", digest,
-                       text_or(*ret, "state", "?"), digest);
+        return err_set(
+            err, ERR_CONFLICT,
+            "plan %.12s is %s and must end before a rollback; try: skein plan cancel %.12s", digest,
+            text_or(*ret, "state", "?"), digest);
     text_tidy_json(ret);
     return 0;
 }
@@ -149,7 +152,7 @@ int cmd_plan_rollback(int argc, char **argv)
         (!args.dry_run && (rc = sign_check(&cli, &args.sign)) != 0))
         return rc;
     if (!args.sign.yes && !args.dry_run && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "there is no terminal to ask on: say --yes");
+        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
     if (request(&cli, &args, &answer, &err) < 0)
         return cli_failed(&err);
     if (args.dry_run)

@@ -13,22 +13,17 @@
 #define PLAN_MAX ((size_t)64 << 20)
 
 static const char verify_help[] =
-    "usage: skein plan verify --snapshot FILE [--policy FILE] [--at TIME] [-o json] PLAN\n"
-    "\n"
-    "Check with the independent checker that a plan is what its digest says, fits the snapshot, "
-    "and\n"
-    "keeps every hard rule and limit in each of its steps. Exit status 0: it is safe; 1: it is "
-    "not,\n"
-    "with the reasons.\n"
-    "\n"
-    "  --snapshot FILE  the snapshot that the plan was made from\n"
-    "  --policy FILE    the policy that it must come from\n"
-    "  --at TIME        judge holds as of this time (default: the snapshot's taken_at)\n"
-    "  -o json          {ok, findings} instead of text\n"
-    "\n"
-    "A plan made with --fail, --add-host or --remove-rule (or with a policy and --drain or\n"
-    "--drain-domain) wants the same here, or the snapshot that --save-snapshot wrote.\n"
-    "\n"
+    "usage: skein plan verify --snapshot FILE [--policy FILE] [--at TIME] [-o json] PLAN\n\n"
+    "Check a plan file with the independent checker. The plan must match its digest and the\n"
+    "snapshot, and every step must satisfy all hard rules and limits. The exit status is 0 if the\n"
+    "plan is safe. Otherwise it is 1, and the reasons are printed.\n\n"
+    "  --snapshot FILE  the cluster snapshot that the plan was made from\n"
+    "  --policy FILE    require that the plan came from this policy\n"
+    "  --at TIME        evaluate VM holds at this time (default: the snapshot's taken_at)\n"
+    "  -o json          print {ok, findings} instead of text\n\n"
+    "If the plan was made with --fail, --add-host or --remove-rule, or with a policy and either\n"
+    "of --drain and --drain-domain, pass the same options again. Alternatively, use the snapshot\n"
+    "that was written by --save-snapshot.\n\n"
     "Examples:\n"
     "  skein plan verify --snapshot now.json plan.json\n"
     "  skein plan verify --snapshot now.json --policy policies/thermal_relief.lua plan.json\n"
@@ -106,7 +101,7 @@ int cmd_plan_verify(int argc, char **argv)
         return rc;
     if (a.cli.n_operands != 1)
         return cli_usage(&a.cli, "%s",
-                         a.cli.n_operands == 0 ? "the plan is missing" : "one plan at a time");
+                         a.cli.n_operands == 0 ? "the plan is missing" : "specify only one plan");
     rc = verify(&a, &err);
     return rc < 0 ? cli_failed(&err) : rc;
 }

@@ -74,13 +74,13 @@ static void add_measured(struct buf *b, const json_t *result)
     if (number_at(result, "duration_ms") != QUANTITY_UNKNOWN)
         buf_addf(b, "  %s", text_ms(number_at(result, "duration_ms"), text));
     if (number_at(result, "downtime_ms") != QUANTITY_UNKNOWN)
-        buf_addf(b, "  pause %s", text_ms(number_at(result, "downtime_ms"), text));
+        buf_addf(b, "  downtime %s", text_ms(number_at(result, "downtime_ms"), text));
     if (plan_failure_code(result) != NULL)
         buf_addf(b, "  %s: %s", plan_failure_code(result), text_or(result, "message", ""));
     else if (text_at(result, "code") != NULL)
         buf_addf(b, "  %s", text_or(result, "message", ""));
     if (text_at(result, "code") != NULL && text_at(result, "evidence") != NULL)
-        buf_addf(b, "; seen: %s", text_at(result, "evidence"));
+        buf_addf(b, "; evidence: %s", text_at(result, "evidence"));
 }
 
 const char *plan_action_text(const json_t *doc, const json_t *action,
@@ -123,7 +123,7 @@ static void set_predictions(struct table *t, const json_t *action)
     snprintf(cell, sizeof cell, "%s%s", ms > 0 ? "~" : "", text_span(ms, deadline, span));
     if (ms > 0 || deadline > 0)
         table_set(t, MOVE_TIME, cell);
-    snprintf(cell, sizeof cell, "pause ~%s", text_ms(pause, text));
+    snprintf(cell, sizeof cell, "downtime ~%s", text_ms(pause, text));
     if (pause > 0)
         table_set(t, MOVE_PAUSE, cell);
 }
@@ -344,7 +344,7 @@ static void view_differences(FILE *to, const json_t *doc)
     const json_t *fact;
     json_array_foreach(json_object_get(doc, "differs"), i, fact)
     {
-        fprintf(to, "%schanged since it was made: %s\n", i == 0 ? "\n" : "",
+        fprintf(to, "%schanged since the plan was made: %s\n", i == 0 ? "\n" : "",
                 json_string_value(fact));
     }
 }

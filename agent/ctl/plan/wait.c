@@ -49,7 +49,7 @@ int wait_answered(const struct cli *cli, const json_t *answer, bool approval,
     struct err err = {0};
     const char *plan = text_or(answer, "plan", "");
     if (plan[strspn(plan, "0123456789abcdef")] != '\0' || plan[0] == '\0') {
-        err_set(&err, ERR_INTERNAL, "the agent's answer names no plan");
+        err_set(&err, ERR_INTERNAL, "the agent's response has no plan ID");
         return cli_failed(&err);
     }
     if (cli->format == CLI_JSON && !args->given)
@@ -57,6 +57,6 @@ int wait_answered(const struct cli *cli, const json_t *answer, bool approval,
     else if (cli->format != CLI_JSON)
         puts(plan);
     if (approval)
-        fprintf(stderr, "the plan waits for an approval; try: skein plan show %s\n", plan);
+        fprintf(stderr, "the plan is waiting for approval; try: skein plan show %s\n", plan);
     return args->given ? wait_for_plan(cli, plan, args) : 0;
 }

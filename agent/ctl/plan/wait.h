@@ -14,10 +14,10 @@ struct wait_args {
     {                                                                                              \
         "wait", '\0', &(a).given, &(a).seconds                                                     \
     }
-#define WAIT_END_HELP "  --wait[=SECONDS]        until the plan has ended (so long at most)\n"
+#define WAIT_END_HELP "  --wait[=SECONDS]        wait until the plan ends, at most SECONDS\n"
 #define WAIT_HELP                                                                                  \
-    "  --wait[=SECONDS]        until the plan has ended (so long at most); exit status 0 only if " \
-    "it\n                          SUCCEEDED\n"
+    "  --wait[=SECONDS]        wait until the plan ends, at most SECONDS; the exit status is 0\n"  \
+    "                          only if the plan succeeded\n"
 
 int wait_check(const struct cli *cli, const struct wait_args *args); /* 0, or 2: said */
 /* Follows the plan (progress on stdout, on stderr with -o json, whose last document is then

@@ -214,7 +214,7 @@ static int add_host(struct rewrite *x, json_t *host, const char *path, struct er
     const char *name = string_in(host, "name") != NULL ? string_in(host, "name") : "";
     _cleanup_(freep) char *text = NULL;
     if (has_name(&x->names[HOSTS], name))
-        return err_set(err, ERR_CONFLICT, "%s: the snapshot has a host \"%.64s\" already", path,
+        return err_set(err, ERR_CONFLICT, "%s: the snapshot already has a host \"%.64s\"", path,
                        name);
     const char *state = host_state(x, name, string_in(host, "failure_domain"));
     if (state != NULL)
@@ -249,7 +249,7 @@ static int add_hosts(struct rewrite *x, const char *path, struct err *err)
             return rc;
     }
     if (i == 0)
-        return err_set(err, ERR_INVALID, "%s: neither a host nor a list of hosts", path);
+        return err_set(err, ERR_INVALID, "%s must contain a host or a list of hosts", path);
     return 0;
 }
 

@@ -55,7 +55,7 @@ static unsigned journal(const char *directory, const char *host, const json_t *r
     struct stat st;
     if (run(argv, path) == 0 && stat(path, &st) == 0 && st.st_size > 0)
         return 0;
-    fprintf(stderr, "without %s-journal.txt: journalctl says nothing\n", host);
+    fprintf(stderr, "skipping %s-journal.txt: journalctl returned no entries\n", host);
     unlink(path);
     return 1;
 }
@@ -117,7 +117,7 @@ static unsigned fetch(const char *directory, const char *host, const char *plan)
                                 NULL};
     if (run(argv, NULL) == 0)
         return 0;
-    fprintf(stderr, "without what %s has: ssh %s fails\n", host, host);
+    fprintf(stderr, "skipping the files from %s: the ssh command on %s failed\n", host, host);
     return 1;
 }
 

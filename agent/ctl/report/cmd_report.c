@@ -11,25 +11,26 @@
 static const char help[] =
     "usage: skein report [-o table|wide|json|html] [PLAN]\n"
     "       skein report --month [MONTH] [-o table|json|html|csv] [--rows WHAT]\n"
-    "                    [--mail ADDRESS] [--kept FOLDER] [--recorded FOLDER]...\n"
-    "       skein report --keep [--kept FOLDER]\n"
-    "\n"
-    "What a plan did, why, who approved it, how long it took; the newest plan that was\n"
-    "begun when none is named. What was predicted stands in brackets; beside what failed\n"
-    "stand the usual cause and its remedy. -o wide adds the virsh command that would have\n"
-    "done the same; -o html prints a page that needs nothing else.\n"
-    "  --month [MONTH]    a month in UTC (2026-11, last, or this by default): moves by\n"
-    "                     reason, failures and their causes, predicted against measured,\n"
-    "                     host hours and energy saved, and each day's heat\n"
-    "  --rows WHAT        of -o csv: moves (the default), or days, a row a host and day\n"
-    "  --mail ADDRESS     hand page and CSV to sendmail; several between commas\n"
-    "  --keep             save ended plans and the hosts' readings of now, so that a month\n"
-    "                     is whole; skein-report-keep.timer does it every ten minutes\n"
-    "  --kept FOLDER      where they are (default: " MONTH_KEPT ")\n"
-    "  --recorded FOLDER  a planner's recorded snapshots, which have readings, too\n"
-    "                     (default: " MONTH_RECORDED ")\n"
-    "The defaults are for this host's agent: with --socket or --url, name the folders.\n"
-    "\n"
+    "                    [--mail ADDRESS] [--kept DIR] [--recorded DIR]...\n"
+    "       skein report --keep [--kept DIR]\n\n"
+    "Report on a plan: its migrations, their reasons, the approvers and the measured times.\n"
+    "Without PLAN, report on the most recently started plan. Predicted values are in parentheses.\n"
+    "Each failure is shown with its usual cause and a remedy.\n\n"
+    "-o wide adds the equivalent virsh commands, and -o html prints a self-contained page.\n\n"
+    "  --month [MONTH]    report on a month in UTC: 2026-11, last or this (the default). The\n"
+    "                     report covers migrations by reason, failures, prediction accuracy,\n"
+    "                     energy saved and daily temperatures\n"
+    "  --rows WHAT        with -o csv, print one row per migration (moves, the default) or per\n"
+    "                     host and day (days)\n"
+    "  --mail ADDRESS     send the HTML and CSV reports with sendmail to these comma-separated\n"
+    "                     addresses\n"
+    "  --keep             archive finished plans and current sensor readings for the monthly\n"
+    "                     report; skein-report-keep.timer does this every 10 minutes\n"
+    "  --kept DIR         the archive directory (default: " MONTH_KEPT ")\n"
+    "  --recorded DIR     also use the sensor readings in these recorded cluster snapshots\n"
+    "                     (default: " MONTH_RECORDED ")\n\n"
+    "The default directories apply only to the local agent. With --socket or --url, specify "
+    "them.\n\n"
     "Examples:\n"
     "  skein report\n"
     "  skein report 3f2a9c -o json | jq .totals\n"
@@ -131,7 +132,7 @@ static void print_head(const json_t *report)
                text_or(vote, "role", "?"), text_or(vote, "at", "?"),
                text_at(vote, "reason") != NULL ? ": " : "", text_or(vote, "reason", ""));
     }
-    printf("when  %s to %s\n\n", text_or(report, "started_at", "not begun"),
+    printf("when  %s to %s\n\n", text_or(report, "started_at", "not started"),
            text_or(report, "ended_at", "not ended"));
 }
 
@@ -140,8 +141,8 @@ static void print_totals(const json_t *totals, const char *done)
     static const char *const others[][2] = {{"failed", "failed"},
                                             {"skipped", "skipped"},
                                             {"cancelled", "cancelled"},
-                                            {"unknown", "not known yet"},
-                                            {"needs_operator", "for an operator to look at"}};
+                                            {"unknown", "with an unknown result"},
+                                            {"needs_operator", "waiting for an operator"}};
     char a[TEXT_SIZE], b[TEXT_SIZE];
     printf("\n%lld of %lld %s", (long long)MAX(number_at(totals, "succeeded"), 0),
            (long long)MAX(number_at(totals, "actions"), 0), done);
@@ -155,7 +156,7 @@ static void print_totals(const json_t *totals, const char *done)
     _cleanup_(freep) char *copied =
         both(text_mib(number_at(totals, "transferred_mib"), a),
              text_mib(number_at(totals, "predicted.transferred_mib"), b));
-    printf("; took %s, longest pause %s, copied %s\n", took, pause, copied);
+    printf("; took %s, longest downtime %s, copied %s\n", took, pause, copied);
 }
 
 /* Under the table: what usually is behind each failure, and what to do; and what else was said. */
@@ -173,7 +174,7 @@ static void print_failures(const json_t *report)
         printf("\n%s: %s: %s\n", text_or(move, "vm", "?"), text_at(move, "failure.kind"),
                text_or(move, "failure.cause", "?"));
         if (text_at(move, "evidence") != NULL)
-            printf("  seen: %s\n", text_at(move, "evidence"));
+            printf("  evidence: %s\n", text_at(move, "evidence"));
         printf("  try: %s\n", text_or(move, "failure.remedy", "?"));
     }
 }

@@ -17,19 +17,16 @@
 #define RECORDS 1000 /* of the audit, the newest: the store gives no more at once */
 
 static const char help[] =
-    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] PLAN\n"
-    "\n"
-    "Put into files what this agent knows of a plan: the plan, its report with the statistics of\n"
-    "every move, the snapshot it was made from, this host's audit records of it, its state, what\n"
-    "its doctor finds, and the logs of the agent, libvirtd and QEMU; and a form for a "
-    "post-mortem,\n"
-    "filled in as far as it is known. Files of a host carry its name. Nothing in it is secret to\n"
-    "those who may read the plan; names of VMs are in it.\n"
-    "  --ssh           the same from the plan's other hosts, through ssh: both sides of each move\n"
-    "  --to DIRECTORY  where they go; skein-PLAN by default. Run there on each host, that does "
-    "the\n"
-    "                  same as --ssh\n"
-    "\n"
+    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] PLAN\n\n"
+    "Collect diagnostic files about a plan: the plan, its report and its cluster snapshot; this\n"
+    "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
+    "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
+    "the host's name.\n\n"
+    "The bundle contains VM names. It holds nothing that is secret from users who can read the\n"
+    "plan.\n\n"
+    "  --ssh           also collect the files from the plan's other hosts through ssh\n"
+    "  --to DIRECTORY  the output directory (default: skein-PLAN); without ssh, run the command\n"
+    "                  on each host with the same shared directory\n\n"
     "Examples:\n"
     "  skein support-bundle --ssh 3f2a9c\n"
     "  skein support-bundle --to /srv/incident-12 3f2a9c\n";
@@ -77,7 +74,7 @@ static int fetch(struct bundle *b, const char *path, const char *name, json_t **
     _cleanup_json_ json_t *doc = NULL;
     struct err why = {0};
     if (cli_call(b->cli, path, NULL, &doc, &why) < 0) {
-        fprintf(stderr, "without %s: %s\n", name, why.msg);
+        fprintf(stderr, "skipping %s: %s\n", name, why.msg);
         b->missing++;
         return 0;
     }
@@ -106,7 +103,7 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
     size_t i;
     json_t *entry;
     if (cli_call(b->cli, path, NULL, &doc, &why) < 0) {
-        fprintf(stderr, "without %s: %s\n", name, why.msg);
+        fprintf(stderr, "skipping %s: %s\n", name, why.msg);
         b->missing++;
         return 0;
     }
@@ -123,15 +120,15 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
 static void form_move(FILE *f, const json_t *move)
 {
     char took[TEXT_SIZE], pause[TEXT_SIZE], copied[TEXT_SIZE];
-    fprintf(f, "- %s from %s to %s: %s, took %s, stood still for %s, copied %s\n",
+    fprintf(f, "- %s from %s to %s: %s, took %s, downtime %s, copied %s\n",
             text_or(move, "vm", "?"), text_or(move, "from", "?"), text_to(move, "?"),
             text_or(move, "state", "?"), text_ms(number_at(move, "duration_ms"), took),
             text_ms(number_at(move, "downtime_ms"), pause),
             text_mib(number_at(move, "transferred_mib"), copied));
     if (text_at(move, "code") != NULL)
-        fprintf(f, "  - said: %s: %s\n", text_at(move, "code"), text_or(move, "message", ""));
+        fprintf(f, "  - error: %s: %s\n", text_at(move, "code"), text_or(move, "message", ""));
     if (text_at(move, "evidence") != NULL)
-        fprintf(f, "  - seen: %s\n", text_at(move, "evidence"));
+        fprintf(f, "  - evidence: %s\n", text_at(move, "evidence"));
     if (text_at(move, "failure.cause") != NULL)
         fprintf(f, "  - usual cause: %s\n  - usual remedy: %s\n", text_at(move, "failure.cause"),
                 text_or(move, "failure.remedy", "?"));
@@ -185,7 +182,7 @@ static void form_moments(FILE *f, const json_t *report)
     }
     if (m.n > 0)
         qsort(m.items, m.n, sizeof *m.items, by_text);
-    add_moment(&m, report, "ended_at", "the plan had ended: %s", text_or(report, "state", "?"));
+    add_moment(&m, report, "ended_at", "the plan ended: %s", text_or(report, "state", "?"));
     for (i = 0; i < m.n; i++) {
         fprintf(f, "- %s\n", m.items[i]);
         free(m.items[i]);
@@ -196,12 +193,12 @@ static void form_moments(FILE *f, const json_t *report)
 static int form_part(const struct bundle *b, const json_t *report, struct err *err)
 {
     static const char *const questions[] = {
-        "What did users notice, from when to when?",
-        "How was it found? By whom, when?",
-        "What was the cause? What else made it possible?",
-        "What was done by hand, in what order?",
-        "What stood in the way of finding or mending it sooner?",
-        "What is changed so that it does not come again, who does it, until when?",
+        "What did users notice, and for how long?",
+        "How was the problem detected, by whom, and when?",
+        "What was the root cause, and which other factors contributed?",
+        "Which manual steps were taken, and in what order?",
+        "What delayed the detection or the repair?",
+        "Which changes will prevent a recurrence, who owns them, and when are they due?",
     };
 
     size_t i;
@@ -319,6 +316,6 @@ int cmd_support_bundle(int argc, char **argv)
         return cli_failed(&err);
     printf("%s\n", directory);
     if (b.missing > 0)
-        fprintf(stderr, "%u parts could not be had from this host\n", b.missing);
+        fprintf(stderr, "%u parts of the bundle could not be collected on this host\n", b.missing);
     return 0;
 }

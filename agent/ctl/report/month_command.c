@@ -19,9 +19,9 @@ static int keep(const struct cli *cli, const struct month_args *a)
 {
     struct err err = {0};
     if (a->given || cli->n_operands > 0 || a->recorded[0] != NULL || cli->format != CLI_TABLE)
-        return cli_usage(cli, "--keep goes with --kept alone");
+        return cli_usage(cli, "--keep can only be combined with --kept");
     if (a->kept == NULL && !asks_own_agent(cli))
-        return cli_usage(cli, "with --socket or --url, --keep wants --kept FOLDER");
+        return cli_usage(cli, "with --socket or --url, --keep requires --kept DIR");
     const char *folder = a->kept != NULL ? a->kept : MONTH_KEPT;
     return month_keep(cli, folder, args_now(), &err) < 0 ? cli_failed(&err) : 0;
 }
@@ -35,7 +35,7 @@ static int mail(const struct month *month, const json_t *doc, const char *to, st
     month_mail(f, month, doc, to);
     REQUIRE(fclose(f) == 0);
     if (run_program((const char *const[]){"sendmail", "-oi", "-t", NULL}, message, NULL, err) < 0)
-        return err_wrap(err, "nothing was sent (a mail server's sendmail must be in PATH)");
+        return err_wrap(err, "cannot send the report (sendmail must be in PATH)");
     return 0;
 }
 
@@ -91,24 +91,25 @@ int month_command(const struct cli *cli, const struct month_args *a)
 {
     struct month month;
     if (!a->given && (a->rows != NULL || a->mail != NULL || cli->format == CLI_CSV))
-        return cli_usage(cli, "--rows, --mail and -o csv go with --month");
+        return cli_usage(cli, "--rows, --mail and -o csv require --month");
     if (a->keep)
         return keep(cli, a);
     if (!a->given)
         return a->kept != NULL || a->recorded[0] != NULL
-                   ? cli_usage(cli, "--kept and --recorded go with --month")
+                   ? cli_usage(cli, "--kept and --recorded require --month")
                    : CLI_GO;
     if (a->month != NULL && cli->n_operands > 0)
-        return cli_usage(cli, "a plan or a month, not both");
+        return cli_usage(cli, "specify either a plan or a month, not both");
     const char *word = a->month != NULL ? a->month : cli->n_operands ? cli->operands[0] : "this";
     if (!month_read(word, args_now(), &month))
-        return cli_usage(cli, "--month: \"%.32s\" is not a month like 2026-11, last or this", word);
+        return cli_usage(
+            cli, "--month: \"%.32s\" is not a month; use the form 2026-11, or last, or this", word);
     if (a->rows != NULL &&
         (cli->format != CLI_CSV || (strcmp(a->rows, "moves") != 0 && strcmp(a->rows, "days") != 0)))
-        return cli_usage(cli, "--rows is moves or days, and goes with -o csv");
+        return cli_usage(cli, "--rows must be moves or days, and requires -o csv");
     if (a->mail != NULL && cli->format != CLI_TABLE)
-        return cli_usage(cli, "--mail sends the page and CSV, and takes no -o");
+        return cli_usage(cli, "--mail cannot be used with -o; it always sends HTML and CSV");
     if (a->mail != NULL && !month_mail_may_go_to(a->mail))
-        return cli_usage(cli, "--mail wants addresses like ops@example.org, between commas");
+        return cli_usage(cli, "--mail requires comma-separated addresses such as ops@example.org");
     return show(cli, a, &month);
 }

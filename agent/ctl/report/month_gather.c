@@ -91,7 +91,7 @@ static int take_remembered(const struct cli *cli, struct gathering *g, const jso
 
 static void left_out(const char *path, const char *why)
 {
-    fprintf(stderr, "warning: %s: %s; it is left out\n", path, why);
+    fprintf(stderr, "warning: skipping %s: %s\n", path, why);
 }
 
 /* Each file of the folder whose name ends so, in the order of names. */
@@ -120,7 +120,7 @@ static void take_kept_plan(struct gathering *g, const char *path)
     json_error_t error;
     _cleanup_json_ json_t *report = json_load_file(path, 0, &error);
     if (report == NULL || !has_id(report))
-        left_out(path, report == NULL ? error.text : "it is no plan's report");
+        left_out(path, report == NULL ? error.text : "the file is not a plan report");
     else if (json_object_get(g->taken, text_at(report, "id")) == NULL)
         take_plan(g, report, report);
 }
@@ -143,7 +143,7 @@ static void take_kept_readings(struct gathering *g, const char *path)
     }
     fclose(f);
     if (damaged > 0)
-        fprintf(stderr, "warning: %s: damaged lines are left out: %zu\n", path, damaged);
+        fprintf(stderr, "warning: %s: skipped %zu damaged lines\n", path, damaged);
 }
 
 static void take_kept(struct gathering *g, const char *folder)
@@ -174,7 +174,7 @@ static void take_recorded(struct gathering *g, const char *path)
         due = r.at + RECORDED_EVERY;
     }
     if (rc < 0)
-        fprintf(stderr, "warning: %s: %s; the rest of it is left out\n", path, err.msg);
+        fprintf(stderr, "warning: %s: %s; skipping the rest of the file\n", path, err.msg);
 }
 
 int month_gather(const struct cli *cli, const struct month *month,

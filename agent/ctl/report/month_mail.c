@@ -61,7 +61,7 @@ static char *content_of(enum part part, const struct month *month, const json_t 
 void month_mail(FILE *to, const struct month *month, const json_t *doc, const char *addresses)
 {
     fprintf(to,
-            "To: %s\nSubject: Skein: the month %s\nAuto-Submitted: auto-generated\n"
+            "To: %s\nSubject: Skein: monthly report %s\nAuto-Submitted: auto-generated\n"
             "MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=\"" BOUNDARY "\"\n",
             addresses, month->name);
     for (enum part p = 0; p < ARRAY_SIZE(parts); p++) {

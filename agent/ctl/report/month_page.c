@@ -68,7 +68,7 @@ static void put_sums(FILE *to, const json_t *doc)
     page_sum(to, "plans", text_number(number_at(doc, "plans"), a), "");
     page_sum(to, "VMs moved", text_number(sum_of(reasons, "succeeded"), a), "");
     page_sum(to, "failures", text_number(sum_of(json_at(doc, "causes"), "moves"), a), "");
-    page_sum(to, "longest pause", text_ms(number_at(doc, "downtime_ms.longest"), a), "");
+    page_sum(to, "longest downtime", text_ms(number_at(doc, "downtime_ms.longest"), a), "");
     page_sum(to, "host hours saved", with_unit(milli_at(doc, "saved.host_hours"), "", a), "");
     page_sum(to, "energy saved", with_unit(milli_at(doc, "saved.kwh"), " kWh", a),
              watts > 0 ? with_unit(watts, " W on average", b) : "");
@@ -77,7 +77,9 @@ static void put_sums(FILE *to, const json_t *doc)
         return;
     fputs("<p class=\"note\">Plans made before ", to);
     html_put(to, text_at(doc, "forgotten_before"));
-    fputs(" are forgotten and not counted. skein-report-keep.timer keeps them.</p>\n", to);
+    fputs(" are no longer stored and are not counted. Enable skein-report-keep.timer to archive "
+          "plans.</p>\n",
+          to);
 }
 
 static void put_reasons(FILE *to, const json_t *reasons)
@@ -97,7 +99,7 @@ static void put_reasons(FILE *to, const json_t *reasons)
     {
         fputs("<tr>", to);
         page_cell(to, text_or(r, "class", "?"));
-        page_cell(to, text_or(r, "policy", "asked for by a person"));
+        page_cell(to, text_or(r, "policy", "requested by a user"));
         page_figure(to, text_number(number_at(r, "moves"), a), "");
         page_figure(to, text_number(number_at(r, "moves") - number_at(r, "succeeded"), a), "");
         put_bar(to, number_at(r, "moves"), number_at(json_array_get(reasons, 0), "moves"));
@@ -117,7 +119,7 @@ static void put_causes(FILE *to, const json_t *causes)
         return;
     }
     fputs("<div class=\"wide\"><table>\n<thead><tr><th>Kind</th><th class=\"n\">Times</th>"
-          "<th>Usual cause</th><th>Try</th><th>The last one</th></tr></thead>\n<tbody>\n",
+          "<th>Usual cause</th><th>Remedy</th><th>Latest failure</th></tr></thead>\n<tbody>\n",
           to);
     json_array_foreach(causes, i, c)
     {
@@ -219,7 +221,7 @@ static void put_predictions(FILE *to, const json_t *doc)
           "<th class=\"n\">Measured</th><th class=\"n\">Off by</th></tr></thead>\n<tbody>\n",
           to);
     put_prediction(to, "time", json_at(doc, "predictions.duration_ms"), text_ms);
-    put_prediction(to, "pause", json_at(doc, "predictions.downtime_ms"), text_ms);
+    put_prediction(to, "downtime", json_at(doc, "predictions.downtime_ms"), text_ms);
     put_prediction(to, "copied", json_at(doc, "predictions.transferred_mib"), text_mib);
     fputs("</tbody>\n</table>\n<p><small>A dot is a move. Those above the diagonal took longer "
           "than predicted.</small></p></div>\n</div>\n",
@@ -268,7 +270,7 @@ static void put_saved(FILE *to, const json_t *doc)
 static const struct sensor {
     const char *key, *name;
     double cool, hot; /* the ends of its colours, in degrees Celsius */
-} sensors[] = {{"cpu_celsius", "Processor", 40, 90}, {"inlet_celsius", "Air that goes in", 18, 38}};
+} sensors[] = {{"cpu_celsius", "CPU", 40, 90}, {"inlet_celsius", "Inlet air", 18, 38}};
 
 static const json_t *day_of(const json_t *host, int day)
 {
@@ -367,7 +369,7 @@ static void put_heat(FILE *to, const struct month *month, const json_t *doc)
 {
     const json_t *hosts = json_object_get(doc, "hosts");
     bool any = false;
-    fputs("<h2>Heat</h2>\n", to);
+    fputs("<h2>Temperatures</h2>\n", to);
     for (size_t i = 0; i < ARRAY_SIZE(sensors); i++) {
         if (!was_read(month, hosts, &sensors[i]))
             continue;
@@ -379,20 +381,21 @@ static void put_heat(FILE *to, const struct month *month, const json_t *doc)
     fputs(
         any ? "<p><small>The highest reading of each day, in &deg;C. A frame marks a day on which "
               "a sensor of that host was at its limit.</small></p>\n"
-            : "<p>No temperature is known of this month.</p>\n",
+            : "<p>There are no temperature readings for this month.</p>\n",
         to);
     if (number_at(doc, "days_read") < month->days)
         fprintf(to,
-                "<p><small>There are readings of %lld of %d days. With skein-report-keep.timer, "
-                "this host keeps one every ten minutes.</small></p>\n",
+                "<p><small>Readings exist for %lld of %d days. Enable skein-report-keep.timer to "
+                "archive a reading every 10 minutes.</small></p>\n",
                 (long long)number_at(doc, "days_read"), month->days);
 }
 
 void month_page(FILE *to, const struct month *month, const json_t *doc)
 {
-    _cleanup_(freep) char *title = xasprintf("the month %s", month->name);
+    _cleanup_(freep) char *title = xasprintf("monthly report %s", month->name);
     page_begin(to, title, style);
-    fprintf(to, "<h1>The month %s</h1>\n<p class=\"why\"><small>Days are in UTC.</small></p>\n",
+    fprintf(to,
+            "<h1>Monthly report %s</h1>\n<p class=\"why\"><small>Days are in UTC.</small></p>\n",
             month->name);
     put_sums(to, doc);
     put_reasons(to, json_object_get(doc, "reasons"));

@@ -42,11 +42,11 @@ static void put_sums(FILE *to, const json_t *totals)
     page_sum(to, "done", moved, "");
     page_sum(to, "took", text_ms(number_at(totals, "duration_ms"), a),
              text_ms(number_at(totals, "predicted.duration_ms"), b));
-    page_sum(to, "longest pause", text_ms(number_at(totals, "downtime_max_ms"), a),
+    page_sum(to, "longest downtime", text_ms(number_at(totals, "downtime_max_ms"), a),
              text_ms(number_at(totals, "predicted.downtime_max_ms"), b));
     page_sum(to, "copied", text_mib(number_at(totals, "transferred_mib"), a),
              text_mib(number_at(totals, "predicted.transferred_mib"), b));
-    fputs("</dl>\n<p><small>In brackets: as predicted.</small></p>\n", to);
+    fputs("</dl>\n<p><small>Predicted values are in parentheses.</small></p>\n", to);
 }
 
 static void put_votes(FILE *to, const json_t *report)
@@ -69,14 +69,15 @@ static void put_facts(FILE *to, const json_t *report)
     char at[TEXT_SIZE], end[TEXT_SIZE];
     _cleanup_(freep) char *made =
         xasprintf("%s, by %s", when(report, "made_at", "?", at), text_or(report, "author", "?"));
-    _cleanup_(freep) char *ran = xasprintf("%s to %s", when(report, "started_at", "not begun", at),
-                                           when(report, "ended_at", "not ended", end));
+    _cleanup_(freep) char *ran =
+        xasprintf("%s to %s", when(report, "started_at", "not started", at),
+                  when(report, "ended_at", "not ended", end));
     fputs("<dl class=\"facts\">\n", to);
     put_term(to, "class", text_or(report, "class", "?"));
     put_term(to, "policy", text_or(report, "policy", "none"));
     put_term(to, "made", made);
     put_votes(to, report);
-    put_term(to, "carried out", ran);
+    put_term(to, "executed", ran);
     put_term(to, "digest", text_or(report, "digest", "?"));
     fputs("</dl>\n", to);
 }
@@ -128,10 +129,10 @@ static void put_line(FILE *to, const char *what, const char *text)
 static void put_failure(FILE *to, const json_t *move)
 {
     fputs("<tr class=\"more\"><td colspan=\"10\">", to);
-    put_line(to, text_or(move, "code", "Said"), text_at(move, "message"));
-    put_line(to, "Seen", text_at(move, "evidence"));
+    put_line(to, text_or(move, "code", "Message"), text_at(move, "message"));
+    put_line(to, "Evidence", text_at(move, "evidence"));
     put_line(to, "Usual cause", text_at(move, "failure.cause"));
-    put_line(to, "Try", text_at(move, "failure.remedy"));
+    put_line(to, "Remedy", text_at(move, "failure.remedy"));
     fputs("</td></tr>\n", to);
 }
 
@@ -165,7 +166,7 @@ static void put_moves(FILE *to, const json_t *report)
     const json_t *move;
     fputs("<h2>Moves</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>VM</th><th>From</th>"
           "<th>To</th><th>State</th><th>When</th><th class=\"n\">Took</th>"
-          "<th class=\"n\">Pause</th><th class=\"n\">Copied</th><th>Approved by</th>"
+          "<th class=\"n\">Downtime</th><th class=\"n\">Copied</th><th>Approved by</th>"
           "<th>Reason</th></tr></thead>\n<tbody>\n",
           to);
     json_array_foreach(json_object_get(report, "moves"), i, move)
@@ -183,7 +184,9 @@ static void put_commands(FILE *to, const json_t *report)
     {
         if (text_at(move, "virsh") == NULL)
             continue;
-        fputs(n++ == 0 ? "<h2>The same by hand</h2>\n<div class=\"hand\">\n<code>" : "<code>", to);
+        fputs(n++ == 0 ? "<h2>Equivalent virsh commands</h2>\n<div class=\"hand\">\n<code>"
+                       : "<code>",
+              to);
         html_put(to, text_at(move, "virsh"));
         fputs("</code>\n", to);
     }

@@ -134,12 +134,12 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
     if (read_file(path, &serve, err) < 0)
         return -(int)err->code;
     if (settings_serve(serve, &m, &text, err) < 0)
-        return err_wrap(err, "%s: libvirt refuses it", path);
+        return err_wrap(err, "%s has an error that libvirt would reject", path);
     c->serve = add(c, path, serve, text);
     if (read_file(LIBVIRT "qemu.conf", &qemu, err) < 0)
         return -(int)err->code;
     if (settings_qemu(qemu, &text, err) < 0)
-        return err_wrap(err, LIBVIRT "qemu.conf: libvirt refuses it");
+        return err_wrap(err, LIBVIRT "qemu.conf has an error that libvirt would reject");
     c->qemu = add(c, LIBVIRT "qemu.conf", qemu, text);
     if (c->qemu && !has_lockd())
         return err_set(

@@ -17,41 +17,43 @@
 #define HOSTS_MAX 1000
 
 static const char help[] =
-    "usage: skein setup [OPTION]... HOST...             a fleet, from a workstation, over ssh\n"
+    "usage: skein setup [OPTION]... HOST...             set up hosts from a workstation, over ssh\n"
     "       skein setup [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
-    "       skein setup [--certificates DIR] [--peers NAME=IP,...] [OPTION]...    this host\n"
-    "       skein setup --undo [HOST...]\n"
-    "\n"
-    "Make hosts with libvirt members of a cluster: packages, certificates, libvirt's and QEMU's\n"
-    "settings, its sockets, agent.conf, the agent. It shows what it would change and asks.\n"
-    "What is there stays: other TLS clients of libvirt, own settings, running VMs. The second\n"
-    "time nothing changes; a further host is one more HOST. --undo puts every file back.\n"
-    "\n"
-    "  --yes                 do not ask\n"
-    "  --dry-run             show it, change nothing\n"
-    "  --undo                back to what was there before\n"
-    "From a workstation:\n"
-    "  --hosts FILE          a list of hosts, one or more a line: [user@]host[:port]\n"
-    "  --inventory FILE      of Ansible's, INI or YAML\n"
-    "  --limit LIST          of the inventory only these groups and hosts; !NAME: not that\n"
-    "  --directory DIR       the cluster's identity, made when it is missing; keep it off the\n"
-    "                        hosts (default: skein-identity in your home)\n"
-    "  --cluster NAME        what a new cluster is called (default: skein)\n"
-    "  --admin NAME          its first person (default: you)\n"
-    "  --passphrase-file FILE  its first line guards that person's key\n"
-    "  --packages DIR        where skein_*.deb and skein-agent_*.deb are, for hosts without them\n"
-    "                        (default: here, or what apt knows); in DIR/12 and DIR/13 for a\n"
-    "                        fleet with both releases of Debian\n"
-    "  --network PREFIX      hosts speak to each other by addresses that begin so: 10.0.5.\n"
-    "On a host:\n"
-    "  --certificates DIR    what skein cert issue --host wrote (default: it has its own)\n"
+    "       skein setup [--certificates DIR] [--peers NAME=IP,...] [OPTION]...    set up this "
+    "host\n"
+    "       skein setup --undo [HOST...]\n\n"
+    "Add libvirt hosts to a cluster. The command installs the packages and certificates,\n"
+    "configures libvirt and QEMU, writes agent.conf and starts the agent. It shows the changes\n"
+    "and asks for confirmation first.\n\n"
+    "Running VMs, your own settings and libvirt's other TLS clients are preserved. Running the\n"
+    "command again changes nothing. To add a host later, run the command with that host.\n\n"
+    "  --yes                 do not ask for confirmation\n"
+    "  --dry-run             show the changes without making them\n"
+    "  --undo                restore every file to its state before the setup\n\n"
+    "Options for a workstation:\n"
+    "  --hosts FILE          read the hosts from FILE, one or more per line: [user@]host[:port]\n"
+    "  --inventory FILE      read the hosts from an Ansible inventory (INI or YAML)\n"
+    "  --limit LIST          use only these inventory groups and hosts; !NAME excludes one\n"
+    "  --directory DIR       the identity directory with the cluster's CA keys, created if\n"
+    "                        missing; do not store it on the hosts (default: ~/skein-identity)\n"
+    "  --cluster NAME        the name of a new cluster (default: skein)\n"
+    "  --admin NAME          the first admin of a new cluster (default: your user name)\n"
+    "  --passphrase-file FILE  encrypt that admin's key with the first line of FILE\n"
+    "  --packages DIR        the directory with skein_*.deb and skein-agent_*.deb (default: the\n"
+    "                        current directory, or else apt's sources); use DIR/12 and DIR/13 if\n"
+    "                        the hosts run different Debian releases\n"
+    "  --network PREFIX      connect the hosts through addresses with this prefix, such as\n"
+    "                        10.0.5.\n\n"
+    "Options for a single host:\n"
+    "  --certificates DIR    the output of skein cert issue for this host (default: use the\n"
+    "                        installed certificates)\n"
     "  --peers NAME=IP,...   the other hosts\n"
-    "  --voters LIST         who elects the planner, the same on all (default: the first of them)\n"
-    "  --address IP          where this host listens (default: as its certificate says)\n"
-    "\n"
-    "ssh is your own, with its configuration, agent and jump hosts; another user than root wants\n"
-    "sudo without a password there.\n"
-    "\n"
+    "  --voters LIST         the hosts that elect the leader; the list must be the same on all\n"
+    "                        hosts (default: the first hosts)\n"
+    "  --address IP          the address that this host listens on (default: from its\n"
+    "                        certificate)\n\n"
+    "The command uses your ssh configuration, agent and jump hosts. A remote user other than root\n"
+    "needs passwordless sudo.\n\n"
     "Examples:\n"
     "  skein setup hv1 hv2 hv3\n"
     "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
@@ -92,7 +94,7 @@ static int add_peers(const char *text, json_t *hosts, json_t *seeds, struct err 
         _cleanup_(freep) char *name = xstrdup(json_string_value(item));
         char *address = strchr(name, '=');
         if (address == NULL || address[1] == '\0')
-            return err_set(err, ERR_INVALID, "--peers %s: NAME=IP is wanted", name);
+            return err_set(err, ERR_INVALID, "--peers %s: must have the form NAME=IP", name);
         *address++ = '\0';
         _cleanup_(freep) char *seed = strchr(address, ':') != NULL ? xasprintf("[%s]:7440", address)
                                                                    : xasprintf("%s:7440", address);
@@ -140,7 +142,8 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
                           : names.n_addresses > 0 ? names.addresses[0]
                                                   : NULL;
     if (address == NULL)
-        return err_set(err, ERR_INVALID, "its certificate names no address: say --address IP");
+        return err_set(err, ERR_INVALID,
+                       "this host's certificate contains no IP address; specify --address IP");
     json_object_set_new(hosts, host, json_string(address));
     *ret =
         json_pack("{s:s, s:s, s:s, s:s, s:O, s:o, s:O}", "schema", "skein.setup/1", "cluster",
@@ -157,8 +160,8 @@ static int given_order(const char *path, json_t **ret, struct err *err)
     const char *schema = json_string_value(json_object_get(*ret, "schema"));
     if (schema != NULL && strcmp(schema, "skein.setup/1") == 0)
         return 0;
-    return err_set(err, ERR_INVALID, "--order %s: not what skein setup of this version writes",
-                   path);
+    return err_set(err, ERR_INVALID,
+                   "--order %s: the input was not written by this version of skein setup", path);
 }
 
 static int this_host(const struct setup_args *a, struct err *err)
@@ -238,9 +241,10 @@ int cmd_setup(int argc, char **argv)
     bool many = cli.n_operands > 0 || a.hosts != NULL || a.inventory != NULL;
     if (many &&
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
-        return cli_usage(&cli, "--certificates, --peers, --voters and --address are for one host");
+        return cli_usage(&cli, "--certificates, --peers, --voters and --address can only be used "
+                               "to set up the local host");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
-        return cli_usage(&cli, "--limit wants --inventory");
+        return cli_usage(&cli, "--limit requires --inventory");
     if (a.facts) {
         _cleanup_json_ json_t *facts = host_facts();
         cli_print_json(facts);

@@ -58,9 +58,9 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
     int rc = n > 0 ? fleet_read_packages(f->options->packages, &archive, err) : 0;
     if (rc < 0 || n == 0)
         return rc;
-    printf("the packages skein and skein-agent, %s, are to be installed on:%s\n"
-           "They start nothing. What else would change is shown once they are there.\n",
-           archive.len > 0 ? "from here" : "from apt's sources", names.data);
+    printf("the packages skein and skein-agent will be installed %s on:%s\nInstalling them starts "
+           "no service. The remaining changes are shown after the installation.\n",
+           archive.len > 0 ? "from local files" : "from apt's sources", names.data);
     fflush(stdout);
     if (f->options->consent == HOST_DRY_RUN)
         return 1;
@@ -72,7 +72,8 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
         return rc;
     for (size_t i = 0; i < f->n; i++)
         if (lacks_agent(&f->hosts[i]))
-            return err_set(err, ERR_UNSUPPORTED, "%s: its skein has no setup; it wants version %s",
+            return err_set(err, ERR_UNSUPPORTED,
+                           "%s: the installed skein has no setup command; upgrade it to version %s",
                            f->hosts[i].to->name, SKEIN_VERSION);
     return 0;
 }
@@ -139,20 +140,23 @@ static int open_identity(struct fleet *f, const char *directory, struct err *err
     if (rc < 0 || (rc = authority_open(directory, &keys, args_now(), &f->authority, err)) < 0)
         return rc;
     if (wanted != NULL && strcmp(wanted, f->authority.cluster.name) != 0)
-        return err_set(err, ERR_CONFLICT,
-                       "%s is the identity of cluster %s; cluster %s wants another --directory",
-                       directory, f->authority.cluster.name, wanted);
+        return err_set(
+            err, ERR_CONFLICT,
+            "%s is the identity directory of cluster %s; use another --directory for cluster %s",
+            directory, f->authority.cluster.name, wanted);
     return 0;
 }
 
 static void show_identity(const struct fleet *f)
 {
     const struct fleet_options *o = f->options;
-    printf("== cluster %s is new\n"
-           "Its identity goes to %s; whoever has that folder can make hosts and admins.\n"
-           "Its only person, %s, may both ask for a plan and approve it. When there are others:\n"
-           "  skein roster set --directory %s --one-person no\n\n",
-           f->authority.cluster.name, o->directory, o->admin, o->directory);
+    printf(
+        "== cluster %s is new\n"
+        "Its CA keys will be stored in %s. Anyone with access to that directory can add hosts and\n"
+        "admins.\n"
+        "Its only user, %s, may approve their own plans. When you add more users, turn this off:\n"
+        "  skein roster set --directory %s --one-person no\n\n",
+        f->authority.cluster.name, o->directory, o->admin, o->directory);
 }
 
 static int read_notes(const char *directory, json_t **ret, struct err *err)
@@ -164,7 +168,7 @@ static int read_notes(const char *directory, json_t **ret, struct err *err)
     return json_is_object(json_object_get(*ret, "hosts")) &&
                    json_is_array(json_object_get(*ret, "voters"))
                ? 0
-               : err_set(err, ERR_INVALID, "%s: not what setup wrote", path);
+               : err_set(err, ERR_INVALID, "%s is damaged or was not written by skein setup", path);
 }
 
 static int write_notes(const json_t *notes, const char *directory, struct err *err)
@@ -198,14 +202,15 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
     show_all(f, tasks);
     if (o->consent == HOST_DRY_RUN)
         return 0;
-    if ((rc = host_agree(o->consent, "Change these hosts so?", err)) < 0 ||
+    if ((rc = host_agree(o->consent, "Apply these changes to the hosts?", err)) < 0 ||
         (f->is_new && (rc = open_identity(f, o->directory, err)) < 0) ||
         (rc = write_notes(f->notes, o->directory, err)) < 0)
         return rc;
     printf("setting up %zu host%s\n", changes, changes == 1 ? "" : "s");
     fflush(stdout);
     if (tell_all(ssh, f, tasks, true, &changes, err) < 0)
-        return err_wrap(err, "not finished (the same command goes on from here; --undo goes back)");
+        return err_wrap(err, "setup did not finish (run the same command again to continue, or use "
+                             "--undo to revert)");
     return fleet_report(ssh, f, tasks, err);
 }
 
@@ -260,13 +265,13 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
         printf("== %s\n%s\n", tasks[i].host->name, tasks[i].out);
     if (consent == HOST_DRY_RUN)
         return 0;
-    if (host_agree(consent, "Put all of that back, and end the agents?", err) < 0)
+    if (host_agree(consent, "Revert these changes and stop the agents?", err) < 0)
         return -(int)err->code;
     ssh_all(ssh, UNDO("--yes"), tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
-    puts("undone; what the agents remembered is in /var/lib/skein/undone-* there\n"
-         "the packages stay: apt purge skein-agent skein removes them");
+    puts("undone; each agent's state was moved to /var/lib/skein/undone-* on its host\nthe "
+         "packages are still installed; to remove them, run: apt purge skein-agent skein");
     return 0;
 }
 

@@ -95,7 +95,8 @@ void fleet_leave_out(struct fleet *f, struct ssh_task *tasks)
     for (size_t i = f->n; i-- > 0;) {
         bool silent = i >= f->given && tasks[i].status != 0;
         if (silent)
-            fprintf(stderr, "warning: %s is left out: %s; run skein setup again when it answers\n",
+            fprintf(stderr,
+                    "warning: skipping %s: %s; run skein setup again when the host is reachable\n",
                     tasks[i].host->name, ssh_complaint(&tasks[i]));
         if (silent || is_twice(f, i))
             leave_out(f, tasks, i);

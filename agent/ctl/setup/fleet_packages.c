@@ -33,7 +33,8 @@ static int find_at(const char *folder, const char *place, struct buf *names, str
             buf_addf(&both, "%s%s\n", place, strrchr(found.gl_pathv[0], '/'));
         globfree(&found);
         if (n > 1)
-            return err_set(err, ERR_CONFLICT, "%s: %zu versions; keep one", pattern, n);
+            return err_set(err, ERR_CONFLICT, "%s matches %zu package versions; keep only one",
+                           pattern, n);
         if (n == 0)
             return 0;
     }
@@ -53,13 +54,14 @@ int fleet_read_packages(const char *given, struct buf *ret, struct err *err)
         if (find_at(folder, places[i], &names, err) < 0)
             return -(int)err->code;
     if (names.len == 0 && given != NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s: no skein_*.deb and skein-agent_*.deb", given);
+        return err_set(err, ERR_NOT_FOUND,
+                       "%s does not contain both skein_*.deb and skein-agent_*.deb", given);
     if (names.len == 0)
         return 0;
     if (run_start(tar, names.data, names.len, &run, err) < 0)
         return -(int)err->code;
     if (run_end_bytes(&run, &archive, &len) != 0)
-        return err_set(err, ERR_IO, "%s: the packages cannot be read", folder);
+        return err_set(err, ERR_IO, "cannot read the packages in %s", folder);
     buf_add(ret, archive, len);
     return 0;
 }
@@ -74,6 +76,8 @@ int fleet_install(const struct ssh *ssh, const struct buf *archive, struct ssh_t
     ssh_all(ssh, archive->len > 0 ? from_archive : INSTALL("skein-agent"), tasks, n);
     if (fleet_failures(tasks, n, err) == 0)
         return 0;
-    return err_wrap(err, "installing skein (--packages FOLDER: where its *.deb are, %s)",
-                    "in 12/ and 13/ for a fleet with both releases of Debian");
+    return err_wrap(err,
+                    "cannot install skein (use --packages DIR to specify the directory with the "
+                    "*.deb files, %s)",
+                    "with subdirectories 12/ and 13/ if the hosts run different Debian releases");
 }

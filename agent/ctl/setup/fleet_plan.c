@@ -29,15 +29,16 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
     if (json_is_object(member) &&
         strcmp(fleet_text(member, "cluster"), f->authority.cluster.uuid) != 0)
         return err_set(err, ERR_CONFLICT,
-                       "%s belongs to another cluster, %s: name the folder of that one's identity "
-                       "(--directory), or take the host out (--undo)",
+                       "%s belongs to another cluster, %s: specify that cluster's identity "
+                       "directory with --directory, or remove the host from it with --undo",
                        h->to->name, fleet_text(member, "name"));
     h->member = json_is_object(member) &&
                 json_integer_value(json_object_get(member, "until")) > args_now() + LASTS_MS;
     h->name = json_is_object(member) ? xstrdup(fleet_text(member, "host"))
                                      : strndup(own, strcspn(own, "."));
     if (strcmp(h->name, "localhost") == 0 || h->name[0] == '\0')
-        return err_set(err, ERR_INVALID, "%s has no name of its own: hostnamectl hostname NAME",
+        return err_set(err, ERR_INVALID,
+                       "%s has no unique host name; set one with: hostnamectl hostname NAME",
                        h->to->name);
     return name_check("host", h->name, err);
 }
@@ -101,9 +102,9 @@ static int check_twice(const struct fleet *f, size_t at, struct err *err)
 {
     for (size_t i = 0; i < at; i++)
         if (strcmp(f->hosts[i].name, f->hosts[at].name) == 0)
-            return err_set(err, ERR_CONFLICT, "%s and %s are both called %s: %s",
+            return err_set(err, ERR_CONFLICT, "%s and %s both have the host name %s: %s",
                            f->hosts[i].to->name, f->hosts[at].to->name, f->hosts[at].name,
-                           "give one another name (hostnamectl)");
+                           "rename one of them with hostnamectl");
     return 0;
 }
 
@@ -124,8 +125,8 @@ static int check_unknown(const struct fleet *f, struct err *err)
             known = known || strcmp(f->hosts[i].name, name) == 0;
         if (!known)
             return err_set(err, ERR_CONFLICT,
-                           "cluster %s has hosts already, and these would not find them: name "
-                           "those, too (skein setup %s %s)",
+                           "cluster %s already has hosts, and the new hosts need their addresses; "
+                           "list the existing hosts too (skein setup %s %s)",
                            f->authority.cluster.name, name, f->hosts[0].to->name);
     }
     return 0;
@@ -164,8 +165,10 @@ int fleet_meet(struct fleet *f, struct err *err)
     for (size_t i = 0; i < f->n; i++) {
         struct fleet_host *h = &f->hosts[i];
         if (!json_is_true(json_object_get(h->facts, "libvirt")))
-            return err_set(err, ERR_UNSUPPORTED, "%s has no libvirt; leave it out (--limit)",
-                           h->to->name);
+            return err_set(
+                err, ERR_UNSUPPORTED,
+                "libvirt is not installed on %s; install it, or exclude the host with --limit",
+                h->to->name);
         if (name_of(f, h, err) < 0 || address_of(f, h, err) < 0 || check_twice(f, i, err) < 0)
             return -(int)err->code;
     }

@@ -45,9 +45,10 @@ void fleet_show_block_disks(const struct ssh *ssh, const struct fleet *f)
     }
     if (where.len > 0)
         printf("running VMs with disks on block devices:%s\n"
-               "They take the lock that a move needs when they start. Each moves only after a "
-               "restart,\n"
-               "or with an exception: see \"Disks on a SAN\" in the handbook.\n\n",
+               "A migration requires a disk lock, which these VMs only take when they start. "
+               "Restart each\n"
+               "VM,\n"
+               "or exempt it with skein except; see docs/how-to/san-storage.md.\n\n",
                where.data);
 }
 
@@ -86,7 +87,7 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
     for (size_t i = 0, k; i < f->n; i++) {
         _cleanup_json_ json_t *answer = answer_of(&tasks[i]);
         if (answer == NULL)
-            printf("doctor on %s: no answer\n", f->hosts[i].name);
+            printf("doctor on %s: no response\n", f->hosts[i].name);
         json_array_foreach(json_object_get(answer, "findings"), k, finding)
         {
             _cleanup_(freep) char *line =
@@ -123,9 +124,8 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
     if (f->is_new)
         show_next(f);
     return all ? 0
-               : err_set(
-                     err, ERR_UNAVAILABLE,
-                     "the hosts are set up, but have not found each other in %d s: is port 7440 "
-                     "open between their addresses?",
-                     SETTLES_AFTER);
+               : err_set(err, ERR_UNAVAILABLE,
+                         "the hosts are set up, but did not connect to each other within %d s; "
+                         "check that port 7440 is open between them",
+                         SETTLES_AFTER);
 }

@@ -30,7 +30,8 @@ int host_agree(enum host_consent consent, const char *question, struct err *err)
     if (consent == HOST_YES)
         return 0;
     if (!isatty(STDIN_FILENO))
-        return err_set(err, ERR_INVALID, "there is no terminal to ask on: say --yes");
+        return err_set(err, ERR_INVALID,
+                       "cannot ask for confirmation without a terminal; use --yes");
     printf("%s [y/N] ", question);
     fflush(stdout);
     bool yes = fgets(line, sizeof line, stdin) != NULL && (line[0] == 'y' || line[0] == 'Y');
@@ -40,18 +41,21 @@ int host_agree(enum host_consent consent, const char *question, struct err *err)
 static int check_host(struct err *err)
 {
     if (geteuid() != 0)
-        return err_set(err, ERR_DENIED, "setting up a host wants root: sudo skein setup");
+        return err_set(err, ERR_DENIED, "setting up a host requires root; run: sudo skein setup");
     if (!file_exists("/etc/libvirt"))
-        return err_set(err, ERR_UNSUPPORTED, "there is no libvirt on this host");
+        return err_set(err, ERR_UNSUPPORTED, "libvirt is not installed on this host");
     if (!file_exists("/run/systemd/system"))
-        return err_set(err, ERR_UNSUPPORTED, "systemd does not run here: see the handbook");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "skein setup requires systemd, which is not running on this host; see "
+                       "docs/how-to/install-manually.md");
     if (!run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}))
-        return err_set(err, ERR_UNSUPPORTED, "the package skein-agent is not installed here");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the package skein-agent is not installed on this host");
     const char *manager = services_manager();
     if (manager != NULL)
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s runs here, and libvirt's settings are its own: let this host join with "
-                       "skein join --agent-only",
+                       "%s manages libvirt's settings on this host; add the host with skein join "
+                       "--agent-only instead",
                        manager);
     return 0;
 }
@@ -67,11 +71,11 @@ static const char *text_at(const json_t *o, const char *key)
 static void show_identity(const json_t *order, bool believes)
 {
     if (json_object_get(order, "files") != NULL)
-        printf(HOST_PKI
-               ": certificates of host %s in cluster %s; what others gave this host stays\n",
+        printf(HOST_PKI ": install the certificates of host %s in cluster %s; certificates from "
+                        "other CAs are kept\n",
                text_at(order, "host"), text_at(order, "cluster"));
     else if (!believes)
-        printf(HOST_PKI "/CA/cacert.pem: authorities of other hosts' libvirt\n");
+        printf(HOST_PKI "/CA/cacert.pem: add the CAs that libvirt uses on the other hosts\n");
 }
 
 static bool answers(void)
@@ -93,7 +97,7 @@ static int look_after(struct err *err)
     const char *const doctor[] = {"/proc/self/exe", "doctor", NULL};
     if (!answers())
         return err_set(err, ERR_UNAVAILABLE,
-                       "the agent does not answer; see: journalctl -u skein-agent");
+                       "the agent is not responding; see: journalctl -u skein-agent");
     if (run_start(doctor, NULL, 0, &run, err) < 0)
         return -(int)err->code;
     run_end(&run, &out, NULL);
@@ -151,7 +155,7 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
     int rc = show(order, &c, &s, believes, err);
     if (rc < 0 || consent == HOST_DRY_RUN)
         return rc;
-    rc = host_agree(consent, "Change this host so?", err);
+    rc = host_agree(consent, "Apply these changes to this host?", err);
     return rc < 0 ? rc : carry_out(order, &c, &s, &undo, err);
 }
 
@@ -185,7 +189,8 @@ int host_undo(enum host_consent consent, struct err *err)
     unsigned kept;
     int rc;
     if (geteuid() != 0)
-        return err_set(err, ERR_DENIED, "that wants root: sudo skein setup --undo");
+        return err_set(err, ERR_DENIED,
+                       "undoing the setup requires root; run: sudo skein setup --undo");
     if (!undo_exists(HOST_UNDO)) {
         fputs("nothing to undo\n", stdout);
         return 0;
@@ -195,12 +200,11 @@ int host_undo(enum host_consent consent, struct err *err)
     json_object_foreach(json_object_get(undo.doc, "files"), path, note)
     {
         if (json_object_get(note, "copy") != NULL || file_exists(path))
-            printf("%s: %s\n", path,
-                   json_object_get(note, "mode") != NULL ? "as before" : "removed");
+            printf("%s: %s\n", path, json_object_get(note, "mode") != NULL ? "restore" : "remove");
     }
     if (consent == HOST_DRY_RUN)
         return 0;
-    if ((rc = host_agree(consent, "Put all of that back, and end the agent?", err)) < 0)
+    if ((rc = host_agree(consent, "Revert these changes and stop the agent?", err)) < 0)
         return rc;
     _cleanup_(freep) char *aside = xasprintf(STATE "/undone-%lld", (long long)time(NULL));
     bool new = json_object_get(json_object_get(json_object_get(undo.doc, "files"), HOST_AGENT_CONF),
@@ -210,8 +214,8 @@ int host_undo(enum host_consent consent, struct err *err)
         (rc = undo_forget(&undo, err)) < 0)
         return rc;
     if (file_exists(aside))
-        printf("what the agent remembered%s is in %s\n",
-               kept > 0 ? ", and files that were changed since," : "", aside);
+        printf("moved the agent's state%s to %s\n",
+               kept > 0 ? " and the files that were edited after the setup" : "", aside);
     return 0;
 }
 

@@ -61,7 +61,7 @@ int identity_read(const char *folder, json_t **ret, struct err *err)
         json_object_get(files, "skein/cluster.json") == NULL) {
         json_decref(files);
         return err_set(err, ERR_NOT_FOUND,
-                       "%s: no host's certificates; make them with skein cert issue --host",
+                       "%s contains no host certificates; create them with skein cert issue --host",
                        folder);
     }
     *err = (struct err){0};
@@ -156,7 +156,9 @@ static int put_files(const json_t *files, struct err *err)
         .roster = text_of(files, "skein/roster.json"),
     };
     if (l.machines == NULL || l.people == NULL || l.crl == NULL || l.roster == NULL)
-        return err_set(err, ERR_INVALID, "the order lacks roots, revocations or roster");
+        return err_set(err, ERR_INVALID,
+                       "the setup data is incomplete: a root CA, the revocation list or the roster "
+                       "is missing");
     if ((rc = layout_put_rest(&l, err)) < 0 ||
         (identity_qemu_apart(cluster.name) &&
          (rc = file_make_directory(HOST_PKI "/libvirt-migrate", 0755, err)) < 0) ||

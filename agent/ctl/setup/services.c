@@ -61,13 +61,13 @@ void services_show(const struct services *s)
 {
     const struct libvirt_daemons *d = libvirt_daemons(s->kind);
     if (s->listen)
-        printf("%s: started, and with this host from now on\n", d->socket);
+        printf("%s: start now and enable at boot\n", d->socket);
     if (s->listen || s->serve)
-        printf("%s: started anew; guests run on\n", d->tls);
+        printf("%s: restart; VMs keep running\n", d->tls);
     if (s->qemu && (strcmp(d->qemu, d->tls) != 0 || !(s->listen || s->serve)))
-        printf("%s: started anew; guests run on\n", d->qemu);
+        printf("%s: restart; VMs keep running\n", d->qemu);
     if (s->agent)
-        printf("skein-agent: started, and with this host from now on\n");
+        printf("skein-agent: start now and enable at boot\n");
 }
 
 /* systemd opens no socket of a service that runs, and whoever asks libvirt in between would start

@@ -37,7 +37,7 @@ int undo_open(const char *folder, struct undo *ret, struct err *err)
                        : json_pack("{s:s, s:{}, s:{}}", "schema", "skein.undo/1", "files", "units");
     if (!json_is_object(json_object_get(doc, "files"))) {
         json_decref(doc);
-        return err_set(err, ERR_INVALID, "%s: not what setup wrote", path);
+        return err_set(err, ERR_INVALID, "%s is damaged or was not written by skein setup", path);
     }
     *ret = (struct undo){.folder = xstrdup(folder), .doc = doc};
     return 0;

@@ -27,33 +27,35 @@
 #define HALVED_LEAST_S 30
 
 static const char help[] =
-    "usage: skein tune --key FILE [--approver-key FILE] [--try WAY]... [--best GOAL]\n"
+    "usage: skein tune --key FILE [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
     "                  [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
-    "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n"
-    "\n"
-    "Move a running VM to each HOST and back, in several ways, and measure each way out:\n"
-    "time, pause, bytes, and how much the guest was slowed. Prints the best way, and the\n"
-    "metadata that makes it the VM's own. The VM is brought home after each move, also on\n"
-    "Ctrl-C. Every move is a plan like any other and needs an approval: yours in a fleet of\n"
-    "one person, that of --approver-key, or it is waited for.\n"
-    "  --try WAY               only these; words between commas: precopy, postcopy,\n"
-    "                          postcopy-after-precopy, no-auto-converge, xbzrle, parallel=N,\n"
-    "                          bandwidth=MIB. By default: precopy, no-auto-converge, xbzrle,\n"
-    "                          parallel=4, half the bandwidth of the first, and post-copy\n"
-    "                          where the VM allows it\n"
-    "  --best GOAL             time (the default), pause, bytes, or guest: its lost time\n"
-    "  --rounds N              each way so often to each host (default: 1)\n"
-    "  --bandwidth MIB         no measured move takes more MiB a second\n"
-    "  --downtime MS           ... or lets the guest stand still longer\n"
-    "  --deadline TIME         ... or takes longer (default: 10m)\n"
-    "  --for TIME              after so long the VM goes home for good (default: 1h)\n"
-    "  --page FILE             write the report with its picture there, too\n"
-    "  --dry-run               say what would be tried, and sign nothing\n"
-    "  --approver-key FILE     a second person's key, which approves each move\n"
-    "  --approver-cert FILE    its certificate (default: beside the key)\n"
-    "  --ticket TEXT           the change ticket, where a gate rule asks for one\n" SIGN_HELP "\n"
-    "Exit status 0: all was tried, a way works, and the VM is at home.\n"
-    "\n"
+    "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n\n"
+    "Find the best migration settings for a running VM. The command migrates the VM to each HOST\n"
+    "and back with several profiles. For each outbound migration, it measures the time, the\n"
+    "downtime, the data transferred and the guest's slowdown. It then prints the best profile,\n"
+    "and the VM metadata that selects this profile.\n\n"
+    "The VM is migrated back after each trial, even if you press Ctrl-C. Every migration is a\n"
+    "plan that needs approval. The command approves it with --approver-key, or with your key if\n"
+    "users may approve their own plans. Otherwise, it waits for an approver.\n\n"
+    "  --try PROFILE           try only this profile (repeatable): a comma-separated list of\n"
+    "                          precopy, postcopy, postcopy-after-precopy, no-auto-converge,\n"
+    "                          xbzrle, parallel=N and bandwidth=MIB. The default profiles are\n"
+    "                          precopy, no-auto-converge, xbzrle, parallel=4, half the bandwidth\n"
+    "                          of the first trial, and post-copy if the VM allows it\n"
+    "  --best GOAL             what to minimise: time (the default), pause (downtime), bytes, or\n"
+    "                          guest (the time that the guest loses)\n"
+    "  --rounds N              try each profile N times per host (default: 1)\n"
+    "  --bandwidth MIB         limit each trial to this many MiB/s\n"
+    "  --downtime MS           limit the downtime of each trial\n"
+    "  --deadline TIME         limit the duration of each trial (default: 10m)\n"
+    "  --for TIME              start no more trials after this time (default: 1h)\n"
+    "  --page FILE             also write an HTML report with charts\n"
+    "  --dry-run               show the trials without running them\n"
+    "  --approver-key FILE     approve each migration with this second user's key\n"
+    "  --approver-cert FILE    that user's certificate (default: next to the key)\n"
+    "  --ticket TEXT           the change ticket, if an approval rule requires one\n" SIGN_HELP "\n"
+    "The exit status is 0 if all trials ran, at least one profile works, and the VM is back on\n"
+    "its original host.\n\n"
     "Examples:\n"
     "  skein tune --key olga.key --page db1.html db1 hv3\n"
     "  skein tune --key olga.key --approver-key anna.key --bandwidth 200 --for 30m db1 hv3 hv4\n"
@@ -88,7 +90,7 @@ static size_t trials_of(const struct programme *p)
 static int add_way(struct programme *p, const char *words, struct err *err)
 {
     if (p->n_ways == WAYS_MAX)
-        return err_set(err, ERR_LIMIT, "%d ways at most", WAYS_MAX);
+        return err_set(err, ERR_LIMIT, "at most %d profiles can be tried", WAYS_MAX);
     int rc = way_read(words, &p->ways[p->n_ways], err);
     p->n_ways += rc == 0;
     return rc;
@@ -104,7 +106,7 @@ static int programme_read(const struct cli *cli, const struct tune_args *a, stru
                             .hosts = cli->operands + 1,
                             .n_hosts = (size_t)cli->n_operands - 1};
     if (p->goal == NULL)
-        return cli_usage(cli, "--best is time, pause, bytes or guest");
+        return cli_usage(cli, "--best must be time, pause, bytes or guest");
     if (cli_number(cli, "--rounds", a->rounds, ROUNDS_MAX, &p->rounds) != 0 ||
         cli_number(cli, "--bandwidth", a->bandwidth, WAY_BANDWIDTH_MAX, &p->bandwidth_mib_s) != 0 ||
         cli_number(cli, "--downtime", a->downtime, MIGRATION_PAUSE_MAX_MS, &p->downtime_ms) != 0)
@@ -138,7 +140,8 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
     const json_t *host;
     size_t i;
     if (strcmp(name, text_or(vm, "host", "")) == 0)
-        return err_set(err, ERR_CONFLICT, "%s runs on %s: name the hosts that it is to move to",
+        return err_set(err, ERR_CONFLICT,
+                       "%s already runs on %s; specify other hosts as destinations",
                        text_or(vm, "name", "?"), name);
     json_array_foreach(hosts, i, host)
     {
@@ -157,7 +160,7 @@ static int check_home(const json_t *hosts, const json_t *vm, struct err *err)
     {
         if (strcmp(text_or(host, "name", ""), text_or(vm, "host", "")) == 0 &&
             strcmp(text_or(host, "state", ""), "up") != 0)
-            return err_set(err, ERR_CONFLICT, "%s is %s: %s could not come home",
+            return err_set(err, ERR_CONFLICT, "host %s is %s, so %s could not migrate back to it",
                            text_at(host, "name"), text_or(host, "state", "not up"),
                            text_or(vm, "name", "?"));
     }
@@ -172,7 +175,8 @@ static int programme_fit(const struct cli *cli, struct programme *p, const json_
     const char *name = text_or(vm, "name", "?");
     bool postcopy = json_is_true(json_object_get(vm, "postcopy_allowed"));
     if (strcmp(text_or(vm, "state", ""), "running") != 0)
-        return err_set(err, ERR_CONFLICT, "%s does not run: there is nothing to measure", name);
+        return err_set(err, ERR_CONFLICT, "%s is not running, so there is nothing to measure",
+                       name);
     if (cli_call(cli, "/v1/hosts", NULL, &list, err) < 0 ||
         check_home(json_object_get(list, "hosts"), vm, err) < 0)
         return -(int)err->code;
@@ -186,8 +190,9 @@ static int programme_fit(const struct cli *cli, struct programme *p, const json_
     if (p->n_ways == 0)
         add_usual_ways(p, postcopy);
     if (trials_of(p) > TRIALS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu measured moves: %d at most; try fewer hosts or rounds",
-                       trials_of(p), TRIALS_MAX);
+        return err_set(err, ERR_LIMIT,
+                       "%zu trials exceed the limit of %d; try fewer hosts or rounds", trials_of(p),
+                       TRIALS_MAX);
     return 0;
 }
 
@@ -200,13 +205,13 @@ static void forecast(FILE *to, const struct programme *p, const json_t *vm)
 {
     char words[WAY_SIZE], a[TEXT_SIZE], b[TEXT_SIZE];
     _cleanup_(buf_done) struct buf line = {0};
-    buf_addf(&line, "%s (%s) moves %zu time%s from %s to", text_or(vm, "name", "?"),
+    buf_addf(&line, "%s (%s) will migrate %zu time%s from %s to", text_or(vm, "name", "?"),
              text_mib(number_at(vm, "memory_mib"), a), trials_of(p), trials_of(p) == 1 ? "" : "s",
              text_or(vm, "host", "?"));
     for (size_t i = 0; i < p->n_hosts; i++)
         buf_addf(&line, "%s %s", i > 0 ? " or" : "", p->hosts[i]);
     text_tidy(line.data);
-    fprintf(to, "%s and back, within %s; each move out within %s:\n", line.data,
+    fprintf(to, "%s and back, within %s; each trial is limited to %s:\n", line.data,
             text_ms(p->for_s * 1000, a), text_ms(p->deadline_s * 1000, b));
     for (size_t i = 0; i < p->n_ways; i++) {
         way_write(&p->ways[i], words);
@@ -217,7 +222,7 @@ static void forecast(FILE *to, const struct programme *p, const json_t *vm)
 static bool person_agrees(void)
 {
     char line[16] = "";
-    fputs("begin? [y/N] ", stderr);
+    fputs("start the trials? [y/N] ", stderr);
     return fgets(line, sizeof line, stdin) != NULL &&
            (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0);
 }
@@ -228,7 +233,8 @@ static volatile sig_atomic_t interrupted;
 
 static void on_signal(int number _unused_)
 {
-    static const char text[] = "\nthe VM is brought home first (Ctrl-\\ leaves it where it is)\n";
+    static const char text[] =
+        "\nmigrating the VM back before exiting (press Ctrl-\\ to leave it where it is)\n";
     int kept = errno;
     ssize_t written _unused_ = write(STDERR_FILENO, text, sizeof text - 1);
     interrupted = 1;
@@ -252,7 +258,7 @@ static void say_trial(const json_t *raw)
     if (strcmp(text_or(trial, "state", ""), "SUCCEEDED") != 0)
         fprintf(stderr, "  %s: %s\n", text_or(trial, "state", "?"), text_or(trial, "message", ""));
     else
-        fprintf(stderr, "  %s, pause %s, copied %s; going home (skein plan rollback %s)\n",
+        fprintf(stderr, "  %s, downtime %s, copied %s; migrating back (skein plan rollback %s)\n",
                 text_ms(number_at(trial, "duration_ms"), a),
                 text_ms(number_at(trial, "downtime_ms"), b),
                 text_mib(number_at(trial, "transferred_mib"), c), text_at(trial, "plan"));
@@ -303,7 +309,7 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
         struct migration_choice way = p->ways[i % p->n_ways];
         const char *to = p->hosts[i / p->n_ways % p->n_hosts];
         char words[WAY_SIZE];
-        stop(doc, failures >= FAILURES_MAX ? "too many moves failed" : tuning_over(t));
+        stop(doc, failures >= FAILURES_MAX ? "too many migrations failed" : tuning_over(t));
         if (text_at(doc, "stopped") != NULL)
             break;
         if (is_halved(p, i % p->n_ways) && !halve(trials, &way))
@@ -320,7 +326,7 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
         if (strcmp(text_at(trial, "state"), "CANCELLED") == 0)
             stop(doc, tuning_over(t));
         if (trial_go_home(t, trial, &how, err) < 0) {
-            stop(doc, "the VM did not come home");
+            stop(doc, "the VM did not return to its original host");
             return -(int)err->code;
         }
     }
@@ -346,7 +352,7 @@ static int show(const struct cli *cli, json_t *doc, FILE *page, struct err *err)
     if (page != NULL)
         tune_page(page, tidy);
     return page != NULL && (fflush(page) != 0 || ferror(page))
-               ? err_set(err, ERR_IO, "--page: it could not be written: %m")
+               ? err_set(err, ERR_IO, "--page: cannot write the file: %m")
                : 0;
 }
 
@@ -366,10 +372,11 @@ static int tune(const struct tuning *t, const struct programme *p, FILE *page, s
         return -(int)err->code;
     }
     if (rc == 0 && text_at(doc, "stopped") != NULL)
-        return err_set(err, ERR_CANCELLED, "not everything was tried: %s", text_at(doc, "stopped"));
+        return err_set(err, ERR_CANCELLED, "not all trials ran: %s", text_at(doc, "stopped"));
     if (rc == 0 && text_at(doc, "best") == NULL)
-        return err_set(err, ERR_CONFLICT, "no way worked every time; try: skein doctor %s %s",
-                       t->uuid, p->hosts[0]);
+        return err_set(err, ERR_CONFLICT,
+                       "no profile succeeded in every trial; try: skein doctor %s %s", t->uuid,
+                       p->hosts[0]);
     return rc;
 }
 
@@ -431,11 +438,11 @@ int cmd_tune(int argc, char **argv)
         (!a.dry_run && (rc = sign_check(&cli, &a.sign)) != 0))
         return rc;
     if (a.dry_run && cli.format != CLI_TABLE)
-        return cli_usage(&cli, "--dry-run measures nothing, and takes no -o");
+        return cli_usage(&cli, "--dry-run cannot be used with -o");
     if (a.approver.certificate != NULL && a.approver.key == NULL)
-        return cli_usage(&cli, "--approver-cert goes with --approver-key");
+        return cli_usage(&cli, "--approver-cert requires --approver-key");
     if (!a.sign.yes && !a.dry_run && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "there is no terminal to ask on: say --yes");
+        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
     a.approver.reason = a.sign.reason;
     a.approver.lifetime = a.sign.lifetime;
     return run(&cli, &a, &p, &err) < 0 ? cli_failed(&err) : 0;

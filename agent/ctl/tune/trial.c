@@ -48,7 +48,9 @@ static void say(const char *what, const char *text)
 
 const char *tuning_over(const struct tuning *t)
 {
-    return *t->interrupted ? "it was interrupted" : follow_now() >= t->until ? "time is up" : NULL;
+    return *t->interrupted            ? "the command was interrupted"
+           : follow_now() >= t->until ? "the time limit (--for) was reached"
+                                      : NULL;
 }
 
 /* ---- signatures ---- */
@@ -63,13 +65,15 @@ int trial_check_plan(const json_t *doc, const char *id, const char *uuid, const 
     const json_t *action = json_array_get(actions, 0);
     if (!json_is_object(body) || plan_body_digest(body, digest, err) < 0 ||
         !is(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
-        return err_set(err, ERR_CONFLICT, "plan %s does not have the digest that it states", id);
+        return err_set(err, ERR_CONFLICT, "plan %s does not match its stated digest", id);
     if (json_array_size(steps) != 1 || json_array_size(actions) != 1 ||
         !is(action, "type", "migrate") || !is(action, "uuid", uuid) || !is(action, "to", to))
-        return err_set(err, ERR_CONFLICT, "plan %s does more or other than was asked for", id);
+        return err_set(err, ERR_CONFLICT,
+                       "plan %s contains actions other than the requested migration", id);
     if (asked != NULL && (migration_read(json_at(action, "parameters"), "plan", &how, err) < 0 ||
                           !migration_keeps_to(&how, asked)))
-        return err_set(err, ERR_CONFLICT, "plan %s moves the VM in another way than asked", id);
+        return err_set(err, ERR_CONFLICT,
+                       "plan %s uses migration settings other than the requested ones", id);
     return 0;
 }
 
@@ -114,9 +118,10 @@ static void get_approval(struct trip *trip)
     } else if (!trip->told) {
         trip->told = true;
         say("waiting: ", text_or(trip->doc, "gate.message", "for an approval"));
-        say(trip->outward ? "an approver allows the move, and the way home, by: skein plan approve "
-                            "--rollback "
-                          : "an approver allows the way home by: skein plan approve ",
+        say(trip->outward
+                ? "to approve the migration and the return, an approver runs: skein plan approve "
+                  "--rollback "
+                : "to approve the return migration, an approver runs: skein plan approve ",
             trip->id);
     }
 }
@@ -139,7 +144,7 @@ static int ask(struct trip *trip, json_t *command, const char *path, struct err 
         return rc;
     const char *id = text_or(answer, "plan", "");
     if (strlen(id) != PLAN_ID_SIZE - 1 || id[strspn(id, "0123456789abcdef")] != '\0')
-        return err_set(err, ERR_INTERNAL, "the agent's answer names no plan");
+        return err_set(err, ERR_INTERNAL, "the agent's response has no plan ID");
     memcpy(trip->id, id, PLAN_ID_SIZE);
     return 0;
 }
@@ -263,7 +268,7 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
     note_result(&trip, trial);
     if (trip.refusal.code != ERR_OK) {
         *err = trip.refusal;
-        return err_wrap(err, "it could not be approved");
+        return err_wrap(err, "cannot approve the plan");
     }
     if (is(trial, "state", "SUCCEEDED") || is(trial, "state", "FAILED") || trip.cancelled)
         return 0;
@@ -283,11 +288,11 @@ static char *find_vm(const struct tuning *t, const char *expected, struct err *e
         msec waited = follow_now() - begin;
         int rc = cli_call(t->cli, "/v1/vms", NULL, &list, err);
         if (rc == 0 && json_is_true(json_object_get(list, "partial")))
-            rc = err_set(err, ERR_UNAVAILABLE, "there is no planner");
+            rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
         if (rc == 0)
             rc = vm_find(json_object_get(list, "vms"), t->uuid, &vm, err);
         if (rc == 0 && !is(vm, "state", "running"))
-            rc = err_set(err, ERR_CONFLICT, "it is %s on %s", text_or(vm, "state", "?"),
+            rc = err_set(err, ERR_CONFLICT, "the VM is %s on %s", text_or(vm, "state", "?"),
                          text_or(vm, "host", "?"));
         if (rc == 0 && (expected == NULL || is(vm, "host", expected) || waited > SEEN_WITHIN_MS))
             return xstrdup(text_or(vm, "host", "?"));
@@ -324,21 +329,22 @@ int trial_go_home(const struct tuning *t, const json_t *trial, const struct migr
         struct err lost;
         _cleanup_(freep) char *host = find_vm(t, expected, &lost);
         if (host == NULL)
-            return err_set(err, lost.code, "%s is not known to run (%s); try: skein report %s",
-                           t->vm, lost.msg, text_or(trial, "plan", ""));
+            return err_set(err, lost.code,
+                           "cannot confirm that %s is running (%s); try: skein report %s", t->vm,
+                           lost.msg, text_or(trial, "plan", ""));
         if (strcmp(host, t->home) == 0)
             return 0;
         if (rc == -ERR_CANCELLED || failed >= HOME_PLANS ||
             (rc < 0 && follow_now() - begin > HOME_REFUSED_MS))
-            return err_wrap(err, "%s is still on %s (fetch it by: skein migrate %s %s)", t->vm,
-                            host, t->uuid, t->home);
+            return err_wrap(err, "%s is still on %s (to migrate it back, run: skein migrate %s %s)",
+                            t->vm, host, t->uuid, t->home);
         bool back = moved && failed == 0 && strcmp(host, text_at(trial, "to")) == 0;
         enum err_code before = rc < 0 ? err->code : ERR_OK;
         rc = try_home(t, back ? trial : NULL, moved && failed == 1 ? &again : NULL, err);
         failed += rc >= 0;
         expected = rc == 1 ? t->home : NULL;
         if (rc < 1 && err->code != before)
-            say("not home yet: ", err->msg);
+            say("not migrated back yet: ", err->msg);
         if (rc < 1 && rc != -ERR_CANCELLED)
             poll(NULL, 0, HOME_AGAIN_MS);
     }

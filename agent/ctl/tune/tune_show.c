@@ -11,8 +11,9 @@
 #define CHART_BAR 210   /* the longest; its figure stands behind it */
 #define CHART_ROW 38
 
-static const char adding[] = "To make it the VM's own, add this to its metadata, on its host:";
-static const char setting[] = "A VM that has no metadata of Skein's yet gets it by:";
+static const char adding[] =
+    "To use this profile for the VM, add this element to its metadata on its host:";
+static const char setting[] = "If the VM has no Skein metadata yet, run:";
 
 static const char *text_percent(int64_t value, char ret[TEXT_SIZE])
 {
@@ -26,7 +27,7 @@ static const struct figure {
     const char *key, *title;
     const char *(*text)(int64_t value, char ret[TEXT_SIZE]);
 } figures[] = {{"duration_ms", "Time", text_ms},
-               {"downtime_ms", "Pause", text_ms},
+               {"downtime_ms", "Downtime", text_ms},
                {"transferred_mib", "Copied", text_mib},
                {"slowdown_pct", "Guest slowed by", text_percent}};
 
@@ -40,21 +41,21 @@ static char *conclusion(const json_t *doc)
 {
     const char *best = text_at(doc, "best"), *goal = goal_find(text_at(doc, "goal"))->what;
     if (best == NULL)
-        return xstrdup("No way was measured that worked every time.");
+        return xstrdup("No profile succeeded in every trial.");
     if (strcmp(best, VERDICT_ORDINARY) == 0)
-        return xasprintf("For %s, nothing beat %s, the ordinary way, by more than %d %%.", goal,
-                         best, VERDICT_MARGIN_PCT);
-    return xasprintf("For %s, the best way is %s.", goal, best);
+        return xasprintf("For %s, no profile beat the default, %s, by more than %d %%.", goal, best,
+                         VERDICT_MARGIN_PCT);
+    return xasprintf("For %s, the best profile is %s.", goal, best);
 }
 
 /* To be freed. */
 static char *ending(const json_t *doc)
 {
     const char *stopped = text_at(doc, "stopped");
-    return xasprintf("%s%s%s%s is %s %s.", stopped != NULL ? "Not everything was tried: " : "",
+    return xasprintf("%s%s%s%s is %s %s.", stopped != NULL ? "Not all trials ran: " : "",
                      stopped != NULL ? stopped : "", stopped != NULL ? ". " : "",
                      text_or(doc, "vm", "?"),
-                     json_is_true(json_at(doc, "at_home")) ? "at home on" : "NOT at home on",
+                     json_is_true(json_at(doc, "at_home")) ? "back on" : "NOT back on",
                      text_or(doc, "home", "?"));
 }
 
@@ -115,7 +116,7 @@ static void put_chart(FILE *to, const json_t *doc, const struct figure *f)
         most = MAX(most, number_at(way, f->key));
     }
     fprintf(to,
-            "<div><h2>%s</h2><svg role=\"img\" aria-label=\"%s, for each way\" width=\"%d\" "
+            "<div><h2>%s</h2><svg role=\"img\" aria-label=\"%s, for each profile\" width=\"%d\" "
             "height=\"%zu\" viewBox=\"0 0 %d %zu\">\n",
             f->title, f->title, CHART_WIDTH, height, CHART_WIDTH, height);
     json_array_foreach(ways, i, way)
@@ -159,8 +160,8 @@ static void put_trials(FILE *to, const json_t *trials)
     char a[TEXT_SIZE];
     const json_t *trial;
     size_t i;
-    fputs("<h2>Each move</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>Way</th><th>To</th>"
-          "<th>State</th><th class=\"n\">Time</th><th class=\"n\">Pause</th>"
+    fputs("<h2>Each move</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>Profile</th><th>To</th>"
+          "<th>State</th><th class=\"n\">Time</th><th class=\"n\">Downtime</th>"
           "<th class=\"n\">Copied</th><th class=\"n\">Slowed at most</th><th>Plan</th>"
           "<th>Remark</th></tr></thead>\n<tbody>\n",
           to);
@@ -183,21 +184,21 @@ static void put_trials(FILE *to, const json_t *trials)
 
 void tune_page(FILE *to, const json_t *doc)
 {
-    _cleanup_(freep) char *title = xasprintf("How %s moves", text_or(doc, "vm", "?"));
+    _cleanup_(freep) char *title = xasprintf("Migration trials of %s", text_or(doc, "vm", "?"));
     _cleanup_(freep) char *best = conclusion(doc), *end = ending(doc);
     page_begin(to, title, style);
     fputs("<h1>", to);
     html_put(to, title);
     fputs("</h1>\n<p class=\"why\">", to);
     html_put(to, best);
-    fprintf(to, "<br><small>Begun at %.19s UTC. ", text_or(doc, "started_at", "?"));
+    fprintf(to, "<br><small>Started at %.19s UTC. ", text_or(doc, "started_at", "?"));
     html_put(to, end);
     fputs("</small></p>\n<div class=\"charts\">\n", to);
     for (size_t i = 0; i < ARRAY_SIZE(figures) && json_array_size(json_at(doc, "ways")) > 0; i++)
         put_chart(to, doc, &figures[i]);
-    fputs("</div>\n<p><small>Medians of the moves away from home. The slow-down is the share of "
-          "processor time that auto-converge took during the move; a guest's waits for pages after "
-          "a switch to post-copy are not measured.</small></p>\n",
+    fputs("</div>\n<p><small>The charts show medians of the outbound migrations. The slowdown is "
+          "the share of CPU time that auto-converge took from the guest during the migration. Time "
+          "spent waiting for pages in post-copy is not measured.</small></p>\n",
           to);
     put_metadata(to, doc);
     put_trials(to, json_object_get(doc, "trials"));

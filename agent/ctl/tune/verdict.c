@@ -7,10 +7,10 @@
 #define VIRSH "virsh metadata %s https://skein.dev/domain/1 --key skein --live --config"
 
 static const struct goal goals[] = {
-    {"time", "duration_ms", "the shortest move"},
-    {"pause", "downtime_ms", "the shortest pause"},
+    {"time", "duration_ms", "the shortest migration"},
+    {"pause", "downtime_ms", "the shortest downtime"},
     {"bytes", "transferred_mib", "the fewest bytes"},
-    {"guest", "lost_ms", "the least time that the guest loses"},
+    {"guest", "lost_ms", "the least impact on the guest"},
 };
 
 const struct goal *goal_find(const char *word)

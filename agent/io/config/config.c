@@ -197,14 +197,15 @@ static int read_strings(const struct key *key, const config_setting_t *s, const 
                         struct config *c, struct err *err)
 {
     if (!config_setting_is_array(s) && !config_setting_is_list(s))
-        return here(err, s, path, "%s: a list of strings is wanted, [ \"...\", ... ]", key->name);
+        return here(err, s, path, "%s: must be a list of strings, such as [ \"a\", \"b\" ]",
+                    key->name);
     int n = config_setting_length(s);
     char **items = xcalloc((size_t)n, sizeof *items);
     *(char ***)field_at(c, key->offset) = items;
     for (int i = 0; i < n; i++) {
         const char *text = config_setting_get_string_elem(s, i);
         if (text == NULL || text[0] == '\0')
-            return here(err, s, path, "%s[%d]: a non-empty string is wanted", key->name, i);
+            return here(err, s, path, "%s[%d]: must be a non-empty string", key->name, i);
         items[i] = xstrdup(text);
         *(size_t *)field_at(c, key->count_offset) = (size_t)i + 1;
     }
@@ -216,7 +217,7 @@ static int read_number(const struct key *key, const config_setting_t *s, const c
 {
     double v;
     if (config_setting_is_number(s) == CONFIG_FALSE)
-        return here(err, s, path, "%s: a number is wanted", key->name);
+        return here(err, s, path, "%s: must be a number", key->name);
     if (config_setting_type(s) == CONFIG_TYPE_FLOAT)
         v = config_setting_get_float(s);
     else
@@ -240,9 +241,9 @@ static int read_key(const struct key *key, const config_setting_t *s, const char
         return read_number(key, s, path, c, err);
     const char *text = config_setting_get_string(s);
     if (text == NULL)
-        return here(err, s, path, "%s: a string is wanted, \"...\"", key->name);
+        return here(err, s, path, "%s: must be a string in double quotes", key->name);
     if (key->needed && text[0] == '\0')
-        return here(err, s, path, "%s: empty", key->name);
+        return here(err, s, path, "%s: must not be empty", key->name);
     char **field = field_at(c, key->offset);
     free(*field);
     *field = xstrdup(text);
@@ -258,7 +259,7 @@ static int read_tags(const config_setting_t *group, const char *path, struct con
         const config_setting_t *s = config_setting_get_elem(group, (unsigned)i);
         const char *text = config_setting_get_string(s);
         if (text == NULL)
-            return here(err, s, path, "tags.%s: a string is wanted", config_setting_name(s));
+            return here(err, s, path, "tags.%s: must be a string", config_setting_name(s));
         c->tags[c->n_tags++] = (struct config_tag){xstrdup(config_setting_name(s)), xstrdup(text)};
     }
     return 0;
@@ -289,14 +290,16 @@ static int read_params(const config_setting_t *group, const char *path, struct c
                        struct err *err)
 {
     if (!config_setting_is_group(group))
-        return here(err, group, path, "policies.params: groups are wanted, { POLICY = { ... }; }");
+        return here(
+            err, group, path,
+            "policies.params: must have one group per policy, such as { POLICY = { ... }; }");
     c->policies_params = json_array();
     for (int i = 0; i < config_setting_length(group); i++) {
         const config_setting_t *policy = config_setting_get_elem(group, (unsigned)i);
         const char *name = config_setting_name(policy);
         if (!config_setting_is_group(policy))
             return here(err, policy, path,
-                        "policies.params.%s: a group is wanted, { NAME = value; }", name);
+                        "policies.params.%s: must be a group, such as { NAME = value; }", name);
         json_t *params = json_object();
         json_array_append_new(c->policies_params,
                               json_pack("{s:s, s:o}", "name", name, "params", params));
@@ -305,8 +308,8 @@ static int read_params(const config_setting_t *group, const char *path, struct c
             const char *key = config_setting_name(s);
             if (json_object_set_new(params, key, param_value(s)) < 0)
                 return here(err, s, path,
-                            "policies.params.%s.%s: a number, a string or a boolean is wanted",
-                            name, key);
+                            "policies.params.%s.%s: must be a number, a string or a boolean", name,
+                            key);
         }
     }
     return 0;
@@ -385,7 +388,7 @@ static int check_one_of(const char *key, const char *value, const char *const *c
         if (strcmp(value, *choice) == 0)
             return 0;
     const char *near = nearest_word(value, choices);
-    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is none of its values; did you mean \"%s\"?",
+    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; did you mean \"%s\"?",
                    path, key, value, near != NULL ? near : choices[0]);
 }
 
@@ -402,10 +405,10 @@ static int check_host(const char *key, const char *name, const char *path, struc
     size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
     if (n > 0 && n <= 64 && name[n] == '\0')
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "%s: %s: \"%s\": 1 to 64 letters, digits, dots, dashes and underscores are "
-                   "wanted",
-                   path, key, name);
+    return err_set(
+        err, ERR_INVALID,
+        "%s: %s: \"%s\" must consist of 1 to 64 letters, digits, dots, dashes and underscores",
+        path, key, name);
 }
 
 /* Parameters are for the policies that the file names, and the drains', which need not be. */
@@ -437,11 +440,11 @@ static int check_power(const struct config *c, const char *path, struct err *err
     bool wanted = strcmp(c->power_driver, "command") == 0 || c->power_command[0] != '\0';
     if (wanted && c->power_command[0] != '/')
         return err_set(err, ERR_INVALID,
-                       "%s: power.command: the path of a program is wanted, \"/...\"", path);
+                       "%s: power.command: must be the absolute path of a program", path);
     if (c->power_mac[0] != '\0' && power_driver_mac(c->power_mac, NULL, err) < 0)
         return err_wrap(err, "%s: power.mac", path);
     if (inet_pton(AF_INET, c->power_broadcast, address) != 1)
-        return err_set(err, ERR_INVALID, "%s: power.broadcast: \"%s\" is no IPv4 address", path,
+        return err_set(err, ERR_INVALID, "%s: power.broadcast: \"%s\" is not an IPv4 address", path,
                        c->power_broadcast);
     return 0;
 }
@@ -454,16 +457,19 @@ static int check_firewall(const struct config *c, const char *path, struct err *
     if (strcmp(c->firewall, "off") == 0)
         return 0;
     if (strncmp(c->hypervisor, "libvirt:", 8) != 0)
-        return err_set(err, ERR_INVALID, "%s: firewall: simulated hosts have none", path);
+        return err_set(err, ERR_INVALID,
+                       "%s: firewall: must be \"off\" unless the hypervisor is libvirt", path);
     if (sscanf(c->migration_ports, "%5d-%5d%n", &from, &to, &end) != 2 ||
         c->migration_ports[end] != '\0' || from < 1 || from > to || to > 65535)
-        return err_set(err, ERR_INVALID, "%s: migration.ports: \"%s\" is not like 49152-49215",
-                       path, c->migration_ports);
+        return err_set(err, ERR_INVALID,
+                       "%s: migration.ports: \"%s\" is not a port range such as 49152-49215", path,
+                       c->migration_ports);
     if (c->migration_address[0] != '\0' && inet_pton(AF_INET, c->migration_address, address) != 1 &&
         inet_pton(AF_INET6, c->migration_address, address) != 1)
-        return err_set(err, ERR_INVALID,
-                       "%s: migration.address: \"%s\" is no address: with a firewall, no name does",
-                       path, c->migration_address);
+        return err_set(
+            err, ERR_INVALID,
+            "%s: migration.address: \"%s\" must be an IP address when the firewall is enabled",
+            path, c->migration_address);
     return 0;
 }
 
@@ -474,11 +480,10 @@ static int check_mesh_listen(const struct config *c, const char *path, struct er
     bool any =
         strncmp(c->mesh_listen, "0.0.0.0:", 8) == 0 || strncmp(c->mesh_listen, "[::]:", 5) == 0;
     if (rc == 0 && any)
-        return err_set(
-            err, ERR_INVALID,
-            "%s: mesh.listen: \"%s\" is any address: the others are to connect to it, so "
-            "name the one by which they reach this host",
-            path, c->mesh_listen);
+        return err_set(err, ERR_INVALID,
+                       "%s: mesh.listen: \"%s\" is a wildcard address; specify the address at "
+                       "which the other hosts reach this host",
+                       path, c->mesh_listen);
     return rc;
 }
 
@@ -490,10 +495,11 @@ static int check_bmc(const struct config *c, const char *path, struct err *err)
                        "%s: sensors.bmc: \"%s\" is not \"auto\", \"off\" or ADDRESS[:PORT]", path,
                        c->sensors_bmc);
     if (elsewhere && (c->sensors_bmc_user[0] == '\0' || c->sensors_bmc_password_file[0] == '\0'))
-        return err_set(err, ERR_INVALID,
-                       "%s: sensors.bmc names an address, which wants sensors.bmc_user and "
-                       "sensors.bmc_password_file; \"auto\" asks this machine's own without them",
-                       path);
+        return err_set(
+            err, ERR_INVALID,
+            "%s: sensors.bmc: a network address requires sensors.bmc_user and "
+            "sensors.bmc_password_file; \"auto\" reads the local BMC without credentials",
+            path);
     return 0;
 }
 
@@ -509,17 +515,19 @@ static int check_manager(const struct config *c, const char *path, struct err *e
     if (manager_kind_find(c->manager_kind, &kind, err) < 0)
         return err_wrap(err, "%s: manager.kind", path);
     if (strcmp(c->firewall, "off") != 0)
-        return err_set(err, ERR_INVALID, "%s: firewall: it would stop the migrations of %s", path,
-                       kind->name);
+        return err_set(err, ERR_INVALID,
+                       "%s: firewall: must be \"off\", because it would block the migrations of %s",
+                       path, kind->name);
     for (size_t i = 0; i < c->n_manager_holders; i++)
         if ((rc = check_host("manager.holders", c->manager_holders[i], path, err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_manager_hosts; i++) {
         const char *pair = c->manager_hosts[i], *sign = strchr(pair, '=');
         if (sign == NULL || sign == pair || sign[1] == '\0' || strpbrk(pair, " \t") != NULL)
-            return err_set(err, ERR_INVALID,
-                           "%s: manager.hosts: \"%s\" is not like \"hv01=compute-1.example.org\"",
-                           path, pair);
+            return err_set(
+                err, ERR_INVALID,
+                "%s: manager.hosts: \"%s\" must have the form \"hv01=compute-1.example.org\"", path,
+                pair);
     }
     return 0;
 }
@@ -554,16 +562,16 @@ static int check_meaning(const struct config *c, const char *path, struct err *e
     for (size_t i = 0; i < c->n_raft_voters; i++)
         for (size_t k = 0; k < i; k++)
             if (strcmp(c->raft_voters[i], c->raft_voters[k]) == 0)
-                return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" stands there twice", path,
+                return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" is listed twice", path,
                                c->raft_voters[i]);
     if (c->n_raft_voters == 0 || c->n_raft_voters % 2 == 0 || c->n_raft_voters > 7)
-        return err_set(err, ERR_INVALID, "%s: raft.voters: 1, 3, 5 or 7 are wanted, not %zu", path,
-                       c->n_raft_voters);
+        return err_set(err, ERR_INVALID, "%s: raft.voters: must list 1, 3, 5 or 7 hosts, not %zu",
+                       path, c->n_raft_voters);
     if (c->raft_wanted != 0 && (c->raft_replace_after_s == 0 || c->raft_wanted % 2 == 0))
         return err_set(err, ERR_INVALID,
-                       c->raft_wanted % 2 == 0 ? "%s: raft.wanted: 1, 3, 5 or 7"
-                                               : "%s: raft.wanted is for voters that are replaced "
-                                                 "(raft.replace_after_s)",
+                       c->raft_wanted % 2 == 0
+                           ? "%s: raft.wanted: must be 1, 3, 5 or 7"
+                           : "%s: raft.wanted requires raft.replace_after_s to be greater than 0",
                        path);
     return 0;
 }

@@ -44,7 +44,8 @@ static void read_conf(const struct check *c, const char *file, const char *resta
     struct err err = {0};
     _cleanup_(freep) char *remedy = xasprintf("correct that line, then %s", restart);
     if (libvirt_conf_read(c->host->directory, file, ret, &err) < 0)
-        finding_add(c->f, "LIBVIRT_SYNTAX", remedy, "libvirt refuses the whole file %s", err.msg);
+        finding_add(c->f, "LIBVIRT_SYNTAX", remedy,
+                    "libvirt rejects the whole configuration file: %s", err.msg);
 }
 
 /* Does it believe authorities that are not ours? Their clients are unknown here: a list would shut
@@ -75,24 +76,24 @@ static void check_list(const struct check *c)
     _cleanup_(freep) char *remedy =
         xasprintf("%s tls_allowed_dn_list%s \"%s\"%s in %s/%s, then %s",
                   list == NULL ? "set" : "add to", list == NULL ? " = [" : "", item,
-                  others         ? ", and its other clients' names ]"
+                  others         ? ", and the names of libvirt's other clients ]"
                   : list == NULL ? " ]"
                                  : "",
                   c->host->directory, d->tls_conf, d->restart);
     if (others)
         finding_advise(c->f, "LIBVIRT_OPEN", remedy,
-                       "%s/%s sets no tls_allowed_dn_list, as %s serves clients of another "
-                       "authority: every certificate of both commands this host",
+                       "%s/%s sets no tls_allowed_dn_list, because %s also serves clients of "
+                       "another CA: any certificate from either CA can control this host",
                        c->host->directory, d->tls_conf, d->tls);
     else if (list == NULL)
         finding_add(c->f, "LIBVIRT_OPEN", remedy,
-                    "%s/%s, which %s reads, sets no tls_allowed_dn_list: every certificate of its "
-                    "authorities commands this host",
+                    "%s/%s, which %s reads, sets no tls_allowed_dn_list: any certificate from a "
+                    "trusted CA can control this host",
                     c->host->directory, d->tls_conf, d->tls);
     else if (known && !libvirt_list_admits(list->items, list->n_items, dn))
         finding_add(c->f, "LIBVIRT_SHUT", remedy,
-                    "%s/%s lets in no host of this cluster: libvirt reads their names as %s, and "
-                    "compares the text",
+                    "tls_allowed_dn_list in %s/%s rejects the hosts of this cluster: no entry "
+                    "matches the text %s",
                     c->host->directory, d->tls_conf, dn);
 }
 
@@ -106,21 +107,20 @@ static void check_service(const struct check *c)
                                               c->host->directory, d->tls_conf, d->restart);
     if (!c->host->tls_listens)
         finding_add(c->f, "LIBVIRT_NO_TLS", d->listen,
-                    "nothing on this host takes libvirt's TLS connections (port 16514): no VM can "
-                    "come");
+                    "libvirt on this host does not listen for TLS connections (port 16514), so no "
+                    "VM can migrate to it");
     if (c->host->kind == LIBVIRT_ALONE ? is_number(&c->serves, "listen_tcp", 1)
                                        : c->host->tcp_listens)
         finding_add(c->f, "LIBVIRT_PLAIN", d->no_tcp,
-                    "%s listens without TLS: commands in the "
-                    "clear",
-                    d->tls);
+                    "%s listens without TLS, so commands are sent unencrypted", d->tls);
     if (is_number(&c->serves, "tls_no_verify_certificate", 1))
         finding_add(c->f, "LIBVIRT_UNVERIFIED", verify,
-                    "%s/%s lets anybody in, whatever the certificate", c->host->directory,
-                    d->tls_conf);
+                    "%s/%s disables the verification of client certificates, so anyone can connect",
+                    c->host->directory, d->tls_conf);
     if (has_item(auth, "sasl"))
         finding_add(c->f, "LIBVIRT_SHUT", sasl,
-                    "%s/%s wants a password of other hosts beside their certificate (auth_tls)",
+                    "%s/%s requires a SASL password from other hosts in addition to their "
+                    "certificate (auth_tls)",
                     c->host->directory, d->tls_conf);
 }
 
@@ -137,21 +137,21 @@ static void check_qemu(const struct check *c)
     _cleanup_(freep) char *driver =
         xasprintf("remove security_driver from %s/qemu.conf, then %s", directory, restart);
     if (lock == NULL || lock->text[0] == '\0' || strcmp(lock->text, "nop") == 0)
-        finding_add(
-            c->f, "NO_LOCK_MANAGER", manager,
-            "%s/qemu.conf sets no lock_manager: libvirt itself excludes no second copy of a "
-            "VM; only QEMU's image locks and RBD's do",
-            directory);
+        finding_add(c->f, "NO_LOCK_MANAGER", manager,
+                    "%s/qemu.conf sets no lock_manager: only QEMU's image locks and RBD locks "
+                    "prevent a VM from running twice",
+                    directory);
     /* Unset it is the default's, and that is on. */
     if (is_number(&c->qemu, "migrate_tls_x509_verify", 0) ||
         (virconf_find(&c->qemu, "migrate_tls_x509_verify") == NULL &&
          is_number(&c->qemu, "default_tls_x509_verify", 0)))
-        finding_add(c->f, "MIGRATION_UNVERIFIED", verify,
-                    "%s/qemu.conf lets migrations come whatever the other end's certificate",
-                    directory);
+        finding_add(
+            c->f, "MIGRATION_UNVERIFIED", verify,
+            "%s/qemu.conf accepts incoming migrations without verifying the source's certificate",
+            directory);
     if (has_item(virconf_find(&c->qemu, "security_driver"), "none"))
         finding_advise(c->f, "NO_SECURITY_DRIVER", driver,
-                       "%s/qemu.conf switches off what confines VMs (security_driver)", directory);
+                       "%s/qemu.conf disables the confinement of VMs (security_driver)", directory);
 }
 
 /* By its mode; what is not there, or has an ACL, is not judged. */
@@ -193,8 +193,9 @@ static void check_qemu_reads(const struct check *c)
         _cleanup_(freep) char *remedy = xasprintf("chmod a+x %s; chgrp -R %s %s; chmod -R g+rX %s",
                                                   c->host->pki, group->gr_name, folder, folder);
         finding_add(c->f, "NO_CERTIFICATE", remedy,
-                    "%s is shut to QEMU's user %s: it reads no key, and every move fails", paths[i],
-                    user->pw_name);
+                    "%s is not accessible to QEMU's user %s: QEMU cannot read its TLS keys, so "
+                    "every migration fails",
+                    paths[i], user->pw_name);
         return;
     }
 }
@@ -209,7 +210,7 @@ static void check_keepalive(const struct check *c, const struct virconf *conf, c
                   c->host->directory, file, restart);
     if (e != NULL && strtol(e->text, NULL, 10) <= 0)
         finding_add(c->f, "NO_KEEPALIVE", remedy,
-                    "%s/%s switches keepalive off: a dead peer is noticed after minutes",
+                    "%s/%s disables keepalive, so libvirt takes minutes to detect a dead peer",
                     c->host->directory, file);
 }
 

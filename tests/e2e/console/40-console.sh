@@ -50,7 +50,7 @@ has_history() { curl -sS --max-time 20 --unix-socket "$SOCKETS/hv4/agent.sock" h
 check "who never planned has the history, too" has_history
 
 refused() { ! timeout 60 "$SKEIN" console --no-browser "${@:2}" </dev/null >"$WORK/said" 2>&1 && grep "$1" "$WORK/said"; }
-check "an account that ssh refuses is named" refused "ssh does not get to stranger@" --ssh "stranger@${SSH_TO#*@}"
+check "an account that ssh refuses is named" refused "cannot connect to stranger@" --ssh "stranger@${SSH_TO#*@}"
 check "and a socket without an agent" refused "no agent answers at $SOCKETS/none" --ssh "$SSH_TO" --socket "$SOCKETS/none"
 LAST_SSH=$(pgrep -P "$CONSOLE" -x ssh)
 nothing_is_left() { [ ! -e "${TUNNEL%/*}" ] && ! grep -qs . "/proc/$LAST_SSH/cmdline"; }

@@ -62,7 +62,7 @@ check "all files are noted" together "$HOSTS" remember
 on hv3 sh -c 'sed -i "1i echo Welcome" /root/.bashrc' # as logins do
 desk 'printf "[hypervisors]\r\nhv[1:4] ansible_user=root\r\n\r\n[web]\r\nweb7\r\n" >hosts.ini'
 setup="skein setup --cluster dc1 --inventory hosts.ini --limit 'hypervisors,!hv4'"
-check "a look says which host lacks the packages" prints "installed on: hv3" desk "$setup --dry-run"
+check "a look says which host lacks the packages" prints " on: hv3" desk "$setup --dry-run"
 check "and what others would change" prints '+lock_manager' desk "skein setup hv1 hv2 --dry-run"
 on hv2 systemd-run --quiet --unit nova-compute sleep 60
 check "a host of Nova's is refused" prints "agent-only" desk "! skein setup hv1 hv2 --yes 2>&1"
@@ -106,7 +106,7 @@ moves() { # TO
     admin "skein plan approve $(waiting) --yes --wait=90"
     runs "$1" web1
 }
-check "status says that one person suffices" prints "one person" admin 'skein status'
+check "status says that one person suffices" prints "approve their own plans" admin 'skein status'
 for host in hv2 hv4 hv1; do check "the guest moves to $host by that person's word" moves $host; done
 
 # ---- undone

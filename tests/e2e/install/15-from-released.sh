@@ -113,7 +113,7 @@ check "where it goes on" eval 'on hv2 virsh domblklist web2 | has /var/lib/libvi
 # ---- a further host, which is the workstation, too
 
 check "hv4 is upgraded" upgraded hv4
-alone() { { sh_on hv4 "skein setup --directory dc1 --yes hv4" 2>&1 || :; } | has "has hosts already"; }
+alone() { { sh_on hv4 "skein setup --directory dc1 --yes hv4" 2>&1 || :; } | has "already has hosts"; }
 check "setup makes no second cluster of it" alone
 check "beside a member it joins" prints "hosts    4 up" sh_on hv4 "skein setup --directory dc1 --yes hv1 hv4"
 check "by its address in the others' network" on hv4 grep -F '"192.0.2.4:7440"' /etc/skein/agent.conf

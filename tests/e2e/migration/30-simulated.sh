@@ -9,7 +9,7 @@ check "a cluster comes up" sim_of_own --hosts 6 --guests 30 --seed 3 --speed 20 
 EYE=hv6 PEOPLE=$SIM_FOLDER/clusters/test/people
 check "as an ordinary user" [ "$(stat -c %u "$SIM_FOLDER")" = "$(unprivileged id -u)" ]
 check "all guests are known" wait_until 60 guests_known 30
-check "the world's time is told" eval 'skein status | grep "20 times as fast"'
+check "the world's time is told" eval 'skein status | grep "20 times real time"'
 check "a snapshot is of the world's time" eval '[ "$(skein status -o json | jq .world.speed)" = 20 ]'
 
 # A guest that is small and calm, and where it is.

@@ -50,9 +50,9 @@ begin --try precopy --try xbzrle db1 hv3
 check "it says what an approver is to do" wait_until 20 grep "plan approve --rollback" "$WORK/said"
 plan_waits
 check "who allows the way out alone" skein plan approve --yes $(as approver) "$(<"$WORK/plan")"
-check "is asked for the way home" wait_until 30 grep "allows the way home" "$WORK/said"
+check "is asked for the way home" wait_until 30 grep "to approve the return migration" "$WORK/said"
 kill -INT "$(<"$SIM_FOLDER/pid")"
-check "Ctrl-C is heard" wait_until 10 grep "brought home first" "$WORK/said"
+check "Ctrl-C is heard" wait_until 10 grep "migrating the VM back before exiting" "$WORK/said"
 check "and the way home is still wanted" plan_waits rollback
 skein plan approve --yes $(as approver) "$(<"$WORK/plan")" >/dev/null
 end

@@ -56,7 +56,7 @@ check "a new one is shown without a restart" wait_until 5 eval '[ -n "$before" ]
 guest=$(world | jq -r '.guests[0].name')
 to=$(world | jq -r '.guests[0].host as $h | [.hosts[].name | select(. != $h)][0]')
 check "without a certificate the command says what it wants" eval \
-    '{ "$SKEIN" hosts --url $API 2>&1 || true; } | has -e "wants --tls-cert"'
+    '{ "$SKEIN" hosts --url $API 2>&1 || true; } | has -e "requires --tls-cert"'
 check "skein --url reads" prints hv3 over_https viewer hosts
 check "also where that stands before the command" prints hv3 env SKEIN_SOCKET=/nonexistent "$SKEIN" --url "https://$ADDRESS:7443/" \
     --tls-cert="$PEOPLE/viewer.pem" --tls-key "$PEOPLE/viewer.key" --tls-ca "$CA" hosts

@@ -50,7 +50,7 @@ check "nor an admin one for a host that is there" eval 'exits 1 skein token crea
 check "another host's name" refused DENIED "$T" hv5
 OUT=$SIM_FOLDER/hosts-none
 as_user touch "$OUT"
-check "a directory that is none costs no token" eval 'exits 1 join "$T" hv4 >"$WORK/said" 2>&1; grep -q "^error: IO: .*nothing was asked" "$WORK/said"'
+check "a directory that is none costs no token" eval 'exits 1 join "$T" hv4 >"$WORK/said" 2>&1; grep -q "^error: IO: .*the token was not used" "$WORK/said"'
 unset OUT
 check "another role" eval 'exits 1 tool join "$T" --from "$NET.1:7444" --host hv4 --out "$SIM_FOLDER/refused" >"$WORK/said" 2>&1; grep -q "^error: DENIED: .*role" "$WORK/said"'
 last=${T: -1}

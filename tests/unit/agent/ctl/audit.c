@@ -153,7 +153,7 @@ static void test_intact(void **state)
     assert_int_equal(json_array_size(json_object_get(log, "cosigned_by")), 1);
     json_decref(doc);
     assert_err(check_lines(t, (const char *const *)t->lines, RECORDS + 1, 2, NULL, &doc, &err),
-               &err, ERR_DENIED, "cosigned by 1 others, wants 2");
+               &err, ERR_DENIED, "cosigned by 1 other hosts, but --cosigned requires 2");
 }
 
 /* Each line in turn: gone, twice, one byte changed, exchanged with the next. */
@@ -209,12 +209,12 @@ static void test_a_cut_end(void **state)
     assert_ok(check_lines(t, lines, 9, 0, NULL, &doc, &err), &err);
     json_decref(doc);
     assert_err(check_lines(t, lines, 9, 0, anchor_text, &doc, &err), &err, ERR_CONFLICT,
-               "ends after 8 records, but 10");
+               "ends after 8 records, but it already had 10");
     _cleanup_(freep) char *told =
         begin_line(t, checkpoint(t, 8, NOW, true), checkpoint(t, 9, NOW, 0));
     lines[0] = told;
     assert_err(check_lines(t, lines, 9, 0, NULL, &doc, &err), &err, ERR_CONFLICT,
-               "ends after 8 records, but 9");
+               "ends after 8 records, but it already had 9");
     _cleanup_(freep) char *older = begin_line(t, checkpoint(t, 8, NOW - 60000, true), NULL);
     lines[0] = older; /* an export made before the anchor is only older */
     assert_ok(check_lines(t, lines, 9, 0, anchor_text, &doc, &err), &err);
@@ -238,7 +238,7 @@ static void test_a_log_written_anew(void **state)
     json_decref(doc);
     assert_err(
         check_lines(t, (const char *const *)t->lines, RECORDS + 1, 0, anchor_text, &doc, &err),
-        &err, ERR_CONFLICT, "up to record 5 is not what was anchored");
+        &err, ERR_CONFLICT, "up to record 5 does not match the checkpoint that was anchored");
 }
 
 static void test_foreign(void **state)
@@ -274,7 +274,7 @@ static void test_a_log_that_is_not_given(void **state)
     lines[0] = first;
     assert_ok(check_lines(t, lines, RECORDS + 1, 0, NULL, &doc, &err), &err);
     const char *note = json_string_value(json_array_get(json_object_get(doc, "notes"), 0));
-    assert_non_null(strstr(note, "the logs of hv2"));
+    assert_non_null(strstr(note, "they have records: hv2"));
     json_decref(doc);
     _cleanup_(freep) char *file = path_in(&t->world, "export");
     struct audit_check_args args = {.roots = t->roots, .all = true};
@@ -478,12 +478,12 @@ static void test_cosigned_by_the_revoked(void **state)
     with.roots = with.world.directory;
     revoke_host(t, "hv2", NOW + 60000);
     assert_err(check_lines(&with, lines, RECORDS + 1, 1, NULL, &doc, &err), &err, ERR_DENIED,
-               "cosigned by 0 others");
+               "cosigned by 0 other hosts");
     assert_ok(check_lines(&with, lines, RECORDS + 1, 1, anchor_text, &doc, &err), &err);
     json_decref(doc);
     revoke_host(t, "hv2", NOW - 60000);
     assert_err(check_lines(&with, lines, RECORDS + 1, 1, anchor_text, &doc, &err), &err, ERR_DENIED,
-               "cosigned by 0 others");
+               "cosigned by 0 other hosts");
 }
 
 /* Who has a host's key after it was revoked writes it another past, and dates it back. */
@@ -501,14 +501,14 @@ static void test_dated_back(void **state)
     free(t->lines[0]);
     t->lines[0] = begin_line(t, checkpoint(t, RECORDS, NOW, false), NULL);
     assert_err(check_lines(&with, lines, RECORDS + 1, 0, NULL, &doc, &err), &err, ERR_DENIED,
-               "nobody but itself says");
+               "no other host confirms");
     _cleanup_json_ json_t *anchor = checkpoint(t, RECORDS, NOW, false);
     _cleanup_(freep) char *anchor_text = json_dumps(anchor, JSON_COMPACT);
     assert_ok(check_lines(&with, lines, RECORDS + 1, 0, anchor_text, &doc, &err), &err);
     json_decref(doc);
     revoke_host(t, "hv1", NOW - 60000);
     assert_err(check_lines(&with, lines, RECORDS + 1, 0, NULL, &doc, &err), &err, ERR_DENIED,
-               "revoked before");
+               "already revoked");
 }
 
 /* The voters committed a head between a host's revocation and their hearing of it: others' exports

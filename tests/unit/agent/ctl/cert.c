@@ -98,7 +98,7 @@ static void init_refuses_to_overwrite(void **state)
     expect(cmd_init, "init --cluster dc2 --directory @/ca", 1, "error: EXISTS: ");
     expect(cmd_init, "init --cluster DC --directory @/new", 1, "no capitals");
     expect(cmd_init, "init --cluster dc1", 2, "--directory is missing");
-    expect(cmd_init, "init --cluster", 2, "--cluster wants a value");
+    expect(cmd_init, "init --cluster", 2, "--cluster requires a value");
     expect(cmd_init, "init --clutser dc1", 2, "unknown option --clutser");
     expect(cmd_init, "init --help", 0, "Examples:");
     assert_int_equal(mode_of("ca/machines.key"), 0600);
@@ -149,7 +149,7 @@ static void simulated_host_gets_its_agents_key_alone(void **state)
         assert_int_equal(access(name, F_OK), -1);
     }
     expect(cmd_cert, "cert issue --directory @/ca --host x --agent-only --qemu-group x --out @/x",
-           2, "leaves out");
+           2, "cannot be used with --agent-only");
 }
 
 static char *give(void *user, const char *path)
@@ -190,8 +190,9 @@ static void person_can_sign_once_issued(void **state)
 static void usage_is_told(void **state)
 {
     (void)state;
-    expect(cmd_cert, "cert", 2,
-           "wants a command: issue, issuer, list, revoke, rotate, rotate-root, publish");
+    expect(
+        cmd_cert, "cert", 2,
+        "missing command; choose one of issue, issuer, list, revoke, rotate, rotate-root, publish");
     expect(cmd_cert, "cert isue", 2, "unknown command \"isue\"; did you mean \"issue\"?");
     expect(cmd_cert, "cert --help", 0, "Examples:");
     expect(cmd_cert, "cert issue --help", 0, "Examples:");
@@ -201,8 +202,8 @@ static void usage_is_told(void **state)
     expect(cmd_cert, "cert issue --directory @/ca --person b --out @/x", 2, "--roles");
     expect(cmd_cert, "cert issue --host a --out @/x", 2, "--directory is missing");
     expect(cmd_cert, "cert issue --directory @/ca --person b --roles admin --dns x --out @/x", 2,
-           "for hosts");
-    expect(cmd_cert, "cert list --directory @/ca -o yaml", 2, "only table, json");
+           "only be used with --host");
+    expect(cmd_cert, "cert list --directory @/ca -o yaml", 2, "formats: table, json");
     expect(cmd_cert, "cert list --directory @/ca x", 1, "error: ");
     expect(cmd_cert, "cert revoke --directory @/ca", 2, "is missing");
 }
@@ -343,11 +344,11 @@ static void root_keys_may_lie_elsewhere(void **state)
     static const char issue[] = "cert issue --directory @/apart --host hv1 --agent-only --out @/h1";
     write_file("word", "of the roots\n");
     expect(cmd_init, "init --cluster dc1 --directory @/apart --root-keys @/safe", 2,
-           "--root-keys wants --root-passphrase-file");
+           "--root-keys requires --root-passphrase-file");
     expect(cmd_init,
            "init --cluster dc1 --directory @/apart --root-passphrase-file @/word "
            "--root-keys @/safe",
-           0, "the roots' keys are in");
+           0, "are stored only in");
     expect(cmd_init,
            "init --cluster dc1 --directory @/other --root-passphrase-file @/word "
            "--root-keys @/safe",
@@ -387,9 +388,9 @@ static void roster_changes_by_its_threshold(void **state)
     write_file("many.json", "[{\"name\":\"many\",\"approvers\":3}]");
     write_file("class.json", "[{\"name\":\"night\",\"classes\":[\"optimize\"],\"approvers\":2}]");
     expect(cmd_roster, "roster set --directory @/ro --admin ann --gates @/class.json", 1,
-           "class.json: no plan is of class \"optimize\"; did you mean \"optimise\"?");
+           "class.json: unknown plan class \"optimize\"; did you mean \"optimise\"?");
     expect(cmd_roster, "roster set --directory @/ro --admin ann --gates @/many.json", 0,
-           "warning: gate rule many wants 3 approvers, and of the roster 2 may be");
+           "warning: approval rule many requires 3 approvers, but the roster has only 2");
     expect(cmd_roster, "roster set --directory @/ro --admin ann --gates @/gates.json", 0,
            "is the new version");
     _cleanup_json_ json_t *body = shown();
@@ -397,16 +398,16 @@ static void roster_changes_by_its_threshold(void **state)
     assert_int_equal(json_array_size(json_object_get(body, "gates")), 1);
     /* From now on two sign: the change itself is one that the new threshold binds. */
     expect(cmd_roster, "roster set --directory @/ro --admin ann --threshold 2", 0,
-           "lacks signatures");
+           "needs more signatures");
     assert_int_equal(version(), 5);
     expect(cmd_roster, "roster sign --directory @/ro --admin ann", 0,
-           "lacks signatures"); /* once */
+           "needs more signatures"); /* once */
     expect(cmd_roster, "roster sign --directory @/ro --key @/ro/people/bob.key", 0,
            "is the new version");
     assert_int_equal(version(), 6);
     expect(cmd_roster, "roster sign --directory @/ro --admin bob", 1, "error: ");
     expect(cmd_roster, "roster set --directory @/ro --admin bob --remove eve", 0,
-           "lacks signatures");
+           "needs more signatures");
     expect(cmd_roster, "roster sign --directory @/ro --key @/eve/eve.key", 1,
            "error: DENIED: eve is no admin");
     expect(cmd_roster, "roster sign --directory @/ro --key @/wh/people/who.key", 1,
@@ -439,15 +440,18 @@ static void one_person_may_suffice(void **state)
 static void roster_usage_is_told(void **state)
 {
     (void)state;
-    expect(cmd_roster, "roster", 2, "wants a command: show, set, sign");
+    expect(cmd_roster, "roster", 2, "missing command; choose one of show, set, sign");
     expect(cmd_roster, "roster shwo", 2, "did you mean \"show\"?");
     expect(cmd_roster, "roster --help", 0, "Examples:");
     expect(cmd_roster, "roster set --help", 0, "Examples:");
     expect(cmd_roster, "roster show", 2, "--directory is missing");
-    expect(cmd_roster, "roster set --directory @/ca", 2, "wants --threshold, --gates");
-    expect(cmd_roster, "roster sign --directory @/ca --threshold 2", 2, "belong to set");
-    expect(cmd_roster, "roster set --directory @/ca --threshold 2 --cert x", 2, "without --key");
-    expect(cmd_roster, "roster set --directory @/ca --remove x --key k --admin a", 2, "exclude");
+    expect(cmd_roster, "roster set --directory @/ca", 2, "specify --threshold, --gates");
+    expect(cmd_roster, "roster sign --directory @/ca --threshold 2", 2,
+           "only be used with skein roster set");
+    expect(cmd_roster, "roster set --directory @/ca --threshold 2 --cert x", 2,
+           "--cert requires --key");
+    expect(cmd_roster, "roster set --directory @/ca --remove x --key k --admin a", 2,
+           "cannot be used with");
     expect(cmd_roster, "roster set --directory @/ca --threshold none", 1, "--threshold");
     expect(cmd_roster, "roster set --directory @/ca --remove nobody", 1, "nobody");
     expect(cmd_roster, "roster set --directory @/ca --gates @/nothing", 1, "nothing");

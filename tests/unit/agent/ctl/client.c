@@ -85,7 +85,7 @@ static void test_vms(void **unused _unused_)
     expect("vms", 0,
            "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
            "web1 hv1  running     4   -  8 GiB           -         2 \n",
-           "warning: the planner does not answer: only what this host knows\n");
+           "warning: the leader is not responding; showing only this host's data\n");
 }
 
 static void test_top(void **unused _unused_)
@@ -108,7 +108,7 @@ static void test_top(void **unused _unused_)
     _cleanup_json_ json_t *doc = json_loads(printed, 0, NULL);
     assert_string_equal(text_at(doc, "status.cluster"), "dc1");
     assert_int_equal(json_array_size(json_object_get(doc, "hosts")), 3);
-    expect_error("top --sort size", 2, "there are cpu, memory, heat and name");
+    expect_error("top --sort size", 2, "must be cpu, memory, heat or name");
     expect_error("top --times 0", 2, "--times");
 }
 
@@ -136,7 +136,7 @@ static void test_plan_show(void **unused _unused_)
                   "why: hv3: inlet 41 C\n"
                   "made 2026-11-22T01:30:00Z by planner; expires 2026-11-22T02:30:00Z\n"
                   "step 1\n"
-                  "  web1  hv3 -> hv7  8 GiB  ~14 s  pause ~60 ms  (hot inlet)\n"
+                  "  web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms  (hot inlet)\n"
                   "\n"
                   "HOST VMS    MEMORY           VCPUS    CPU USED\n"
                   "hv3  4 -> 3 32 GiB -> 24 GiB 16 -> 12 -\n"
@@ -236,7 +236,7 @@ static void test_follow(void **unused _unused_)
                                   "duration_ms", 12400, "downtime_ms", 48));
     can_plan(doc, digest, path);
     _cleanup_(freep) char *line = xasprintf("plan show -f %.12s", digest);
-    _cleanup_(freep) char *end = xasprintf("\nweb1  hv3 -> hv7  SUCCEEDED  12 s  pause 48 ms\n"
+    _cleanup_(freep) char *end = xasprintf("\nweb1  hv3 -> hv7  SUCCEEDED  12 s  downtime 48 ms\n"
                                            "plan %.12s  SUCCEEDED\n",
                                            digest);
     assert_int_equal(skein(line), 0);
@@ -267,7 +267,7 @@ static void test_report(void **unused _unused_)
            "VM   FROM TO  STATE            TOOK         PAUSE          COPIED REMARK\n"
            "web1 hv3  hv7 SUCCEEDED 12 s (14 s) 48 ms (60 ms) 8.1 GiB (8 GiB) \n"
            "\n"
-           "1 of 1 moved; took 12 s (14 s), longest pause 48 ms, copied 8.1 GiB\n",
+           "1 of 1 moved; took 12 s (14 s), longest downtime 48 ms, copied 8.1 GiB\n",
            "");
     answer_with("GET", "/v1/report", 200,
                 "{\"moves\":[{\"vm\":\"web1\",\"state\":\"FAILED\",\"duration_ms\":300400,"
@@ -302,7 +302,7 @@ static void test_report_as_a_page(void **unused _unused_)
     assert_says("8.1 GiB <small>(8 GiB)</small></td><td>anna</td><td>cooler</td>");
     assert_says("<code>virsh migrate 'web1'</code>");
     assert_says(
-        "TIMEOUT: too long<br>Seen: hv3: running<br>Usual cause: a busy guest<br>Try: wait");
+        "TIMEOUT: too long<br>Evidence: hv3: running<br>Usual cause: a busy guest<br>Remedy: wait");
 }
 
 static void test_month(void **unused _unused_)
@@ -381,9 +381,9 @@ static void test_support_bundle(void **unused _unused_)
     assert_file_has(directory, "snapshot.json", "skein.snapshot/1");
     assert_file_has(directory, "hv1-status.json", "hv1");
     assert_file_has(directory, "hv1-audit.json", "\"seq\": 1");
-    assert_file_has(directory, "post-mortem.md", "seen: hv3: running; hv7: absent");
+    assert_file_has(directory, "post-mortem.md", "evidence: hv3: running; hv7: absent");
     assert_file_has(directory, "post-mortem.md", "usual cause: a busy guest");
-    assert_file_has(directory, "post-mortem.md", "What was the cause?");
+    assert_file_has(directory, "post-mortem.md", "What was the root cause");
     assert_file_has(directory, "post-mortem.md",
                     "- 2026-11-22T01:30:00Z: the plan was made\n"
                     "- 2026-11-22T01:31:00Z: approved by anna\n"
@@ -419,7 +419,7 @@ static void test_audit(void **unused _unused_)
     answer_with("GET", "/v1/audit/verify", 200,
                 "{\"intact\":false,\"entries\":7,\"root\":\"00ff\",\"broken_seq\":8,"
                 "\"message\":\"the record was changed\"}");
-    expect_error("audit verify", 1, "broken at record 8: the record was changed");
+    expect_error("audit verify", 1, "corrupt at record 8: the record was changed");
     answer_with("GET", "/v1/audit?limit=100", 200,
                 "{\"entries\":[{\"seq\":3,\"at\":\"2026-11-22T01:30:00Z\",\"record\":{\"at\":\"x\","
                 "\"event\":\"plan.made\",\"plan\":\"123456789abc\",\"host\":\"hv1\","
@@ -444,9 +444,9 @@ static void test_audit(void **unused _unused_)
         "{\"entries\":[{\"seq\":1,\"record\":{\"plan\":\"abcdef012345\",\"action\":\"a1\"}},"
         "{\"seq\":3,\"record\":{\"plan\":\"abcdef012345\",\"action\":\"a2\"}}]}");
     expect("audit prove --plan abcdef --action a2", 0, "{\"seq\":3}\n", "");
-    expect_error("audit prove --plan abcdef --action a3", 1, "no record about it");
+    expect_error("audit prove --plan abcdef --action a3", 1, "no matching record");
     expect_error("audit prove", 2, "one of SEQ, --plan and --from");
-    expect_error("audit verify --cosigned 1", 2, "want exported files");
+    expect_error("audit verify --cosigned 1", 2, "only be used with exported files");
 }
 
 static void test_events(void **unused _unused_)
@@ -473,10 +473,10 @@ static void test_odd_answers(void **unused _unused_)
         const char *body, *part;
         int exit;
     } cases[] = {
-        {200, "not JSON", "no JSON object", 1},
-        {200, "[]", "no JSON object", 1},
-        {200, "{\"a\":1,\"a\":2}", "no JSON object", 1},
-        {500, "{}", "answers 500 without a reason", 1},
+        {200, "not JSON", "not a JSON object", 1},
+        {200, "[]", "not a JSON object", 1},
+        {200, "{\"a\":1,\"a\":2}", "not a JSON object", 1},
+        {500, "{}", "status 500 without an error message", 1},
         {503, "{\"error\":{\"code\":\"UNAVAILABLE\",\"message\":\"no planner; try: later\"}}",
          "error: UNAVAILABLE: no planner; try: later", 1},
         {400, "{\"error\":{\"code\":\"NEW_CODE\",\"message\":\"x\"}}", "error: UNKNOWN: x", 1},
@@ -509,21 +509,21 @@ static void test_no_agent(void **unused _unused_)
 
 static void test_usage(void **unused _unused_)
 {
-    expect_error("", 2, "wants a command");
+    expect_error("", 2, "missing command");
     expect_error("staus", 2, "did you mean \"status\"?");
     expect_error("stat", 2, "did you mean \"status\"?");
     expect_error("xyzzy", 2, "see skein --help");
-    expect_error("plan", 2, "wants a command");
+    expect_error("plan", 2, "missing command");
     expect_error("plan shwo", 2, "did you mean \"show\"?");
     expect_error("plan show", 2, "an argument is missing");
-    expect_error("plan show abc def", 2, "\"def\" is not expected");
-    expect_error("plan show ../status", 2, "is not a plan's id");
-    expect_error("plan show ABC", 2, "is not a plan's id");
+    expect_error("plan show abc def", 2, "unexpected argument \"def\"");
+    expect_error("plan show ../status", 2, "is not a plan ID");
+    expect_error("plan show ABC", 2, "is not a plan ID");
     expect_error("status --sokcet x", 2, "did you mean --socket?");
-    expect_error("status --socket", 2, "--socket wants a value");
+    expect_error("status --socket", 2, "--socket requires a value");
     expect_error("status -x", 2, "unknown option -x");
-    expect_error("status -o wide", 2, "only table, json are known here");
-    expect_error("--socket", 2, "wants a command");
+    expect_error("status -o wide", 2, "only these formats: table, json");
+    expect_error("--socket", 2, "missing command");
     expect_error("--sokcet x status", 2, "unknown option \"--sokcet\"");
     assert_int_equal(calls, 0); /* nothing was asked of the agent */
 }
@@ -537,7 +537,7 @@ static void test_options_before_the_command(void **unused _unused_)
     assert_says("\"hosts\"");
     assert_int_equal(skein("--output=json plan -o json list"), 0);
     assert_says("\"plans\"");
-    expect_error("--url http://hv1 status", 2, "it begins with https://");
+    expect_error("--url http://hv1 status", 2, "must start with https://");
     expect_error("--url=https://127.0.0.1:1 --tls-ca @none.pem plan list", 1, "error: ");
     assert_int_equal(skein("--socket @nowhere.sock --help"), 0);
 }
@@ -559,7 +559,7 @@ static void test_help(void **unused _unused_)
         assert_string_equal(complained, "");
     }
     assert_int_equal(skein("--help"), 0);
-    assert_says("Exit status: 0 done");
+    assert_says("Exit status: 0 success");
 }
 
 /* ---- quantities ---- */

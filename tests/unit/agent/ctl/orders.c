@@ -206,7 +206,7 @@ static void test_freeze(void **unused _unused_)
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_int_equal(number_at(command, "seconds"), 1800);
     expect_error("freeze --key @olga.key", 2, "--for is missing");
-    expect_error("freeze --key @olga.key --for 31d", 2, "from 1 second to 30 days");
+    expect_error("freeze --key @olga.key --for 31d", 2, "between 1 second and 30 days");
     expect_error("freeze --key @olga.key --for soon", 2, "such as 90s, 30m, 2h or 7d");
     answer_with("GET", "/v1/freezes", 200,
                 "{\"freezes\":[{\"id\":\"3f2a9c1b7d10\",\"person\":\"olga\",\"until\":\"then\","
@@ -232,8 +232,8 @@ static void test_hold(void **unused _unused_)
     expect("hold --key @olga.key --release web1", 0, "web1 is released by olga\n", "");
     _cleanup_json_ json_t *ended = posted_command("olga");
     assert_string_equal(text_at(ended, "type"), "release");
-    expect_error("hold --key @olga.key web1", 2, "wants --for TIME or --release");
-    expect_error("hold --key @olga.key --release --for 2h web1", 2, "wants --for TIME or");
+    expect_error("hold --key @olga.key web1", 2, "either --for TIME or --release");
+    expect_error("hold --key @olga.key --release --for 2h web1", 2, "either --for TIME or");
     expect_error("hold --key @olga.key --for 2h web9", 1, "there is no VM \"web9\"");
 }
 
@@ -269,7 +269,7 @@ static void test_rollback(void **unused _unused_)
     json_object_set_new(doc, "state", json_string("ONGOING"));
     _cleanup_(freep) char *runs = json_dumps(doc, 0);
     answer_with("GET", path, 200, runs);
-    expect_error(line, 1, "is ONGOING; try: skein plan cancel");
+    expect_error(line, 1, "is ONGOING and must end before a rollback; try: skein plan cancel");
 }
 
 static void test_durations(void **unused _unused_)
@@ -351,7 +351,7 @@ static void test_tokens(void **unused _unused_)
     answer_with("POST", "/v1/tokens", 200, "{\"order\":\"token-create\",\"token\":\"0123\"}");
     assert_int_equal(
         skein("token create --key @olga.key --root @root.pem --host hv9 --role agent --replace "
-              "--dns hv9,hv9.lab --ip 10.0.0.9 --lifetime 60 -o json"),
+              "--dns hv9,hv9.lab --ip 10.0.0.9 --lifetime 1m -o json"),
         0);
     _cleanup_json_ json_t *said = json_loads(printed, 0, NULL);
     _cleanup_json_ json_t *command = posted_command("olga");

@@ -13,7 +13,7 @@ static void test_approve(void **unused _unused_)
     _cleanup_(freep) char *line =
         xasprintf("plan approve %.12s --yes --key @anna.key --reason urgent", digest);
     assert_int_equal(skein(line), 0);
-    assert_says("web1  hv3 -> hv7  8 GiB  ~14 s  pause ~60 ms");
+    assert_says("web1  hv3 -> hv7  8 GiB  ~14 s  downtime ~60 ms");
     assert_says("tls true"); /* all that is signed is shown */
     assert_says("approved by anna: plan ");
     _cleanup_json_ json_t *command = posted_command("anna");
@@ -109,6 +109,7 @@ static void test_approve_refuses(void **unused _unused_)
     expect_error("plan approve abc --yes", 2, "--key (or SKEIN_KEY) is missing");
     expect_error("plan approve --yes --key x --wait=soon abc", 2, "--wait");
     expect_error("plan approve --yes --key x --lifetime 0 abc", 2, "--lifetime");
+    expect_error("plan approve --yes --key x --lifetime 8d abc", 2, "between 1 second and 7 days");
     expect_error("plan reject --rollback --yes --key x abc", 2,
                  "--rollback and --ticket belong to approve");
 }
@@ -143,24 +144,25 @@ static void test_migrate(void **unused _unused_)
                 "{\"name\":\"twin\",\"uuid\":\"" UUID_TWO "\"}]}");
     answer_with("POST", "/v1/migrations", 200, "{\"plan\":\"123456789abc\"}");
     expect("migrate --yes --key @olga.key web1 hv7", 0, "123456789abc\n",
-           "the plan waits for an approval; try: skein plan show 123456789abc\n");
+           "the plan is waiting for approval; try: skein plan show 123456789abc\n");
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "type"), "migrate");
     assert_string_equal(text_at(command, "uuid"), UUID_WEB);
     assert_string_equal(text_at(command, "to"), "hv7");
     expect_error("migrate --key @nobody.key web1 hv7", 1, "nobody.key: there is no such file");
-    expect_error("migrate --key @olga.pem web1 hv7", 1, "--cert names it");
+    expect_error("migrate --key @olga.pem web1 hv7", 1, "specify the certificate with --cert");
     expect_error("migrate --key @olga.key --passphrase-file @none web1 hv7", 1,
                  "NOT_FOUND: --passphrase-file: ");
     expect_error("migrate --key @olga.key web9 hv7", 1, "NOT_FOUND: there is no VM \"web9\"");
-    expect_error("migrate --key @olga.key twin hv7", 1, "2 VMs are called twin");
+    expect_error("migrate --key @olga.key twin hv7", 1, "2 VMs are named twin");
     assert_int_equal(skein("migrate --key @olga.key " UUID_TWO " hv7"), 0);
     expect_error("migrate --key @olga.key web1", 2, "which host");
     assert_int_equal(skein("migrate --key @olga.key --deadline 5m web1 hv7"), 0);
     _cleanup_json_ json_t *timed = posted_command("olga");
     assert_int_equal(number_at(timed, "parameters.deadline_s"), 300);
     expect_error("migrate --key @olga.key --deadline soon web1 hv7", 2, "90s, 30m, 2h or 7d");
-    expect_error("migrate --key @olga.key --deadline 8d web1 hv7", 2, "from 1 second to 7 days");
+    expect_error("migrate --key @olga.key --deadline 8d web1 hv7", 2,
+                 "between 1 second and 7 days");
     expect_error("migrate --key @olga.key --deadline 5m --storage vda=fast web1", 2, "--storage");
     answer_with("POST", "/v1/migrations", 409,
                 "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"no plan: hv7 lacks 2 GiB\"}}");

@@ -60,7 +60,7 @@ static void the_page_has_pictures_and_names_stay_text(void **state _unused_)
     fclose(f);
     assert_non_null(strstr(page, "<rect class=\"best\""));
     assert_non_null(strstr(page, "parallel=4 (failed)"));
-    assert_non_null(strstr(page, "&lt;b&gt; is NOT at home"));
+    assert_non_null(strstr(page, "&lt;b&gt; is NOT back on"));
     assert_null(strstr(page, "<b>"));
 }
 

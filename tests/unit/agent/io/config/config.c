@@ -79,38 +79,38 @@ static void mistakes_are_named(void **state)
         {"hypervizor = \"x\";", ":4: hypervizor: unknown key; did you mean \"hypervisor\"?"},
         {"limits = { totl = 3; };", ":4: limits.totl: unknown key; did you mean \"total\"?"},
         {"limit = { total = 3; };", "limit: unknown key; did you mean \"limits\"?"},
-        {"limits = { total = \"3\"; };", "total: a number is wanted"},
+        {"limits = { total = \"3\"; };", "total: must be a number"},
         {"limits = { total = 0; };", "0 is not between 1 and"},
         {"limits = { min_gain = 101; };", "101 is not between 0 and 100"},
         {"manager = { kind = \"ovirt\"; };", "\"ovirt\" has no driver; there are \"nova\""},
         {"manager = { holders = [ \"hv1\" ]; };", "manager.kind is missing"},
         {"hypervisor = \"kubevirt:/sys/fs/cgroup\";", "manager.kind is missing"},
-        {"manager = { kind = \"nova\"; hosts = [ \"hv1\" ]; };", "is not like"},
-        {"manager = { kind = \"nova\"; }; firewall = \"nft\";", "stop the migrations of OpenStack"},
-        {"state_dir = 7;", "state_dir: a string is wanted"},
+        {"manager = { kind = \"nova\"; hosts = [ \"hv1\" ]; };", "must have the form"},
+        {"manager = { kind = \"nova\"; }; firewall = \"nft\";",
+         "block the migrations of OpenStack"},
+        {"state_dir = 7;", "state_dir: must be a string"},
         {"log = { level = \"inof\"; };", "did you mean \"info\"?"},
-        {"sensors = { source = \"ipmi\"; };", "none of its values"},
+        {"sensors = { source = \"ipmi\"; };", "not a valid value"},
         {"power = { driver = \"comand\"; };", "did you mean \"command\"?"},
         {"power = { driver = \"command\"; command = \"power\"; };", "path of a program"},
         {"power = { driver = \"suspend\"; command = \"sleep\"; };", "path of a program"},
         {"power = { mac = \"52:54\"; };", "power.mac: \"52:54\" is no hardware address"},
-        {"power = { broadcast = \"all\"; };", "no IPv4 address"},
-        {"power = { standby = \"no\"; };", "power.standby: \"no\" is none of its values"},
+        {"power = { broadcast = \"all\"; };", "not an IPv4 address"},
+        {"power = { standby = \"no\"; };", "power.standby: \"no\" is not a valid value"},
         {"migration = { address = ", "syntax error"},
-        {"tags = { a = 1; };", "tags.a: a string is wanted"},
+        {"tags = { a = 1; };", "tags.a: must be a string"},
         {"policies = { parms = { }; };", "policies.parms: unknown key; did you mean \"params\"?"},
-        {"policies = { params = 3; };", "policies.params: groups are wanted"},
-        {"policies = { params = { balance = 3; }; };",
-         "policies.params.balance: a group is wanted"},
+        {"policies = { params = 3; };", "policies.params: must have one group per policy"},
+        {"policies = { params = { balance = 3; }; };", "policies.params.balance: must be a group"},
         {"policies = { active = [ \"balance\" ]; params = { balance = { a = [ 1 ]; }; }; };",
-         "policies.params.balance.a: a number, a string or a boolean is wanted"},
+         "policies.params.balance.a: must be a number, a string or a boolean"},
         {"policies = { active = [ \"balance\" ]; params = { balence = { a = 1; }; }; };",
-         "policies.params: \"balence\" is none of its values; did you mean \"balance\"?"},
+         "policies.params: \"balence\" is not a valid value; did you mean \"balance\"?"},
         {"policies = { agreement = 0; };", "0 is not between 1 and 100"},
-        {"firewall = \"iptables\";", "none of its values"},
+        {"firewall = \"iptables\";", "not a valid value"},
         {"firewall = \"nft\"; migration = { ports = \"49152:49215\"; };", "migration.ports"},
-        {"firewall = \"nft\"; migration = { address = \"hv1-mig\"; };", "is no address"},
-        {"firewall = \"nft\"; hypervisor = \"sim:/tmp/x\";", "simulated hosts have none"},
+        {"firewall = \"nft\"; migration = { address = \"hv1-mig\"; };", "must be an IP address"},
+        {"firewall = \"nft\"; hypervisor = \"sim:/tmp/x\";", "unless the hypervisor is libvirt"},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -132,7 +132,7 @@ static void the_mesh_has_an_address(void **state _unused_)
             xasprintf("cluster = \"dc1\"; host = \"hv1\"; mesh = { listen = \"%s\"; };\n"
                       "raft = { voters = [ \"hv1\" ]; };\n",
                       any[i]);
-        assert_err(load(text, "", &c, &err), &err, ERR_INVALID, "by which they reach this host");
+        assert_err(load(text, "", &c, &err), &err, ERR_INVALID, "is a wildcard address");
     }
 }
 
@@ -172,15 +172,15 @@ static void whole_files_are_checked(void **state)
     assert_err(load("cluster=\"a\";host=\"b\";mesh={listen=\"1.2.3.4:5\";};"
                     "raft={voters=[\"a\",\"b\"];};",
                     "", &c, &err),
-               &err, ERR_INVALID, "1, 3, 5 or 7 are wanted, not 2");
+               &err, ERR_INVALID, "1, 3, 5 or 7 hosts, not 2");
     assert_err(load("cluster=\"a\";host=\"b\";mesh={listen=\"1.2.3.4:5\";};"
                     "raft={voters=[\"b\"];wanted=3;replace_after_s=0;};",
                     "", &c, &err),
-               &err, ERR_INVALID, "raft.wanted is for voters that are replaced");
+               &err, ERR_INVALID, "raft.wanted requires raft.replace_after_s");
     assert_err(load("cluster=\"a\";host=\"b\";mesh={listen=\"1.2.3.4:5\";};"
                     "raft={voters=[\"b\"];wanted=4;replace_after_s=600;};",
                     "", &c, &err),
-               &err, ERR_INVALID, "raft.wanted: 1, 3, 5 or 7");
+               &err, ERR_INVALID, "raft.wanted: must be 1, 3, 5 or 7");
     assert_err(config_load("/nonexistent/agent.conf", &c, &err), &err, ERR_NOT_FOUND,
                "/nonexistent/agent.conf");
     assert_ok(load("\xEF\xBB\xBF"
