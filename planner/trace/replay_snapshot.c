@@ -87,6 +87,8 @@ static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
     if (vm->last_move != QUANTITY_UNKNOWN) {
         bool today = r->now - vm->last_move < 86400000;
         json_object_set_new(vm->doc, "last_move", time_of(vm->last_move));
+        json_object_set_new(vm->doc, "previous_host",
+                            vm->left >= 0 ? json_string(r->hosts[vm->left].name) : json_null());
         json_object_set_new(vm->doc, "moves_24h", json_integer(today ? vm->moves_24h : 0));
     }
 }

@@ -209,6 +209,8 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     put_blockers(o, vm, state, now);
     uint64_t last = vm->has_last_move_ms ? vm->last_move_ms : 0;
     put_time(o, "last_move", true, moved != NULL ? MAX(last, moved->last_ms) : last);
+    if (moved != NULL && strcmp(moved->move->to, host->name) == 0)
+        put_text(o, "previous_host", moved->move->from);
     put_number(o, "moves_24h", true, moved != NULL ? moved->within_day : 0);
     put_hold(o, vm, moved, state, now);
     put_fallback(o, host->name, vm, state);

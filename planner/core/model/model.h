@@ -209,6 +209,7 @@ struct model_vm {
     int64_t max_downtime_ms;
     enum tri postcopy_allowed;
     msec last_move, hold_until; /* wall clock */
+    const char *previous_host;  /* the name of the host that it left at last_move, or NULL */
     const char *drain_fallback; /* its host's drain says that of it alone; or NULL */
     int64_t moves_24h;
     int64_t moved_ms, moved_mib, moved_downtime_ms; /* its newest moves: means, and the longest */

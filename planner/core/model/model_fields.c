@@ -527,6 +527,7 @@ static const struct field vm_fields[] = {
     {"max_downtime_ms", FIELD_FLOOR, VM(max_downtime_ms), NULL},
     {"postcopy_allowed", FIELD_BOOL, VM(postcopy_allowed), NULL},
     {"last_move", FIELD_TIME, VM(last_move), NULL},
+    {"previous_host", FIELD_STRING, VM(previous_host), NULL},
     {"moves_24h", FIELD_FLOOR, VM(moves_24h), NULL},
     {"moved_ms", FIELD_FLOOR, VM(moved_ms), NULL},
     {"moved_mib", FIELD_FLOOR, VM(moved_mib), NULL},

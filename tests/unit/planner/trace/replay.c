@@ -161,6 +161,7 @@ static void the_snapshot_says_what_has_happened(void **state)
     assert_int_equal(m->vms[a].host, h2);
     assert_int_equal(m->vms[a].last_move, t->at[0] + 60000);
     assert_int_equal(m->vms[a].moves_24h, 1);
+    assert_string_equal(m->vms[a].previous_host, "h1");
     assert_int_equal(m->hosts[h1].used_cores, 1000);
     assert_int_equal(m->hosts[h1].watts, 125000);
     assert_true(m->hosts[h1].cpu_celsius < 50000 && m->hosts[h1].cpu_celsius > 45000);

@@ -269,6 +269,7 @@ static void time_and_moves_show(void **state)
     assert_string_equal(json_string_value(json_object_get(vm, "host")), "hv3");
     assert_int_equal(json_integer_value(json_object_get(vm, "moves_24h")), 1);
     assert_non_null(json_object_get(vm, "last_move"));
+    assert_string_equal(json_string_value(json_object_get(vm, "previous_host")), "hv1");
     assert_int_equal(json_array_size(json_object_get(o, "in_flight")), 0);
     const json_t *move = json_array_get(moves_in(o), 0);
     assert_non_null(json_object_get(move, "at"));
