@@ -69,7 +69,7 @@ static void dump_milli(int64_t m, struct buf *out)
 static int dump_real(double v, struct buf *out, struct err *err)
 {
     if (!isfinite(v) || fabs(v) > CANON_NUMBER_MAX)
-        return err_set(err, ERR_INVALID, "a number is too large for a canonical document");
+        return err_set(err, ERR_INVALID, "a number is out of range for canonical JSON");
     dump_milli(llround(v * 1000), out);
     return 0;
 }
@@ -195,7 +195,7 @@ static int dump_value(const json_t *v, struct buf *out, struct err *err)
         buf_adds(out, "null");
         return 0;
     }
-    return err_set(err, ERR_INTERNAL, "JSON value of no known type");
+    return err_set(err, ERR_INTERNAL, "a JSON value has an unknown type");
 }
 
 int canon_dump(const json_t *doc, char **ret, size_t *ret_len, struct err *err)

@@ -30,7 +30,8 @@ int frame_peek(const uint8_t *bytes, size_t len, size_t max, size_t *ret_len, st
     for (unsigned i = 0; i < FRAME_HEADER; i++)
         size = size << 8 | bytes[i];
     if (size > max)
-        return err_set(err, ERR_LIMIT, "a message of %zu bytes; %zu are allowed", size, max);
+        return err_set(err, ERR_LIMIT, "message of %zu bytes exceeds the limit of %zu bytes", size,
+                       max);
     *ret_len = size;
     return len - FRAME_HEADER >= size;
 }
@@ -39,12 +40,12 @@ int frame_connect(const char *path, struct err *err)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (strlen(path) >= sizeof address.sun_path)
-        return err_set(err, ERR_INVALID, "%s: longer than the %zu bytes of a socket's name", path,
-                       sizeof address.sun_path - 1);
+        return err_set(err, ERR_INVALID, "%s: socket path is longer than the limit of %zu bytes",
+                       path, sizeof address.sun_path - 1);
     strcpy(address.sun_path, path);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return err_set(err, ERR_IO, "no socket: %m");
+        return err_set(err, ERR_IO, "cannot create a socket: %m");
     if (connect(fd, (const struct sockaddr *)&address, sizeof address) < 0) {
         int rc = err_set(err, ERR_UNAVAILABLE, "%s: %m", path);
         close(fd);
@@ -62,7 +63,7 @@ int frame_send(int fd, const ProtobufCMessage *message, struct err *err)
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return err_set(err, ERR_UNAVAILABLE, "the other end is gone: %m");
+            return err_set(err, ERR_UNAVAILABLE, "the peer closed the connection: %m");
         done += (size_t)n;
     }
     return 0;
@@ -84,7 +85,7 @@ static int wait_readable(int fd, msec end, struct err *err)
         if (n > 0)
             return 0;
         if (n == 0)
-            return err_set(err, ERR_TIMEOUT, "no answer");
+            return err_set(err, ERR_TIMEOUT, "timed out waiting for a reply");
         if (errno != EINTR)
             return err_set(err, ERR_IO, "poll: %m");
     }
@@ -98,9 +99,9 @@ static int receive(int fd, uint8_t *bytes, size_t len, msec end, struct err *err
             return rc;
         ssize_t n = recv(fd, bytes + done, len - done, 0);
         if (n == 0)
-            return err_set(err, ERR_UNAVAILABLE, "the other end is gone");
+            return err_set(err, ERR_UNAVAILABLE, "the peer closed the connection");
         if (n < 0 && errno != EINTR)
-            return err_set(err, ERR_UNAVAILABLE, "the other end is gone: %m");
+            return err_set(err, ERR_UNAVAILABLE, "the peer closed the connection: %m");
         done += n > 0 ? (size_t)n : 0;
     }
     return 0;

@@ -29,7 +29,8 @@ int merkle_append(struct merkle_tree *tree, const uint8_t leaf[HASH_SIZE], merkl
     uint8_t hash[HASH_SIZE];
     unsigned level = 0;
     if (tree->size >= MERKLE_SIZE_MAX)
-        return err_set(err, ERR_LIMIT, "a tree of %llu leaves grows no more",
+        return err_set(err, ERR_LIMIT,
+                       "cannot append: the Merkle tree has reached its maximum size of %llu leaves",
                        (unsigned long long)tree->size);
     memcpy(hash, leaf, HASH_SIZE);
     for (; (tree->size >> level & 1) != 0; level++) {
@@ -128,7 +129,8 @@ int merkle_inclusion(merkle_get *get, void *arg, uint64_t index, uint64_t size,
     struct source src = {get, arg};
     ret->n = 0;
     if (index >= size || size > MERKLE_SIZE_MAX)
-        return err_set(err, ERR_INVALID, "record %llu is not among the first %llu",
+        return err_set(err, ERR_INVALID,
+                       "record %llu is not among the first %llu records of the log",
                        (unsigned long long)index + 1, (unsigned long long)size);
     return path(&src, index, 0, size, ret, err);
 }
@@ -154,7 +156,8 @@ int merkle_consistency(merkle_get *get, void *arg, uint64_t old, uint64_t size,
     struct source src = {get, arg};
     ret->n = 0;
     if (old < 1 || old > size || size > MERKLE_SIZE_MAX)
-        return err_set(err, ERR_INVALID, "a log of %llu records does not go on from %llu",
+        return err_set(err, ERR_INVALID,
+                       "a log of %llu records cannot be a continuation of a log of %llu records",
                        (unsigned long long)size, (unsigned long long)old);
     return subproof(&src, old, 0, size, true, ret, err);
 }

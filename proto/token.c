@@ -20,13 +20,14 @@ int token_parse(const char *text, struct token *ret, struct err *err)
 {
     struct token t = {0};
     if (strncmp(text, BEGINNING, strlen(BEGINNING)) != 0)
-        return err_set(err, ERR_INVALID, "that is no token: it would begin with " BEGINNING);
+        return err_set(err, ERR_INVALID, "invalid join token: a token begins with " BEGINNING);
     int end = 0;
     if (sscanf(text + strlen(BEGINNING), "%64[a-z0-9._-]:%64[0-9a-f]:%64[0-9a-f]:%64[0-9a-f]%n",
                t.cluster, t.machines, t.people, t.secret, &end) != 4 ||
         text[strlen(BEGINNING) + (size_t)end] != '\0' || !is_digest(t.machines) ||
         !is_digest(t.people) || !is_digest(t.secret))
-        return err_set(err, ERR_INVALID, "the token is not whole: copy all of it");
+        return err_set(err, ERR_INVALID,
+                       "the join token is incomplete or damaged; copy the whole token again");
     *ret = t;
     return 0;
 }

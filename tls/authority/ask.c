@@ -57,7 +57,7 @@ static bool once_more(const struct caller *c, int code, struct err *err)
     if (code == GNUTLS_E_INTERRUPTED || (code != GNUTLS_E_AGAIN && !gnutls_error_is_fatal(code)))
         return true;
     if (code != GNUTLS_E_AGAIN) {
-        tls_error(err, code, "TLS with %s", c->ask->address);
+        tls_error(err, code, "TLS connection to %s failed", c->ask->address);
         return false;
     }
     if (gnutls_record_get_direction(c->session) != 0)
@@ -66,7 +66,7 @@ static bool once_more(const struct caller *c, int code, struct err *err)
     int rc = left > 0 ? poll(&p, 1, (int)left) : 0;
     if (rc > 0 || (rc < 0 && errno == EINTR))
         return true;
-    err_set(err, ERR_TIMEOUT, "%s takes too long", c->ask->address);
+    err_set(err, ERR_TIMEOUT, "timed out waiting for %s", c->ask->address);
     return false;
 }
 
@@ -105,7 +105,8 @@ static int open_connection(struct caller *c, struct err *err)
     const char *colon = strrchr(c->ask->address, ':');
     struct addrinfo *info = NULL;
     if (colon == NULL || colon == c->ask->address || colon[1] == '\0')
-        return err_set(err, ERR_INVALID, "\"%.100s\" is not HOST:PORT", c->ask->address);
+        return err_set(err, ERR_INVALID, "invalid address \"%.100s\": expected HOST:PORT",
+                       c->ask->address);
     bool bracketed = c->ask->address[0] == '[' && colon[-1] == ']';
     c->host = xasprintf("%.*s", (int)(colon - c->ask->address) - 2 * bracketed,
                         c->ask->address + bracketed);
@@ -118,7 +119,7 @@ static int open_connection(struct caller *c, struct err *err)
     freeaddrinfo(info);
     if (rc < 0)
         return err_set(err, rc == -ETIMEDOUT ? ERR_TIMEOUT : ERR_UNAVAILABLE,
-                       "nobody answers at %s: %s", c->ask->address, strerror(-rc));
+                       "cannot connect to %s: %s", c->ask->address, strerror(-rc));
     c->fd = rc;
     return 0;
 }
@@ -162,8 +163,8 @@ static int anchor_of(const struct caller *c, const struct chain *chain, struct a
         return anchor_new(pem, NULL, ret, err);
     }
     return err_set(err, ERR_UNAUTHENTICATED,
-                   "%s is not under the root that the token names: do not go on, it may be "
-                   "somebody else",
+                   "the certificate of %s is not signed by the root CA that the token names; do "
+                   "not continue, because this host may be an impostor",
                    c->ask->address);
 }
 
@@ -190,8 +191,8 @@ static int judge(const struct caller *c, struct err *err)
         return err_wrap(err, "%s", c->ask->address);
     if (!gnutls_x509_crt_check_hostname(chain.crts[0], c->host))
         return err_set(err, ERR_UNAUTHENTICATED,
-                       "the certificate of %s does not name %s; name the host as its certificate "
-                       "does",
+                       "the certificate of %s is not valid for the name %s; connect with a name or "
+                       "address that the certificate lists",
                        subject.name, c->host);
     return 0;
 }
@@ -225,10 +226,10 @@ static int receive_all(struct caller *c, size_t max, struct buf *to, struct err 
         if (n < 0)
             continue;
         if (now_mono() > c->deadline)
-            return err_set(err, ERR_TIMEOUT, "%s takes too long", c->ask->address);
+            return err_set(err, ERR_TIMEOUT, "timed out waiting for %s", c->ask->address);
         if (to->len + (size_t)n > max)
-            return err_set(err, ERR_LIMIT, "%s answers more than %zu KiB", c->ask->address,
-                           max >> 10);
+            return err_set(err, ERR_LIMIT, "the response from %s is larger than %zu KiB",
+                           c->ask->address, max >> 10);
         buf_add(to, piece, (size_t)n);
     }
 }
@@ -240,7 +241,7 @@ static int error_of(const struct caller *c, unsigned status, const char *body, s
     const char *code = json_string_value(json_object_get(error, "code"));
     const char *message = json_string_value(json_object_get(error, "message"));
     if (code == NULL || message == NULL)
-        return err_set(err, ERR_UNAVAILABLE, "%s answers with status %u", c->ask->address, status);
+        return err_set(err, ERR_UNAVAILABLE, "%s returned HTTP status %u", c->ask->address, status);
     enum err_code known = err_from_name(code);
     return err_set(err, known != ERR_OK ? known : ERR_UNKNOWN, "%s", message);
 }
@@ -260,12 +261,12 @@ static int take_answer(const struct caller *c, struct buf *answer, char **ret, s
     answer->len--;
     char *end = strstr(answer->data, "\r\n\r\n");
     if (end == NULL || sscanf(answer->data, "HTTP/1.%*1[01] %3u", &status) != 1)
-        return err_set(err, ERR_UNAVAILABLE, "%s does not speak HTTP", c->ask->address);
+        return err_set(err, ERR_UNAVAILABLE, "the response from %s is not HTTP", c->ask->address);
     end[2] = '\0';
     const char *body = end + 4;
     size_t len = answer->len - (size_t)(body - answer->data);
     if (!is_whole(answer->data, len))
-        return err_set(err, ERR_UNAVAILABLE, "the answer of %s is cut off", c->ask->address);
+        return err_set(err, ERR_UNAVAILABLE, "the response from %s is truncated", c->ask->address);
     if (status != 200)
         return error_of(c, status, body, err);
     *ret = xmemdup(body, len + 1);

@@ -145,7 +145,7 @@ static int check_unused(const char *directory, struct err *err)
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, names[i]);
         if (file_exists(path))
-            return err_set(err, ERR_EXISTS, "%s exists: nothing was changed", path);
+            return err_set(err, ERR_EXISTS, "%s already exists; nothing was changed", path);
     }
     return 0;
 }
@@ -156,7 +156,7 @@ static int check_custody(const struct authority_custody *roots, struct err *err)
     for (size_t i = 0; roots->directory != NULL && i < ARRAY_SIZE(names); i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", roots->directory, names[i]);
         if (file_exists(path))
-            return err_set(err, ERR_EXISTS, "%s exists: nothing was changed", path);
+            return err_set(err, ERR_EXISTS, "%s already exists; nothing was changed", path);
     }
     return roots->directory != NULL ? file_make_directory(roots->directory, 0700, err) : 0;
 }
@@ -243,7 +243,8 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
     _cleanup_(freep) char *cluster = xasprintf("%s/cluster.json", directory);
     int rc;
     if (!file_exists(cluster))
-        return err_set(err, ERR_NOT_FOUND, "%s: not a directory made by \"skein init\"", directory);
+        return err_set(err, ERR_NOT_FOUND,
+                       "%s is not an identity directory created by \"skein init\"", directory);
     if ((rc = cluster_load(cluster, &a.cluster, err)) < 0 || (rc = load_roots(&a, keys, err)) < 0 ||
         (rc = load_lists(&a, now, err)) < 0 ||
         (rc = get(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
@@ -344,7 +345,7 @@ static int make_person(const struct authority *a, const struct person_request *r
     gnutls_datum_t pem = datum_text(request->public_key);
     int rc = gnutls_pubkey_init(&key);
     if (rc < 0 || (rc = gnutls_pubkey_import(key, &pem, GNUTLS_X509_FMT_PEM)) < 0)
-        return tls_error(err, rc, "public key of %s", request->name);
+        return tls_error(err, rc, "cannot read the public key of %s", request->name);
     return pki_certify(&a->people, &a->cluster, &wanted, key, now, &ret->crt, err);
 }
 
@@ -436,7 +437,7 @@ static int read_issued(const struct authority *a, gnutls_x509_crt_t crt, struct 
     ret->not_after = (msec)gnutls_x509_crt_get_expiration_time(crt) * 1000;
     int rc = gnutls_x509_crt_get_subject_alt_name(crt, 0, ret->name, &len, NULL);
     if (rc < 0 || len >= sizeof ret->name)
-        return err_set(err, ERR_INVALID, "an issuer without a host's name");
+        return err_set(err, ERR_INVALID, "the issuer's certificate has no valid host name");
     ret->name[len] = '\0';
     return spki_digest(crt, ret->key, err);
 }
@@ -556,10 +557,10 @@ static int find_revoked(const struct authority *a, const char *which, gnutls_x50
         which[0] != '\0')
         return crt_load(path, ret, err);
     if (!file_exists(which))
-        return err_set(err, ERR_INVALID,
-                       "\"%.60s\" is not a serial number (see \"cert list\"), nor a "
-                       "certificate's file",
-                       which);
+        return err_set(
+            err, ERR_INVALID,
+            "\"%.60s\" is neither a serial number (see \"skein cert list\") nor a certificate file",
+            which);
     return crt_load(which, ret, err);
 }
 
@@ -571,7 +572,7 @@ int authority_revoke(struct authority *a, const char *which, msec now, struct er
     if ((rc = find_revoked(a, which, &crt, err)) < 0 || (rc = read_issued(a, crt, &s, err)) < 0)
         return rc;
     if (authority_has_revoked(a, crt))
-        return err_set(err, ERR_EXISTS, "%s is revoked already", which);
+        return err_set(err, ERR_EXISTS, "%s is already revoked", which);
     return write_crl(a->directory, &a->machines, &a->people, a->crl, crt, s.use == USE_PERSON, now,
                      err);
 }

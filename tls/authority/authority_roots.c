@@ -96,8 +96,8 @@ int authority_load_root(const char *directory, enum pki_root_kind kind, const st
         return file_exists(key) || !file_exists(document)
                    ? rc
                    : err_set(err, ERR_NOT_FOUND,
-                             "%s is not there: where the roots' keys are kept elsewhere, put them "
-                             "back for this",
+                             "%s is missing; if the root CA keys are stored elsewhere, copy them "
+                             "back to run this command",
                              key);
     if (rc == -ERR_NOT_FOUND)
         return 0;
@@ -174,7 +174,8 @@ static int put(const struct authority *a, const char *kind, const char *end, con
 {
     _cleanup_(freep) char *path = path_of(a->directory, kind, end);
     if (strlen(text) >= DOCUMENT_MAX)
-        return err_set(err, ERR_LIMIT, "%s: larger than %d KiB", path, DOCUMENT_MAX >> 10);
+        return err_set(err, ERR_LIMIT, "%s: larger than the limit of %d KiB", path,
+                       DOCUMENT_MAX >> 10);
     return file_write(path, text, strlen(text), mode, FILE_ANY_GROUP, err);
 }
 
@@ -186,9 +187,9 @@ static int passphrase_for(const struct authority *a, const char *kind, char **re
     if (rc < 0 || strstr(text, "BEGIN ENCRYPTED PRIVATE KEY") == NULL)
         return rc;
     *ret = a->keys.ask != NULL ? a->keys.ask(a->keys.user, path) : NULL;
-    return *ret != NULL
-               ? 0
-               : err_set(err, ERR_UNAUTHENTICATED, "%s: the next key wants its passphrase", path);
+    return *ret != NULL ? 0
+                        : err_set(err, ERR_UNAUTHENTICATED,
+                                  "%s: a passphrase is required for the new root CA key", path);
 }
 
 static int put_key(const struct authority *a, const char *kind, const struct pki_root *root,
@@ -238,7 +239,9 @@ int authority_replace_roots(struct authority *a, const struct admin_request *by,
     _cleanup_(freep) char *machines = NULL, *people = NULL;
     int rc;
     if (a->overlap)
-        return err_set(err, ERR_EXISTS, "%s: the roots before these are not retired yet",
+        return err_set(err, ERR_EXISTS,
+                       "%s: the previous root CAs have not been retired yet; run skein cert "
+                       "rotate-root --retire first",
                        a->directory);
     if ((rc = authority_roster_free(a, err)) < 0 ||
         (rc = make_next(a, ROOT_MACHINES, now, &machines, err)) < 0 ||
@@ -279,7 +282,7 @@ static int look_at_person(void *arg, gnutls_x509_crt_t crt, struct err *err)
                                                        USE_PERSON, p->now, &unused, &why) == 0;
     if (person->key == NULL && ((rc = gnutls_pubkey_init(&person->key)) < 0 ||
                                 (rc = gnutls_pubkey_import_x509(person->key, crt, 0)) < 0))
-        return tls_error(err, rc, "key of %s", who->name);
+        return tls_error(err, rc, "cannot read the key of %s", who->name);
     return 0;
 }
 
@@ -342,7 +345,7 @@ int authority_retire_roots(struct authority *a, const struct admin_request *by, 
 {
     int rc;
     if (!a->overlap)
-        return err_set(err, ERR_NOT_FOUND, "%s: no roots but the present ones are believed",
+        return err_set(err, ERR_NOT_FOUND, "%s: there are no previous root CAs to retire",
                        a->directory);
     _cleanup_(freep) char *machines = pki_crt_pem(a->machines.crt),
                           *people = pki_crt_pem(a->people.crt);

@@ -30,12 +30,12 @@ static int choose_admin(const struct authority *a, const char *wanted, const cha
             continue;
         if (found != NULL)
             return err_set(err, ERR_CONFLICT,
-                           "%s/people holds several admins' keys: choose one with --admin",
+                           "%s/people contains the keys of several admins; choose one with --admin",
                            a->directory);
         found = p->name;
     }
     if (found == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s/people holds no key of %s%s", a->directory,
+        return err_set(err, ERR_NOT_FOUND, "%s/people contains no key for %s%s", a->directory,
                        wanted != NULL ? "the admin " : "an admin", wanted != NULL ? wanted : "");
     *ret = found;
     return 0;
@@ -61,8 +61,10 @@ int authority_roster_free(const struct authority *a, struct err *err)
     _cleanup_(freep) char *path = next_path(a);
     if (!file_exists(path))
         return 0;
-    return err_set(err, ERR_CONFLICT, "%s waits for signatures: skein roster sign, or remove it",
-                   path);
+    return err_set(
+        err, ERR_CONFLICT,
+        "%s is still waiting for signatures; sign it with skein roster sign, or remove the file",
+        path);
 }
 
 static int set_passkey(struct roster *next, const json_t *doc, struct err *err)
@@ -135,7 +137,7 @@ static int check_admin(const struct roster *roster, const struct identity *id, s
 {
     const struct roster_person *p = roster_by_key(roster, identity_key(id));
     if (p == NULL || (p->roles & ROLE_ADMIN) == 0)
-        return err_set(err, ERR_DENIED, "%s is no admin of this roster",
+        return err_set(err, ERR_DENIED, "%s is not an admin in this roster",
                        p != NULL ? p->name : "the key's owner");
     return 0;
 }
@@ -175,8 +177,7 @@ int authority_roster_sign(struct authority *a, const struct admin_request *by, m
     _cleanup_(freep) char *path = next_path(a), *text = NULL, *both = NULL;
     int rc;
     if (!file_exists(path))
-        return err_set(err, ERR_NOT_FOUND, "%s: there is no roster that waits for signatures",
-                       path);
+        return err_set(err, ERR_NOT_FOUND, "%s: no roster is waiting for signatures", path);
     if ((rc = file_read(path, ROSTER_MAX, &text, NULL, err)) < 0 ||
         (rc = authority_open_admin(a, by, &admin, err)) < 0 ||
         (rc = check_signer(a, text, admin, err)) < 0 ||

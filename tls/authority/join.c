@@ -23,12 +23,12 @@ static int make_csr(gnutls_x509_privkey_t key, char **ret, struct err *err)
     gnutls_datum_t out = {0};
     int rc = gnutls_x509_crq_init(&crq);
     if (rc < 0)
-        return tls_error(err, rc, "certificate request");
+        return tls_error(err, rc, "cannot create a certificate request");
     if ((rc = gnutls_x509_crq_set_version(crq, 1)) < 0 ||
         (rc = gnutls_x509_crq_set_key(crq, key)) < 0 ||
         (rc = gnutls_x509_crq_sign2(crq, key, GNUTLS_DIG_SHA256, 0)) < 0 ||
         (rc = gnutls_x509_crq_export2(crq, GNUTLS_X509_FMT_PEM, &out)) < 0)
-        err_set(err, ERR_TLS, "certificate request: %s", gnutls_strerror(rc));
+        err_set(err, ERR_TLS, "cannot create a certificate request: %s", gnutls_strerror(rc));
     else
         *ret = xasprintf("%.*s", (int)out.size, (char *)out.data);
     gnutls_free(out.data);
@@ -67,7 +67,7 @@ int join_request_write(const char *host, const char *secret,
         json_pack("{s:s, s:s, s:s*, s:O, s:o*}", "schema", REQUEST_SCHEMA, "host", host, "secret",
                   secret, "requests", requests, "present", present_json(present));
     if (doc == NULL)
-        return err_set(err, ERR_INVALID, "the host's name is not UTF-8");
+        return err_set(err, ERR_INVALID, "the host name is not valid UTF-8");
     return canon_dump(doc, ret, NULL, err);
 }
 
@@ -99,10 +99,10 @@ static int check_key(gnutls_pubkey_t key, enum identity_use use, struct err *err
         if (algorithm != GNUTLS_PK_ECDSA ||
             gnutls_pubkey_export_ecc_raw2(key, &curve, NULL, NULL, 0) < 0 ||
             curve != GNUTLS_ECC_CURVE_SECP256R1)
-            return err_set(err, ERR_INVALID, "wants an ECDSA key on P-256");
+            return err_set(err, ERR_INVALID, "expected an ECDSA key on the P-256 curve");
     } else if (algorithm != GNUTLS_PK_RSA || bits < RSA_MIN || bits > RSA_MAX ||
                !has_small_exponent(key)) {
-        return err_set(err, ERR_INVALID, "wants an RSA key of %d to %d bits", RSA_MIN, RSA_MAX);
+        return err_set(err, ERR_INVALID, "expected an RSA key of %d to %d bits", RSA_MIN, RSA_MAX);
     }
     return 0;
 }
@@ -118,7 +118,7 @@ static int read_key(gnutls_x509_crq_t crq, enum identity_use use, gnutls_pubkey_
     if ((rc = check_key(key, use, err)) < 0)
         return rc;
     if (gnutls_x509_crq_verify(crq, 0) < 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "its key did not sign it");
+        return err_set(err, ERR_UNAUTHENTICATED, "the request is not signed by its own key");
     *ret = TAKE_PTR(key);
     return 0;
 }
@@ -129,7 +129,7 @@ static int read_csr(const char *pem, enum identity_use use, gnutls_pubkey_t *ret
     gnutls_datum_t in = datum_text(pem);
     int rc = gnutls_x509_crq_init(&crq);
     if (rc < 0)
-        return tls_error(err, rc, "certificate request");
+        return tls_error(err, rc, "cannot read the certificate request");
     rc = gnutls_x509_crq_import(crq, &in, GNUTLS_X509_FMT_PEM);
     rc = rc < 0 ? err_set(err, ERR_INVALID, "%s", gnutls_strerror(rc))
                 : read_key(crq, use, ret, err);
@@ -145,12 +145,13 @@ static int read_requests(const json_t *requests, struct join_request *r, struct 
         if (pem == NULL)
             continue;
         if (read_csr(pem, use, &r->keys[use], err) < 0)
-            return err_wrap(err, "request for %s", use_name(use));
+            return err_wrap(err, "certificate request for %s", use_name(use));
         n++;
     }
     if (!json_is_object(requests) || json_object_size(requests) != n ||
         join_request_role(r) == NULL)
-        return err_set(err, ERR_INVALID, "requests: wants agent, or agent, libvirt and qemu");
+        return err_set(err, ERR_INVALID,
+                       "requests: expected either agent alone, or agent, libvirt and qemu");
     return 0;
 }
 
@@ -165,7 +166,7 @@ static int read_present(const json_t *present, struct join_request *r, struct er
         n++;
     }
     if (present != NULL && (!json_is_object(present) || json_object_size(present) != n))
-        return err_set(err, ERR_INVALID, "present: wants agent, libvirt and qemu, as texts");
+        return err_set(err, ERR_INVALID, "present: expected the strings agent, libvirt and qemu");
     return 0;
 }
 
@@ -182,7 +183,8 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
     json_t *requests, *present = NULL;
     uint8_t hash[HASH_SIZE];
     if (len > JOIN_REQUEST_MAX)
-        return err_set(err, ERR_LIMIT, "a request of more than %u bytes", JOIN_REQUEST_MAX);
+        return err_set(err, ERR_LIMIT, "the join request is larger than %u bytes",
+                       JOIN_REQUEST_MAX);
     int rc = canon_parse(bytes, len, "request", &doc, err);
     if (rc < 0)
         return rc;
@@ -190,11 +192,12 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
                     &secret, "requests", &requests, "present", &present) < 0 ||
         strcmp(schema, REQUEST_SCHEMA) != 0)
         return err_set(err, ERR_INVALID,
-                       "wants schema " REQUEST_SCHEMA ", host, secret, requests and present alone");
+                       "expected schema " REQUEST_SCHEMA
+                       " and only the fields host, secret, requests and present");
     if ((rc = name_check("host", host, err)) < 0)
         return rc;
     if (secret != NULL && !is_secret(secret))
-        return err_set(err, ERR_INVALID, "the token's secret is not of 64 hexadecimal digits");
+        return err_set(err, ERR_INVALID, "the token's secret must be 64 hexadecimal digits");
     if ((rc = read_requests(requests, &r, err)) < 0 || (rc = read_present(present, &r, err)) < 0)
         return rc;
     snprintf(r.host, sizeof r.host, "%s", host);
@@ -278,7 +281,7 @@ int join_answer_read(const char *bytes, size_t len, struct join_answer *ret, str
                     &a.crl, "roster", &a.roster, "peers", &peers, "voters", &voters) < 0 ||
         strcmp(schema, ANSWER_SCHEMA) != 0 || !are_addresses(peers) || !are_hosts(voters) ||
         !uuid_is_valid(uuid))
-        return err_set(err, ERR_INVALID, "that is no answer of an issuer");
+        return err_set(err, ERR_INVALID, "the response is not a valid certificate issuer response");
     int rc = name_check("cluster", name, err);
     if (rc < 0)
         return rc;
@@ -307,7 +310,7 @@ static int check_single(const char *pem, const char *what, struct err *err)
     int rc = chain_read(pem, &chain, err);
     if (rc < 0 || chain.n == 1)
         return rc;
-    return err_set(err, ERR_UNAUTHENTICATED, "%s: %u certificates where one is wanted", what,
+    return err_set(err, ERR_UNAUTHENTICATED, "%s: expected one certificate, found %u", what,
                    chain.n);
 }
 
@@ -330,7 +333,9 @@ static int find_root(const struct join_answer *a, const char *document, const ch
             *ret = pki_crt_pem(roots.crts[i]);
             return 0;
         }
-    return rc < 0 ? rc : err_set(err, ERR_UNAUTHENTICATED, "the answer is of another %s", what);
+    return rc < 0 ? rc
+                  : err_set(err, ERR_UNAUTHENTICATED,
+                            "the issuer's response contains an unexpected %s", what);
 }
 
 /* What will stand among the authorities of libvirt and QEMU: the issuer and what shows it. */
@@ -356,7 +361,7 @@ static int check_one(const struct join_answer *a, const struct anchor *anchor,
     uint8_t own[HASH_SIZE];
     char hex[HASH_HEX_SIZE];
     if (a->certificates[use] == NULL)
-        return err_set(err, ERR_INVALID, "it is missing");
+        return err_set(err, ERR_INVALID, "missing from the issuer's response");
     _cleanup_(freep) char *pem = xasprintf("%s%s", a->certificates[use], a->issuer);
     int rc;
     if ((rc = check_single(a->certificates[use], "certificate", err)) < 0 ||
@@ -365,12 +370,12 @@ static int check_one(const struct join_answer *a, const struct anchor *anchor,
                             err)) < 0)
         return rc;
     if (strcmp(subject.name, host) != 0)
-        return err_set(err, ERR_CONFLICT, "it is of host %s", subject.name);
+        return err_set(err, ERR_CONFLICT, "issued for a different host (%s)", subject.name);
     if ((rc = key_digest(key, own)) < 0)
         return tls_error(err, rc, "key");
     hash_hex(own, hex);
     if (strcmp(hex, subject.key) != 0)
-        return err_set(err, ERR_CONFLICT, "it is of another key");
+        return err_set(err, ERR_CONFLICT, "issued for a different key");
     return 0;
 }
 
@@ -382,8 +387,9 @@ int join_answer_check(const struct join_answer *a, const char *root, const char 
     _cleanup_(freep) char *pem = NULL;
     int rc;
     if (strcmp(a->cluster.name, cluster) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "the answer is of cluster %s", a->cluster.name);
-    if ((rc = find_root(a, a->machines, root, "machines' root", &pem, err)) < 0 ||
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the issuer's response is for a different cluster (%s)", a->cluster.name);
+    if ((rc = find_root(a, a->machines, root, "root CA for hosts", &pem, err)) < 0 ||
         (rc = anchor_new(pem, a->crl, &anchor, err)) < 0 ||
         (rc = check_issuer(a, anchor, now, err)) < 0)
         return rc;
@@ -400,7 +406,7 @@ int join_answer_check_people(const struct join_answer *a, const char *root, msec
     _cleanup_(roster_freep) struct roster *roster = NULL;
     _cleanup_(freep) char *pem = NULL;
     int rc;
-    if ((rc = find_root(a, a->people, root, "people's root", &pem, err)) < 0 ||
+    if ((rc = find_root(a, a->people, root, "root CA for users", &pem, err)) < 0 ||
         (rc = anchor_new(pem, a->crl, &anchor, err)) < 0)
         return rc;
     rc = roster_verify(a->roster, strlen(a->roster), anchor, &a->cluster, NULL, now, &roster, err);

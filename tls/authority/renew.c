@@ -74,7 +74,7 @@ static int make_key(const struct renewal *r, struct held *h, enum identity_use u
     int rc = gnutls_x509_privkey_init(&h->keys[use]);
     if (rc == 0)
         rc = gnutls_x509_privkey_import2(h->keys[use], &in, GNUTLS_X509_FMT_PEM, NULL, 0);
-    return rc < 0 ? tls_error(err, rc, "%s: the key of use %s", r->out, use_name(use)) : 0;
+    return rc < 0 ? tls_error(err, rc, "%s: cannot create the %s key", r->out, use_name(use)) : 0;
 }
 
 /* libvirt's and QEMU's go together; the agent's is always there. */

@@ -89,7 +89,7 @@ static int add_roots(struct anchor *anchor, const char *pem, struct chain *ret_b
     rc = gnutls_x509_trust_list_add_cas(anchor->list, ret_borrowed->crts, ret_borrowed->n, 0);
     if (rc < (int)ret_borrowed->n) {
         chain_done(ret_borrowed);
-        return tls_error(err, rc, "root certificate");
+        return tls_error(err, rc, "cannot load the root CA certificate");
     }
     return 0;
 }
@@ -122,14 +122,15 @@ static int add_crl(struct anchor *anchor, gnutls_x509_crl_t crl, gnutls_x509_crt
     unsigned status = 0;
     int rc = gnutls_x509_crl_verify(crl, &root, 1, 0, &status);
     if (rc < 0 || (status & ~UNTIMELY) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "revocation list: not signed by its root");
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the revocation list is not signed by its root CA");
     time_t next = gnutls_x509_crl_get_next_update(crl);
     if (next != (time_t)-1)
         anchor->next_update = (msec)next * 1000;
     bool newest = anchor->crl == NULL || crl_number(crl) >= anchor->crl_number;
     anchor->crl_number = MAX(anchor->crl_number, crl_number(crl));
     if ((rc = gnutls_x509_trust_list_add_crls(anchor->list, &crl, 1, 0, 0)) < 0)
-        return tls_error(err, rc, "revocation list");
+        return tls_error(err, rc, "cannot load the revocation list");
     if (newest)
         anchor->crl = crl;
     *added = true;
@@ -144,7 +145,7 @@ static int add_crls(struct anchor *anchor, const char *pem, const struct chain *
     unsigned n;
     int rc = gnutls_x509_crl_list_import2(&lists, &n, &in, GNUTLS_X509_FMT_PEM, 0);
     if (rc < 0)
-        return tls_error(err, rc, "revocation list");
+        return tls_error(err, rc, "cannot read the revocation list");
     rc = 0;
     for (unsigned i = 0; i < n; i++) {
         bool added = false;
@@ -172,7 +173,7 @@ int anchor_new(const char *roots, const char *crls, struct anchor **ret, struct 
     anchor->next_update = QUANTITY_UNKNOWN;
     int rc = gnutls_x509_trust_list_init(&anchor->list, ROOT_BUCKETS);
     if (rc < 0)
-        return tls_error(err, rc, "trust list");
+        return tls_error(err, rc, "cannot create the trust list");
     if ((rc = add_roots(anchor, roots, &anchor->roots, err)) < 0)
         return rc;
     if (crls != NULL && (rc = add_crls(anchor, crls, &anchor->roots, err)) < 0)
@@ -210,7 +211,7 @@ int spki_digest(gnutls_x509_crt_t crt, char ret[HASH_HEX_SIZE], struct err *err)
     int rc;
     if ((rc = gnutls_pubkey_init(&key)) < 0 || (rc = gnutls_pubkey_import_x509(key, crt, 0)) < 0 ||
         (rc = gnutls_pubkey_export2(key, GNUTLS_X509_FMT_DER, &der)) < 0)
-        return tls_error(err, rc, "public key");
+        return tls_error(err, rc, "cannot read the public key");
     uint8_t hash[HASH_SIZE];
     hash_sha256(der.data, der.size, hash);
     hash_hex(hash, ret);
@@ -228,18 +229,19 @@ static int read_uri(gnutls_x509_crt_t crt, char ret[URI_SIZE], struct err *err)
         if (type == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE)
             break;
         if (type < 0)
-            return tls_error(err, type, "certificate's alternative name %u", i);
+            return tls_error(err, type,
+                             "cannot read subject alternative name %u of the certificate", i);
         if (type != GNUTLS_SAN_URI)
             continue;
         if (found)
-            return err_set(err, ERR_UNAUTHENTICATED, "certificate with more than one URI");
+            return err_set(err, ERR_UNAUTHENTICATED, "certificate has more than one URI");
         if (len >= URI_SIZE || memchr(name, '\0', len) != NULL)
-            return err_set(err, ERR_UNAUTHENTICATED, "certificate with a malformed URI");
+            return err_set(err, ERR_UNAUTHENTICATED, "certificate has a malformed URI");
         memcpy(ret, name, len);
         ret[len] = '\0';
         found = true;
     }
-    return found ? 0 : err_set(err, ERR_UNAUTHENTICATED, "certificate without a URI");
+    return found ? 0 : err_set(err, ERR_UNAUTHENTICATED, "certificate has no URI");
 }
 
 msec anchor_person_revoked_at(const struct anchor *anchor, const char *name)
@@ -270,7 +272,7 @@ static int check_time(gnutls_x509_crt_t crt, msec now, struct err *err)
     if (now < from) {
         time_format(from, text);
         return err_set(err, ERR_EXPIRED,
-                       "certificate not valid before %s; is the clock here right?", text);
+                       "certificate is not valid before %s; check this host's clock", text);
     }
     if (now >= to) {
         time_format(to, text);
@@ -283,13 +285,15 @@ static int check_usage(gnutls_x509_crt_t crt, enum identity_use use, struct err 
 {
     unsigned usage = 0;
     if (gnutls_x509_crt_get_basic_constraints(crt, NULL, NULL, NULL) > 0)
-        return err_set(err, ERR_DENIED, "certificate of an authority, not of a %s", use_name(use));
+        return err_set(err, ERR_DENIED,
+                       "expected a certificate of type %s, but got a CA certificate",
+                       use_name(use));
     if (gnutls_x509_crt_get_key_usage(crt, &usage, NULL) < 0 ||
         (usage & GNUTLS_KEY_DIGITAL_SIGNATURE) == 0)
-        return err_set(err, ERR_DENIED, "certificate whose key usage does not allow signing");
+        return err_set(err, ERR_DENIED, "the certificate's key usage does not allow signing");
     if (!gnutls_x509_crt_check_key_purpose(crt, GNUTLS_KP_TLS_WWW_CLIENT, 0) ||
         (use != USE_PERSON && !gnutls_x509_crt_check_key_purpose(crt, GNUTLS_KP_TLS_WWW_SERVER, 0)))
-        return err_set(err, ERR_DENIED, "certificate whose key purpose is not that of a %s",
+        return err_set(err, ERR_DENIED, "the certificate's key purpose does not match type %s",
                        use_name(use));
     return 0;
 }
@@ -325,7 +329,7 @@ static int check_chain(const struct anchor *anchor, const gnutls_x509_crt_t *cha
     if ((status & GNUTLS_CERT_REVOKED) != 0 || is_revoked(anchor, chain, n))
         return err_set(err, ERR_DENIED, "certificate revoked");
     if (status != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "certificate not signed by the cluster's root");
+        return err_set(err, ERR_UNAUTHENTICATED, "certificate not signed by the cluster's root CA");
     for (unsigned i = 0; i < n; i++)
         if ((rc = check_time(chain[i], now, err)) < 0)
             return rc;
@@ -344,7 +348,8 @@ int anchor_verify(const struct anchor *anchor, const gnutls_x509_crt_t *chain, u
         (rc = subject_read(chain[0], cluster, &s, err)) < 0)
         return rc;
     if (s.use != use)
-        return err_set(err, ERR_DENIED, "certificate of %s %s where a %s's is wanted",
+        return err_set(err, ERR_DENIED,
+                       "got the %s certificate of %s, but expected a certificate of type %s",
                        use_name(s.use), s.name, use_name(use));
     if ((rc = check_usage(chain[0], use, err)) < 0)
         return rc;
@@ -374,7 +379,7 @@ int anchor_verify_issuer(const struct anchor *anchor, const gnutls_x509_crt_t *c
         if (rc < 0)
             return rc;
         if (gnutls_x509_crt_get_basic_constraints(chain[i], NULL, NULL, NULL) <= 0)
-            return err_set(err, ERR_DENIED, "certificate of no authority");
+            return err_set(err, ERR_DENIED, "the certificate is not a CA certificate");
     }
     return n > 0 ? 0 : err_set(err, ERR_UNAUTHENTICATED, "no certificate");
 }

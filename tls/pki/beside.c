@@ -78,7 +78,7 @@ static int merge(const char *before, const char *ours, const char *kind, names_r
     gnutls_datum_t pem;
     struct buf text = {0};
     if (!next_block(&at, kind, &pem))
-        return err_set(err, ERR_INVALID, "there is no %s", kind);
+        return err_set(err, ERR_INVALID, "no PEM block of type %s was found", kind);
     buf_adds(&text, ours);
     if (text.data[text.len - 1] != '\n')
         buf_adds(&text, "\n");

@@ -33,8 +33,8 @@ static int judge_own(struct creds *creds, const char *pem, const struct cluster 
     rc = anchor_verify(creds->machines, chain.crts, chain.n, cluster->name, USE_AGENT, wall,
                        &creds->own, err);
     if (rc == 0 && strcmp(creds->own.name, host) != 0)
-        return err_set(err, ERR_CONFLICT, "certificate of host %s, not of %s", creds->own.name,
-                       host);
+        return err_set(err, ERR_CONFLICT, "the certificate was issued for host %s, not for %s",
+                       creds->own.name, host);
     return rc;
 }
 

@@ -60,7 +60,8 @@ int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, st
         return rc;
     if (len >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0 ||
                      text[0] == '\0' || text[1] == '\0'))
-        return err_set(err, ERR_INVALID, "%s: this is UTF-16 or no text; save it as UTF-8", path);
+        return err_set(err, ERR_INVALID, "%s: the file is UTF-16 or binary; save it as UTF-8 text",
+                       path);
     if (len >= strlen(mark) && memcmp(text, mark, strlen(mark)) == 0) {
         len -= strlen(mark);
         memmove(text, text + strlen(mark), len + 1);

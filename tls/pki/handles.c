@@ -30,8 +30,8 @@ int chain_read(const char *pem, struct chain *chain, struct err *err)
     int rc = gnutls_x509_crt_list_import(chain->crts, &n, &in, GNUTLS_X509_FMT_PEM,
                                          GNUTLS_X509_CRT_LIST_IMPORT_FAIL_IF_EXCEED);
     if (rc <= 0)
-        return err_set(err, ERR_INVALID, "certificate: %s",
-                       rc < 0 ? gnutls_strerror(rc) : "there is none");
+        return err_set(err, ERR_INVALID, "cannot read the certificate: %s",
+                       rc < 0 ? gnutls_strerror(rc) : "no certificate was found");
     chain->n = (unsigned)rc;
     return 0;
 }
@@ -55,9 +55,10 @@ int chain_of_peer(gnutls_session_t session, struct chain *chain, struct err *err
     unsigned n = 0;
     const gnutls_datum_t *certificates = gnutls_certificate_get_peers(session, &n);
     if (certificates == NULL || n == 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "the peer showed no certificate");
+        return err_set(err, ERR_UNAUTHENTICATED, "the peer presented no certificate");
     if (n > CHAIN_MAX)
-        return err_set(err, ERR_UNAUTHENTICATED, "the peer showed %u certificates", n);
+        return err_set(err, ERR_UNAUTHENTICATED, "the peer presented too many certificates (%u)",
+                       n);
     chain_done(chain);
     for (unsigned i = 0; i < n; i++) {
         int rc = gnutls_x509_crt_init(&chain->crts[i]);

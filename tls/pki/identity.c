@@ -88,9 +88,10 @@ static int give_pin(void *arg, int attempt, const char *url, const char *label _
 static int token_error(struct err *err, int rc, const char *url)
 {
     if (rc == GNUTLS_E_PKCS11_PIN_ERROR)
-        return err_set(err, ERR_UNAUTHENTICATED, "%s: wrong PIN, or none", url);
+        return err_set(err, ERR_UNAUTHENTICATED, "%s: the PIN is wrong or missing", url);
     if (rc == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE)
-        return err_set(err, ERR_NOT_FOUND, "%s: no token has it; try: p11tool --list-all", url);
+        return err_set(err, ERR_NOT_FOUND,
+                       "%s: not found on any PKCS#11 token; try: p11tool --list-all", url);
     return tls_error(err, rc, "%s", url);
 }
 
@@ -150,7 +151,7 @@ static int load_key(struct identity *id, const char *path, identity_passphrase a
     if (strstr(text, "BEGIN ENCRYPTED PRIVATE KEY") != NULL) {
         passphrase = ask != NULL ? ask(user, path) : NULL;
         if (passphrase == NULL)
-            return err_set(err, ERR_UNAUTHENTICATED, "%s: the key wants its passphrase", path);
+            return err_set(err, ERR_UNAUTHENTICATED, "%s: the key requires a passphrase", path);
     }
     rc = gnutls_privkey_import_x509_raw(id->key, &in, GNUTLS_X509_FMT_PEM, passphrase, 0);
     if (rc == GNUTLS_E_DECRYPTION_FAILED)
@@ -171,7 +172,8 @@ static int check_pair(const struct identity *id, const char *crt_path, const cha
         (rc = gnutls_x509_crt_get_key_id(id->crt, GNUTLS_KEYID_USE_SHA256, b, &lb)) < 0)
         return tls_error(err, rc, "%s", key_path);
     if (la != lb || memcmp(a, b, la) != 0)
-        return err_set(err, ERR_CONFLICT, "%s: not the key of %s", key_path, crt_path);
+        return err_set(err, ERR_CONFLICT, "%s is not the private key of certificate %s", key_path,
+                       crt_path);
     return 0;
 }
 
@@ -222,7 +224,7 @@ int signature_make(const struct identity *id, const char *domain, const json_t *
     gnutls_sign_algorithm_t algorithm =
         algorithm_for(gnutls_privkey_get_pk_algorithm(id->key, NULL));
     if (algorithm == GNUTLS_SIGN_UNKNOWN)
-        return err_set(err, ERR_UNSUPPORTED, "signing wants an ECDSA, Ed25519 or RSA key");
+        return err_set(err, ERR_UNSUPPORTED, "signing requires an ECDSA, Ed25519 or RSA key");
     int rc = signed_bytes(domain, doc, &bytes, err);
     if (rc < 0)
         return rc;
@@ -247,14 +249,15 @@ int signature_check(gnutls_x509_crt_t crt, const char *domain, const json_t *doc
         return err_set(err, ERR_UNAUTHENTICATED, "signature is not base64");
     int rc;
     if ((rc = gnutls_pubkey_init(&key)) < 0 || (rc = gnutls_pubkey_import_x509(key, crt, 0)) < 0)
-        return tls_error(err, rc, "public key");
+        return tls_error(err, rc, "cannot read the signer's public key");
     gnutls_sign_algorithm_t algorithm = algorithm_for(gnutls_pubkey_get_pk_algorithm(key, NULL));
     if (algorithm == GNUTLS_SIGN_UNKNOWN)
-        return err_set(err, ERR_UNAUTHENTICATED, "signer's key is of a kind that signs nothing");
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "the signer's key type is not supported for signatures");
     if ((rc = signed_bytes(domain, doc, &bytes, err)) < 0)
         return rc;
     gnutls_datum_t data = datum_of(bytes.data, bytes.len);
     if (gnutls_pubkey_verify_data2(key, algorithm, 0, &data, &raw) < 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "signature does not fit what is signed");
+        return err_set(err, ERR_UNAUTHENTICATED, "the signature does not match the signed data");
     return 0;
 }

@@ -42,13 +42,15 @@ int name_check(const char *what, const char *name, struct err *err)
 {
     if (!is_name(name, strlen(name)))
         return err_set(err, ERR_INVALID,
-                       "%s name \"%.80s\": wants 1 to %d letters, digits, '.', '_' or '-', the "
-                       "first a letter or digit",
+                       "invalid %s name \"%.80s\": use 1 to %d letters, digits, '.', '_' or '-', "
+                       "starting with a letter or digit",
                        what, name, NAME_SIZE - 1);
     if (strcmp(what, "cluster") == 0)
         for (const char *p = name; *p != '\0'; p++)
             if (isupper((unsigned char)*p))
-                return err_set(err, ERR_INVALID, "cluster name \"%s\": wants no capitals", name);
+                return err_set(err, ERR_INVALID,
+                               "invalid cluster name \"%s\": upper-case letters are not allowed",
+                               name);
     return 0;
 }
 
@@ -77,20 +79,20 @@ int uri_parse(const char *uri, const char *cluster, enum identity_use *ret_use, 
               struct err *err)
 {
     if (strncmp(uri, SCHEME, strlen(SCHEME)) != 0)
-        return err_set(err, ERR_INVALID, "\"%.120s\" does not begin with %s", uri, SCHEME);
+        return err_set(err, ERR_INVALID, "URI \"%.120s\" does not begin with %s", uri, SCHEME);
     const char *domain = uri + strlen(SCHEME), *path = domain + strcspn(domain, "/");
     size_t len = (size_t)(path - domain);
     if (!is_name(domain, len))
-        return err_set(err, ERR_INVALID, "\"%.120s\" names no cluster", uri);
+        return err_set(err, ERR_INVALID, "URI \"%.120s\" contains no cluster name", uri);
     if (len != strlen(cluster) || memcmp(domain, cluster, len) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "\"%.120s\" is of another cluster than %s", uri,
-                       cluster);
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "URI \"%.120s\" belongs to another cluster, not to %s", uri, cluster);
     for (enum identity_use use = 0; use < USE_COUNT; use++)
         if (match_use(path, use, ret)) {
             *ret_use = use;
             return 0;
         }
-    return err_set(err, ERR_INVALID, "\"%.120s\" names neither a host nor a person", uri);
+    return err_set(err, ERR_INVALID, "URI \"%.120s\" names neither a host nor a user", uri);
 }
 
 int cluster_new(const char *name, struct cluster *ret, struct err *err)
@@ -100,7 +102,8 @@ int cluster_new(const char *name, struct cluster *ret, struct err *err)
     if (rc < 0)
         return rc;
     if ((rc = gnutls_rnd(GNUTLS_RND_RANDOM, random, sizeof random)) < 0)
-        return err_set(err, ERR_INTERNAL, "no randomness: %s", gnutls_strerror(rc));
+        return err_set(err, ERR_INTERNAL, "cannot generate random numbers: %s",
+                       gnutls_strerror(rc));
     snprintf(ret->name, sizeof ret->name, "%s", name);
     uuid_from_random(random, ret->uuid);
     return 0;
@@ -117,8 +120,9 @@ int cluster_parse(const char *text, size_t len, const char *what, struct cluster
     if (json_unpack(doc, "{s:s, s:s, s:s !}", "schema", &schema, "name", &name, "uuid", &uuid) <
             0 ||
         strcmp(schema, CLUSTER_SCHEMA) != 0)
-        return err_set(err, ERR_INVALID, "%s: wants schema (\"%s\"), name and uuid, nothing else",
-                       what, CLUSTER_SCHEMA);
+        return err_set(err, ERR_INVALID,
+                       "%s: expected only the fields schema (\"%s\"), name and uuid", what,
+                       CLUSTER_SCHEMA);
     if ((rc = name_check("cluster", name, err)) < 0)
         return err_wrap(err, "%s", what);
     if (!uuid_is_valid(uuid))

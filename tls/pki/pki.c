@@ -53,7 +53,7 @@ static int generate_once(bool rsa, gnutls_x509_privkey_t *ret, struct err *err)
             key, rsa ? GNUTLS_PK_RSA : GNUTLS_PK_ECDSA,
             rsa ? RSA_BITS : GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_SECP256R1), 0);
     if (rc < 0)
-        return tls_error(err, rc, "making a key");
+        return tls_error(err, rc, "cannot generate a key");
     *ret = TAKE_PTR(key);
     return 0;
 }
@@ -197,13 +197,14 @@ int pki_issuer_certify(const struct pki_root *root, const struct cluster *cluste
     _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
     REQUIRE(root->kind == ROOT_MACHINES);
     if (days < 1 || days > PKI_ROOT_DAYS)
-        return err_set(err, ERR_INVALID, "%d days: wants 1 to %d", days, PKI_ROOT_DAYS);
+        return err_set(err, ERR_INVALID, "invalid validity period of %d days: expected 1 to %d",
+                       days, PKI_ROOT_DAYS);
     int rc = name_check("host", host, err);
     if (rc < 0)
         return rc;
     if ((rc = gnutls_x509_crt_init(&crt)) < 0 ||
         (rc = fill_issuer(crt, key, root, cluster, host, days, now)) < 0 || (rc = reread(&crt)) < 0)
-        return tls_error(err, rc, "making an issuer's certificate");
+        return tls_error(err, rc, "cannot create the issuer's certificate");
     *ret = TAKE_PTR(crt);
     return 0;
 }
@@ -217,7 +218,7 @@ int pki_issuer_create(const struct pki_root *root, const struct cluster *cluster
     if (rc < 0)
         return rc;
     if ((rc = public_half(issuer.key, &public)) < 0)
-        return tls_error(err, rc, "an issuer's key");
+        return tls_error(err, rc, "cannot read the issuer's public key");
     if ((rc = pki_issuer_certify(root, cluster, host, public, days, now, &issuer.crt, err)) < 0)
         return rc;
     *ret = issuer;
@@ -249,7 +250,7 @@ int pki_bridge(const struct pki_root *old, const struct pki_root *next,
     int rc;
     if ((rc = gnutls_x509_crt_init(&crt)) < 0 ||
         (rc = fill_bridge(crt, old, next, cluster, now)) < 0 || (rc = reread(&crt)) < 0)
-        return tls_error(err, rc, "a root's word for the next");
+        return tls_error(err, rc, "cannot cross-sign the new root CA with the old root CA");
     *ret = TAKE_PTR(crt);
     return 0;
 }
@@ -264,7 +265,7 @@ int pki_root_create(const struct cluster *cluster, enum pki_root_kind kind, int 
     if ((rc = gnutls_x509_crt_init(&root.crt)) < 0 ||
         (rc = fill_root(root.crt, root.key, cluster->name, pki_root_names[kind], days, now)) < 0 ||
         (rc = reread(&root.crt)) < 0)
-        return tls_error(err, rc, "making the %s root", pki_root_names[kind]);
+        return tls_error(err, rc, "cannot create the %s root CA", pki_root_names[kind]);
     *ret = root;
     root = (struct pki_root){0};
     return 0;
@@ -302,7 +303,7 @@ static int import_key(const char *path, const gnutls_datum_t *pem, const struct 
     char *passphrase = NULL;
     if (strstr((char *)pem->data, "BEGIN ENCRYPTED PRIVATE KEY") != NULL &&
         (keys->ask == NULL || (passphrase = keys->ask(keys->user, path)) == NULL))
-        return err_set(err, ERR_UNAUTHENTICATED, "%s: the key wants its passphrase%s", path,
+        return err_set(err, ERR_UNAUTHENTICATED, "%s: the key requires a passphrase%s", path,
                        keys->ask != NULL ? "; try: SKEIN_ROOT_PASSPHRASE_FILE=FILE" : "");
     int rc = gnutls_x509_privkey_import2(key, pem, GNUTLS_X509_FMT_PEM, passphrase, 0);
     if (passphrase != NULL)
@@ -345,7 +346,8 @@ static int check_pair(const struct pki_root *root, const char *crt_path, const c
     if (rc < 0)
         return tls_error(err, rc, "%s", crt_path);
     if (memcmp(a, b, sizeof a) != 0)
-        return err_set(err, ERR_CONFLICT, "%s is not the key of %s", key_path, crt_path);
+        return err_set(err, ERR_CONFLICT, "%s is not the private key of certificate %s", key_path,
+                       crt_path);
     return 0;
 }
 
@@ -359,7 +361,7 @@ static int load_authority(const char *crt, const char *key, enum pki_root_kind k
                           (rc = check_pair(&root, crt, key, err)) < 0)))
         return rc;
     if (gnutls_x509_crt_get_basic_constraints(root.crt, NULL, NULL, NULL) <= 0)
-        return err_set(err, ERR_INVALID, "%s: it is no certificate authority", crt);
+        return err_set(err, ERR_INVALID, "%s is not a CA certificate", crt);
     *ret = root;
     root = (struct pki_root){0};
     return 0;
@@ -408,7 +410,7 @@ static int add_address(gnutls_x509_crt_t crt, const char *text, struct err *err)
         return err_set(err, ERR_INVALID, "\"%.60s\" is not an IP address", text);
     int rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_IPADDRESS, ip, len,
                                                   GNUTLS_FSAN_APPEND);
-    return rc < 0 ? tls_error(err, rc, "address %s", text) : 0;
+    return rc < 0 ? tls_error(err, rc, "cannot add address %s to the certificate", text) : 0;
 }
 
 static int add_dns(gnutls_x509_crt_t crt, const char *text, struct err *err)
@@ -420,7 +422,7 @@ static int add_dns(gnutls_x509_crt_t crt, const char *text, struct err *err)
         return err_set(err, ERR_INVALID, "\"%.80s\" is not a DNS name", text);
     int rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_DNSNAME, text,
                                                   (unsigned)strlen(text), GNUTLS_FSAN_APPEND);
-    return rc < 0 ? tls_error(err, rc, "DNS name %s", text) : 0;
+    return rc < 0 ? tls_error(err, rc, "cannot add DNS name %s to the certificate", text) : 0;
 }
 
 static int set_names(gnutls_x509_crt_t crt, const struct cluster *cluster,
@@ -435,7 +437,7 @@ static int set_names(gnutls_x509_crt_t crt, const struct cluster *cluster,
         (rc = pki_set_dn(crt, GNUTLS_OID_X520_COMMON_NAME, request->name)) < 0 ||
         (rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_URI, uri, (unsigned)strlen(uri),
                                                    GNUTLS_FSAN_SET)) < 0)
-        return tls_error(err, rc, "names of %s", request->name);
+        return tls_error(err, rc, "cannot set the names in the certificate for %s", request->name);
     for (size_t i = 0; i < request->n_dns; i++)
         if ((rc = add_dns(crt, request->dns[i], err)) < 0)
             return rc;
@@ -466,7 +468,8 @@ static int check_request(const struct pki_root *root, const struct pki_request *
     bool person = request->use == USE_PERSON;
     REQUIRE(person == (root->kind == ROOT_PEOPLE));
     if (request->days < 1 || request->days > PKI_ROOT_DAYS)
-        return err_set(err, ERR_INVALID, "%d days: wants 1 to %d", request->days, PKI_ROOT_DAYS);
+        return err_set(err, ERR_INVALID, "invalid validity period of %d days: expected 1 to %d",
+                       request->days, PKI_ROOT_DAYS);
     return name_check(person ? "person" : "host", request->name, err);
 }
 
@@ -492,13 +495,13 @@ int pki_certify(const struct pki_root *root, const struct cluster *cluster,
         (rc = set_basics(crt, request->use, request->name, request->days, now)) < 0 ||
         (rc = gnutls_x509_crt_set_pubkey(crt, key)) < 0 ||
         (rc = set_usage(crt, request->use)) < 0 || (rc = set_crl_place(crt, request->use)) < 0)
-        return tls_error(err, rc, "certificate for %s", request->name);
+        return tls_error(err, rc, "cannot create the certificate for %s", request->name);
     if ((rc = set_names(crt, cluster, request, err)) < 0)
         return rc;
     if ((rc = set_subject_key_id(crt)) < 0 || (rc = set_authority_key_id(crt, root->crt)) < 0 ||
         (rc = gnutls_x509_crt_sign2(crt, root->crt, root->key, GNUTLS_DIG_SHA256, 0)) < 0 ||
         (rc = reread(&crt)) < 0)
-        return tls_error(err, rc, "certificate for %s", request->name);
+        return tls_error(err, rc, "cannot sign the certificate for %s", request->name);
     *ret = TAKE_PTR(crt);
     return 0;
 }
@@ -512,7 +515,7 @@ int pki_issue(const struct pki_root *root, const struct cluster *cluster,
     if (rc < 0 || (rc = pki_key_generate(request->use, &pair.key, err)) < 0)
         return rc;
     if ((rc = public_half(pair.key, &public)) < 0)
-        return tls_error(err, rc, "key of %s", request->name);
+        return tls_error(err, rc, "cannot read the public key of %s", request->name);
     if ((rc = pki_certify(root, cluster, request, public, now, &pair.crt, err)) < 0)
         return rc;
     *ret = pair;
@@ -544,7 +547,7 @@ int pki_key_pem(gnutls_x509_privkey_t key, const char *passphrase, char **ret, s
     unsigned flags = passphrase != NULL ? GNUTLS_PKCS_PBES2_AES_256 : GNUTLS_PKCS_PLAIN;
     int rc = gnutls_x509_privkey_export2_pkcs8(key, GNUTLS_X509_FMT_PEM, passphrase, flags, &out);
     if (rc < 0)
-        return tls_error(err, rc, "writing a key");
+        return tls_error(err, rc, "cannot export the key");
     *ret = pki_datum_take(&out);
     return 0;
 }
@@ -577,7 +580,7 @@ static int take_name(int type, const char *value, size_t len, struct pki_names *
     if (!dns && type != GNUTLS_SAN_IPADDRESS)
         return 0;
     if ((dns ? names->n_dns : names->n_addresses) == PKI_NAMES_MAX)
-        return err_set(err, ERR_LIMIT, "certificate with more than %d names", PKI_NAMES_MAX);
+        return err_set(err, ERR_LIMIT, "certificate has more than %d names", PKI_NAMES_MAX);
     if (dns)
         names->dns[names->n_dns++] = xasprintf("%.*s", (int)len, value);
     else if ((len == 4 || len == 16) &&
@@ -596,7 +599,8 @@ int pki_names_read(gnutls_x509_crt_t crt, struct pki_names *ret, struct err *err
         if (type == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE)
             break;
         if (type < 0)
-            return tls_error(err, type, "certificate's alternative name %u", i);
+            return tls_error(err, type,
+                             "cannot read subject alternative name %u of the certificate", i);
         int rc = take_name(type, value, len, &names, err);
         if (rc < 0)
             return rc;

@@ -105,7 +105,7 @@ int pki_issuers_crl(gnutls_x509_crt_t root, gnutls_x509_crl_t list, char **ret, 
         (rc = copy_list(list, copy)) < 0 ||
         (rc = gnutls_x509_crl_sign2(copy, name, key, GNUTLS_DIG_SHA256, 0)) < 0 ||
         (rc = gnutls_x509_crl_export2(copy, GNUTLS_X509_FMT_PEM, &out)) < 0)
-        return tls_error(err, rc, "revocation list of the issuers");
+        return tls_error(err, rc, "cannot create the revocation list for issuers");
     *ret = pki_datum_take(&out);
     return 0;
 }
@@ -122,7 +122,8 @@ int pki_crl(const struct pki_root *root, const char *previous, gnutls_x509_crt_t
         (revoke != NULL && (rc = gnutls_x509_crl_set_crt(crl, revoke, (time_t)(now / 1000))) < 0) ||
         (rc = fill_crl(root, number, days, now, crl)) < 0 ||
         (rc = gnutls_x509_crl_export2(crl, GNUTLS_X509_FMT_PEM, &out)) < 0)
-        return tls_error(err, rc, "revocation list of the %s root", pki_root_names[root->kind]);
+        return tls_error(err, rc, "cannot create the revocation list of the %s root CA",
+                         pki_root_names[root->kind]);
     *ret = pki_datum_take(&out);
     return 0;
 }

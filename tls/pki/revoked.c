@@ -112,7 +112,7 @@ int revoked_since(const char *root, const char *crls, const char *older, struct 
         (older != NULL && (rc = list_of(crt, older, &before)) < 0) ||
         (list != NULL && (rc = add_new(list, before, &r)) < 0) ||
         (list != NULL && (rc = gnutls_x509_crl_export2(list, GNUTLS_X509_FMT_PEM, &out)) < 0))
-        return tls_error(err, rc, "list of revocations");
+        return tls_error(err, rc, "cannot process the revocation list");
     if (list != NULL) {
         r.list = xasprintf("%.*s", (int)out.size, (char *)out.data);
         gnutls_free(out.data);

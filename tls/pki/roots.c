@@ -75,7 +75,7 @@ static int read_all(const char *document, struct all *ret, struct err *err)
 {
     gnutls_datum_t in = datum_text(document);
     int rc = gnutls_x509_crt_list_import2(&ret->crts, &ret->n, &in, GNUTLS_X509_FMT_PEM, 0);
-    return rc < 0 ? tls_error(err, rc, "root certificate") : 0;
+    return rc < 0 ? tls_error(err, rc, "cannot read the root CA certificate") : 0;
 }
 
 int roots_read(const char *document, struct chain *ret, struct err *err)
@@ -89,7 +89,7 @@ int roots_read(const char *document, struct chain *ret, struct err *err)
         if (is_root(all.crts[i]))
             roots.crts[roots.n++] = TAKE_PTR(all.crts[i]);
     if (roots.n == 0)
-        return err_set(err, ERR_INVALID, "root certificate: it is no certificate authority");
+        return err_set(err, ERR_INVALID, "the root certificate is not a CA certificate");
     *ret = roots;
     return 0;
 }
@@ -99,7 +99,7 @@ static int add_pem(struct buf *to, gnutls_x509_crt_t crt, struct err *err)
     _cleanup_(datum_done) gnutls_datum_t one = {0};
     int rc = gnutls_x509_crt_export2(crt, GNUTLS_X509_FMT_PEM, &one);
     if (rc < 0)
-        return tls_error(err, rc, "root certificate");
+        return tls_error(err, rc, "cannot export the root CA certificate");
     buf_add(to, one.data, one.size);
     return 0;
 }

@@ -50,12 +50,12 @@ int host_signature_check(const json_t *doc, const char *schema, const struct anc
     const char *signature = json_string_value(json_object_get(doc, "signature"));
     const json_t *body = json_object_get(doc, "body");
     if (pem == NULL || signature == NULL || !json_is_object(body) || strlen(pem) > CERTIFICATE_MAX)
-        return err_set(err, ERR_INVALID, "wants body, certificate and signature");
+        return err_set(err, ERR_INVALID, "expected the fields body, certificate and signature");
     int rc;
     if ((rc = chain_read(pem, &chain, err)) < 0 || (rc = chain_pem(&chain, &as_made, err)) < 0)
         return rc;
     if (strcmp(pem, as_made) != 0)
-        return err_set(err, ERR_INVALID, "the text of its certificate was altered");
+        return err_set(err, ERR_INVALID, "the text of the signer's certificate was altered");
     if ((rc = anchor_verify(machines, chain.crts, chain.n, cluster->name, USE_AGENT, at, ret,
                             err)) < 0)
         return rc;
@@ -71,16 +71,18 @@ static int parse_body(json_t *body, const struct cluster *cluster, msec now, str
     int rc;
     if (json_unpack(body, "{s:s, s:s, s:I, s:s, s:s !}", "cluster", &uuid, "host", &host, "size",
                     &size, "root", &root, "at", &at) < 0)
-        return err_set(err, ERR_INVALID, "body wants cluster, host, size, root and at alone");
+        return err_set(err, ERR_INVALID,
+                       "body: expected only the fields cluster, host, size, root and at");
     if (strcmp(uuid, cluster->uuid) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "of another cluster (%.40s)", uuid);
+        return err_set(err, ERR_UNAUTHENTICATED, "belongs to another cluster (%.40s)", uuid);
     if ((rc = name_check("host", host, err)) < 0 || (rc = time_parse(at, &c.at, err)) < 0)
         return rc;
     if (size < 0 || size > (json_int_t)CANON_NUMBER_MAX || !hash_from_hex(root, c.root))
-        return err_set(err, ERR_INVALID, "size or root is malformed");
+        return err_set(err, ERR_INVALID, "the size or root field is malformed");
     if (c.at > now + ENVELOPE_SKEW)
-        return err_set(err, ERR_EXPIRED, "not valid yet: signed at %.40s; do the clocks agree?",
-                       at);
+        return err_set(
+            err, ERR_EXPIRED,
+            "not valid yet: signed at %.40s; check that the hosts' clocks are synchronised", at);
     snprintf(c.host, sizeof c.host, "%s", host);
     c.size = (uint64_t)size;
     *ret = c;
@@ -101,9 +103,10 @@ static int check_cosignature(const json_t *cosignature, const char *digest,
     int rc;
     if (json_unpack(json_object_get(cosignature, "body"), "{s:s, s:s, s:s !}", "checkpoint", &of,
                     "witness", &witness, "at", &at) < 0)
-        return err_set(err, ERR_INVALID, "body wants checkpoint, witness and at alone");
+        return err_set(err, ERR_INVALID,
+                       "body: expected only the fields checkpoint, witness and at");
     if (strcmp(of, digest) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "of another checkpoint");
+        return err_set(err, ERR_UNAUTHENTICATED, "belongs to another checkpoint");
     if ((rc = time_parse(at, &ret->at, err)) < 0)
         return rc;
     if (ret->at > now + ENVELOPE_SKEW)
@@ -112,8 +115,8 @@ static int check_cosignature(const json_t *cosignature, const char *digest,
                                    &subject, err)) < 0)
         return rc;
     if (strcmp(subject.name, witness) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "signed by %s in the name of %.64s", subject.name,
-                       witness);
+        return err_set(err, ERR_UNAUTHENTICATED, "signed by %s, but names %.64s as the witness",
+                       subject.name, witness);
     memcpy(ret->host, subject.name, sizeof ret->host);
     return 0;
 }
@@ -130,7 +133,7 @@ static int check_cosignatures(const json_t *doc, const struct anchor *machines,
     if (rc < 0)
         return rc;
     if (!json_is_array(list) || n > CHECKPOINT_COSIGNATURES_MAX)
-        return err_set(err, ERR_INVALID, "cosignatures must be a list of at most %d",
+        return err_set(err, ERR_INVALID, "cosignatures must be a list of at most %d entries",
                        CHECKPOINT_COSIGNATURES_MAX);
     for (size_t i = 0; i < n; i++) {
         if ((rc = check_cosignature(json_array_get(list, i), digest, machines, cluster, now,
@@ -182,8 +185,8 @@ int checkpoint_verify(const char *bytes, size_t len, const struct anchor *machin
         (rc = check_cosignatures(doc, machines, cluster, now, witnesses, &n, err)) < 0)
         return err_wrap(err, "checkpoint");
     if (strcmp(subject.name, c.host) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "checkpoint: signed by %s in the name of %s",
-                       subject.name, c.host);
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "checkpoint: signed by %s, but names %s as its host", subject.name, c.host);
     *ret = c;
     if (ret_witnesses != NULL)
         memcpy(ret_witnesses, witnesses, n * sizeof *witnesses);
@@ -235,9 +238,10 @@ int checkpoint_cosigned(const char *checkpoint, size_t len, const char *cosignat
         return err_wrap(err, "cosignature");
     json_t *list = json_object_get(doc, "cosignatures");
     if (has_witness(list, witness.host))
-        return err_set(err, ERR_EXISTS, "%s has cosigned it", witness.host);
+        return err_set(err, ERR_EXISTS, "%s has already cosigned the checkpoint", witness.host);
     if (json_array_size(list) >= CHECKPOINT_COSIGNATURES_MAX)
-        return err_set(err, ERR_LIMIT, "more than %d cosignatures", CHECKPOINT_COSIGNATURES_MAX);
+        return err_set(err, ERR_LIMIT, "the checkpoint would have more than %d cosignatures",
+                       CHECKPOINT_COSIGNATURES_MAX);
     json_array_append(list, one);
     return canon_dump(doc, ret, NULL, err);
 }
@@ -279,15 +283,16 @@ int export_seal_check(const json_t *head, const struct anchor *machines,
     if (json_unpack(seal, "{s:o, s:o, s:o !}", "body", &body, "certificate", &certificate,
                     "signature", &signature) < 0 ||
         json_unpack(body, "{s:s, s:s !}", "export", &of, "at", &at) < 0)
-        return err_set(err, ERR_INVALID,
-                       "the export's first line has no seal of its host, or "
-                       "a malformed one");
+        return err_set(
+            err, ERR_INVALID,
+            "the host's seal (signature) in the export's first line is missing or malformed");
     if ((rc = export_digest(head, digest, err)) < 0 || (rc = time_parse(at, &when, err)) < 0)
         return rc;
     if (strcmp(of, digest) != 0)
         return err_set(err, ERR_CONFLICT, "the export's first line was altered");
     if (when > now + ENVELOPE_SKEW)
-        return err_set(err, ERR_EXPIRED, "not valid yet: exported at %.40s; do the clocks agree?",
+        return err_set(err, ERR_EXPIRED,
+                       "not valid yet: exported at %.40s; check that the clocks are synchronised",
                        at);
     rc = host_signature_check(seal, EXPORT_SCHEMA, machines, cluster, when, ret, err);
     return rc < 0 ? err_wrap(err, "the export's seal") : 0;

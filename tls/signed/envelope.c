@@ -11,17 +11,18 @@ static int check_command(const json_t *command, struct err *err)
 {
     const char *type = json_string_value(json_object_get(command, "type"));
     if (!json_is_object(command) || type == NULL || type[0] == '\0')
-        return err_set(err, ERR_INVALID, "envelope: command wants to be an object with a \"type\"");
+        return err_set(err, ERR_INVALID,
+                       "envelope: command must be an object with a \"type\" field");
     return 0;
 }
 
 static int check_lifetime(msec lifetime, struct err *err)
 {
     if (lifetime <= 0 || lifetime > ENVELOPE_LIFETIME_MAX)
-        return err_set(err, ERR_INVALID,
-                       "envelope: a lifetime of %lld s: wants more than 0, at "
-                       "most %lld",
-                       (long long)(lifetime / 1000), (long long)(ENVELOPE_LIFETIME_MAX / 1000));
+        return err_set(
+            err, ERR_INVALID,
+            "envelope: invalid lifetime of %lld s: expected more than 0 and at most %lld s",
+            (long long)(lifetime / 1000), (long long)(ENVELOPE_LIFETIME_MAX / 1000));
     return 0;
 }
 
@@ -83,11 +84,11 @@ static int parse_outer(const json_t *doc, struct parts *ret, struct err *err)
         (ret->certificate == NULL) != (ret->signature == NULL) ||
         (ret->certificate == NULL) == (ret->passkey == NULL))
         return err_set(err, ERR_INVALID,
-                       "envelope: wants schema, payload, and either certificate and signature or "
-                       "passkey, alone");
+                       "envelope: expected only the fields schema, payload, and either certificate "
+                       "and signature, or passkey");
     if (strcmp(schema, ENVELOPE_SCHEMA) != 0)
-        return err_set(err, ERR_INVALID, "envelope: schema \"%.60s\" is not \"%s\"", schema,
-                       ENVELOPE_SCHEMA);
+        return err_set(err, ERR_INVALID, "envelope: unsupported schema \"%.60s\": expected \"%s\"",
+                       schema, ENVELOPE_SCHEMA);
     return 0;
 }
 
@@ -112,7 +113,9 @@ static int check_times(const struct envelope *e, msec now, struct err *err)
     if (e->issued_at > now + ENVELOPE_SKEW) {
         time_format(e->issued_at, text);
         return err_set(err, ERR_EXPIRED,
-                       "envelope: not valid yet: issued at %s; do the clocks agree?", text);
+                       "envelope: not valid yet: issued at %s; check that the clocks of the signer "
+                       "and the agent are synchronised",
+                       text);
     }
     if (now >= e->expires_at) {
         time_format(e->expires_at, text);
@@ -149,12 +152,13 @@ static int parse_payload(const json_t *raw, const struct cluster *cluster, msec 
     if (json_unpack(payload, "{s:s, s:s, s:s, s:s, s:o !}", "cluster", &uuid, "nonce", &nonce,
                     "issued_at", &issued_at, "expires_at", &expires_at, "command", &command) < 0)
         return err_set(err, ERR_INVALID,
-                       "envelope: payload wants cluster, nonce, issued_at, "
-                       "expires_at and command alone");
+                       "envelope: payload: expected only the fields cluster, nonce, issued_at, "
+                       "expires_at and command");
     if (strcmp(uuid, cluster->uuid) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "envelope: for another cluster (%.40s)", uuid);
+        return err_set(err, ERR_UNAUTHENTICATED, "envelope: signed for another cluster (%.40s)",
+                       uuid);
     if (!is_nonce(nonce))
-        return err_set(err, ERR_INVALID, "envelope: nonce is not %d hexadecimal digits",
+        return err_set(err, ERR_INVALID, "envelope: the nonce must be %d hexadecimal digits",
                        2 * ENVELOPE_NONCE_SIZE);
     snprintf(e->nonce, sizeof e->nonce, "%s", nonce);
     if ((rc = check_command(command, err)) < 0 ||

@@ -72,10 +72,11 @@ static int open_key(const char *text, gnutls_pubkey_t *ret, gnutls_sign_algorith
     gnutls_datum_t in = datum_of(der.data, der.len);
     if ((rc = gnutls_pubkey_init(ret)) < 0 ||
         (rc = gnutls_pubkey_import(*ret, &in, GNUTLS_X509_FMT_DER)) < 0)
-        return err_set(err, ERR_INVALID, "passkey: key is no public key: %s", gnutls_strerror(rc));
+        return err_set(err, ERR_INVALID, "passkey: key is not a valid public key: %s",
+                       gnutls_strerror(rc));
     *algorithm = algorithm_of(*ret);
     if (*algorithm == GNUTLS_SIGN_UNKNOWN)
-        return err_set(err, ERR_INVALID, "passkey: wants a key of ES256 or EdDSA (Ed25519)");
+        return err_set(err, ERR_INVALID, "passkey: expected an ES256 or EdDSA (Ed25519) key");
     hash_sha256(der.data, der.len, hash);
     hash_hex(hash, digest);
     return 0;
@@ -110,15 +111,17 @@ int passkey_read(const json_t *doc, struct passkey *ret, struct err *err)
     const char *person, *id, *text, *rp;
     if (json_unpack((json_t *)(uintptr_t)doc, "{s:s, s:s, s:s, s:s !}", "person", &person, "id",
                     &id, "key", &text, "rp", &rp) < 0)
-        return err_set(err, ERR_INVALID, "passkey: wants person, id, key and rp alone");
+        return err_set(err, ERR_INVALID,
+                       "passkey: expected only the fields person, id, key and rp");
     int rc = name_check("person", person, err);
     if (rc < 0)
         return rc;
     if (!is_id(id))
-        return err_set(err, ERR_INVALID, "passkey: id is not base64url of at most 1023 bytes");
+        return err_set(err, ERR_INVALID,
+                       "passkey: id must be base64url that encodes at most 1023 bytes");
     if (!is_domain(rp))
         return err_set(err, ERR_INVALID,
-                       "passkey: rp \"%.60s\" is no domain name in lower-case letters", rp);
+                       "passkey: rp (relying party) \"%.60s\" is not a lower-case domain name", rp);
     if ((rc = open_key(text, &key, &algorithm, p.digest, err)) < 0)
         return rc;
     snprintf(p.person, sizeof p.person, "%s", person);
@@ -151,7 +154,7 @@ int assertion_read(const json_t *doc, struct assertion *ret, struct err *err)
                     "authenticator", &authenticator, "client", &client, "signature",
                     &signature) < 0)
         return err_set(err, ERR_INVALID,
-                       "passkey: wants id, authenticator, client and signature alone");
+                       "passkey: expected only the fields id, authenticator, client and signature");
     int rc;
     if ((rc = decode(authenticator, AUTHENTICATOR_MAX, "authenticator", &ret->authenticator, err)) <
             0 ||
@@ -196,15 +199,16 @@ static int check_client(const struct passkey *p, const struct buf *client,
     if (canon_parse(client->data, client->len, "client", &doc, err) < 0 ||
         json_unpack(doc, "{s:s, s:s, s:s, s?b}", "type", &type, "challenge", &said, "origin",
                     &origin, "crossOrigin", &cross) < 0)
-        return refuse(err, "the browser's data cannot be read");
+        return refuse(err, "cannot parse the browser's client data");
     if (strcmp(type, "webauthn.get") != 0)
-        return refuse(err, "this is no assertion");
+        return refuse(err, "the client data is not a WebAuthn assertion");
     to_base64url(challenge, HASH_SIZE, &wanted);
     if (strlen(said) != wanted.len || memcmp(said, wanted.data, wanted.len) != 0)
-        return refuse(err, "it signs something else");
+        return refuse(err, "the signed challenge does not match the command");
     if (cross != 0 || !passkey_origin_fits(origin, p->rp))
         return err_set(err, ERR_UNAUTHENTICATED,
-                       "passkey: signed on %.200s, which is no page of %s", origin, p->rp);
+                       "passkey: signed at origin %.200s, which does not belong to %s", origin,
+                       p->rp);
     return 0;
 }
 
@@ -212,15 +216,15 @@ static int check_authenticator(const struct passkey *p, const struct buf *data, 
 {
     uint8_t rp[HASH_SIZE];
     if (data->len < AUTHENTICATOR_MIN)
-        return refuse(err, "the authenticator's data are cut short");
+        return refuse(err, "the authenticator data is truncated");
     hash_sha256(p->rp, strlen(p->rp), rp);
     if (memcmp(data->data, rp, HASH_SIZE) != 0)
-        return refuse(err, "made for another relying party");
+        return refuse(err, "the signature was made for another relying party");
     unsigned flags = (uint8_t)data->data[HASH_SIZE];
     if ((flags & USER_PRESENT) == 0)
-        return refuse(err, "nobody was present");
+        return refuse(err, "the authenticator did not confirm user presence");
     if ((flags & USER_VERIFIED) == 0)
-        return refuse(err, "the person was not verified (PIN, finger or face)");
+        return refuse(err, "the authenticator did not verify the user (PIN, fingerprint or face)");
     return 0;
 }
 
@@ -234,7 +238,7 @@ int passkey_verify(const struct passkey *p, const struct assertion *a,
     uint8_t client[HASH_SIZE];
     int rc;
     if (strcmp(a->id, p->id) != 0)
-        return refuse(err, "of another credential");
+        return refuse(err, "the assertion is for another credential");
     if ((rc = check_client(p, &a->client, challenge, err)) < 0 ||
         (rc = check_authenticator(p, &a->authenticator, err)) < 0 ||
         (rc = open_key(p->key, &key, &algorithm, digest, err)) < 0)
@@ -245,6 +249,6 @@ int passkey_verify(const struct passkey *p, const struct assertion *a,
     gnutls_datum_t data = datum_of(signed_bytes.data, signed_bytes.len),
                    signature = datum_of(a->signature.data, a->signature.len);
     if (gnutls_pubkey_verify_data2(key, algorithm, 0, &data, &signature) < 0)
-        return refuse(err, "the signature does not fit");
+        return refuse(err, "the signature does not match the signed data");
     return 0;
 }

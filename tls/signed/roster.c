@@ -25,9 +25,10 @@ static int unknown_role(const char *word, struct err *err)
 {
     const char *near = nearest_word(word, role_names);
     if (near != NULL)
-        return err_set(err, ERR_INVALID, "\"%.40s\" is no role; did you mean \"%s\"?", word, near);
-    return err_set(err, ERR_INVALID, "\"%.40s\" is no role: viewer, operator, approver or admin",
-                   word);
+        return err_set(err, ERR_INVALID, "unknown role \"%.40s\"; did you mean \"%s\"?", word,
+                       near);
+    return err_set(err, ERR_INVALID,
+                   "unknown role \"%.40s\": expected viewer, operator, approver or admin", word);
 }
 
 int roles_parse(const char *text, roles *ret, struct err *err)
@@ -141,7 +142,7 @@ int roster_set_passkey(struct roster *roster, struct passkey *passkey, struct er
     size_t at = passkey_position(roster, passkey->id);
     const struct passkey *same = roster_passkey(roster, passkey->id);
     if (roster_by_name(roster, passkey->person) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "the roster does not name %s", passkey->person);
+        return err_set(err, ERR_NOT_FOUND, "user %s is not in the roster", passkey->person);
     if (same != NULL && strcmp(same->person, passkey->person) != 0)
         return err_set(err, ERR_CONFLICT, "%s and %s have the same passkey", same->person,
                        passkey->person);
@@ -170,11 +171,11 @@ int roster_judge_passkey(const struct roster *roster, const struct anchor *peopl
         return rc;
     const struct passkey *passkey = roster_passkey(roster, assertion.id);
     if (passkey == NULL)
-        return err_set(err, ERR_DENIED, "the roster does not name this passkey");
+        return err_set(err, ERR_DENIED, "this passkey is not in the roster");
     if (anchor_person_revoked_at(people, passkey->person) > roster->issued_at)
         return err_set(err, ERR_DENIED,
-                       "a certificate of %s was revoked after the roster was signed: its passkeys "
-                       "wait for the next roster",
+                       "a certificate of %s was revoked after the roster was signed; this user's "
+                       "passkeys are rejected until a new roster is signed",
                        passkey->person);
     if ((rc = passkey_verify(passkey, &assertion, challenge, err)) < 0)
         return rc;
@@ -190,7 +191,8 @@ int roster_remove_passkey(struct roster *roster, const char *id, struct err *err
         return err_set(err, ERR_NOT_FOUND, "the roster has no passkey \"%.60s\"", id);
     if (roster->passkeys[at].id[len] != '\0' && at + 1 < roster->n_passkeys &&
         strncmp(roster->passkeys[at + 1].id, id, len) == 0)
-        return err_set(err, ERR_CONFLICT, "several passkeys begin with \"%.60s\"", id);
+        return err_set(err, ERR_CONFLICT,
+                       "several passkey IDs begin with \"%.60s\"; give more of the ID", id);
     passkey_done(&roster->passkeys[at]);
     memmove(&roster->passkeys[at], &roster->passkeys[at + 1],
             (--roster->n_passkeys - at) * sizeof *roster->passkeys);
@@ -212,7 +214,7 @@ int roster_remove(struct roster *roster, const char *name, struct err *err)
 {
     size_t at = position_of(roster, name);
     if (at == roster->n_people || strcmp(roster->people[at].name, name) != 0)
-        return err_set(err, ERR_NOT_FOUND, "the roster does not name %s", name);
+        return err_set(err, ERR_NOT_FOUND, "user %s is not in the roster", name);
     memmove(&roster->people[at], &roster->people[at + 1],
             (--roster->n_people - at) * sizeof *roster->people);
     remove_passkeys(roster, name);
@@ -309,10 +311,11 @@ static int parse_document(const char *bytes, size_t len, json_t **ret, struct er
     if (json_unpack(doc, "{s:s, s:o, s:o !}", "schema", &schema, "body", &body, "signatures",
                     &signatures) < 0 ||
         !json_is_object(body) || !json_is_array(signatures))
-        return err_set(err, ERR_INVALID, "roster: wants schema, body and signatures alone");
+        return err_set(err, ERR_INVALID,
+                       "roster: expected only the fields schema, body and signatures");
     if (strcmp(schema, ROSTER_SCHEMA) != 0)
-        return err_set(err, ERR_INVALID, "roster: schema \"%.60s\" is not \"%s\"", schema,
-                       ROSTER_SCHEMA);
+        return err_set(err, ERR_INVALID, "roster: unsupported schema \"%.60s\": expected \"%s\"",
+                       schema, ROSTER_SCHEMA);
     *ret = TAKE_PTR(doc);
     return 0;
 }
@@ -351,16 +354,16 @@ static int parse_person(json_t *doc, struct roster *roster, struct err *err)
     uint8_t digest[HASH_SIZE];
     struct roster_person person = {0};
     if (json_unpack(doc, "{s:s, s:o, s:s !}", "name", &name, "roles", &list, "key", &key) < 0)
-        return err_set(err, ERR_INVALID, "wants name, roles and key alone");
+        return err_set(err, ERR_INVALID, "expected only the fields name, roles and key");
     int rc;
     if ((rc = name_check("person", name, err)) < 0 ||
         (rc = parse_roles(list, &person.roles, err)) < 0)
         return rc;
     if (!hash_from_hex(key, digest))
-        return err_set(err, ERR_INVALID, "key of %s is not 64 hexadecimal digits", name);
+        return err_set(err, ERR_INVALID, "the key of %s must be 64 hexadecimal digits", name);
     size_t n = roster->n_people;
     if (n > 0 && strcmp(roster->people[n - 1].name, name) >= 0)
-        return err_set(err, ERR_INVALID, "%s stands out of order, or twice", name);
+        return err_set(err, ERR_INVALID, "%s is listed twice or out of alphabetical order", name);
     snprintf(person.name, sizeof person.name, "%s", name);
     hash_hex(digest, person.key);
     return roster_set(roster, &person, err);
@@ -369,11 +372,12 @@ static int parse_person(json_t *doc, struct roster *roster, struct err *err)
 static int parse_people(const json_t *people, struct roster *roster, struct err *err)
 {
     if (!json_is_array(people) || json_array_size(people) > PEOPLE_MAX)
-        return err_set(err, ERR_INVALID, "roster: people must be a list of at most %d", PEOPLE_MAX);
+        return err_set(err, ERR_INVALID, "roster: people must be a list of at most %d entries",
+                       PEOPLE_MAX);
     for (size_t i = 0; i < json_array_size(people); i++) {
         int rc = parse_person(json_array_get(people, i), roster, err);
         if (rc < 0)
-            return err_wrap(err, "roster: person %zu", i + 1);
+            return err_wrap(err, "roster: user %zu", i + 1);
     }
     return 0;
 }
@@ -406,7 +410,8 @@ static int parse_roots(json_t *roots, struct roster *roster, struct err *err)
         return 0;
     if (json_unpack(roots, "{s:s, s:s !}", "machines", &machines, "people", &people) < 0 ||
         !hash_from_hex(machines, a) || !hash_from_hex(people, b))
-        return err_set(err, ERR_INVALID, "roster: roots wants the digests machines and people");
+        return err_set(err, ERR_INVALID,
+                       "roster: roots must contain the two digests \"machines\" and \"people\"");
     hash_hex(a, roster->machines_root);
     hash_hex(b, roster->people_root);
     return 0;
@@ -415,13 +420,13 @@ static int parse_roots(json_t *roots, struct roster *roster, struct err *err)
 static int parse_passkeys(const json_t *list, struct roster *roster, struct err *err)
 {
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > PASSKEYS_MAX))
-        return err_set(err, ERR_INVALID, "roster: passkeys must be a list of at most %d",
+        return err_set(err, ERR_INVALID, "roster: passkeys must be a list of at most %d entries",
                        PASSKEYS_MAX);
     for (size_t i = 0; i < json_array_size(list); i++) {
         _cleanup_(passkey_done) struct passkey p = {0};
         int rc = passkey_read(json_array_get(list, i), &p, err);
         if (rc == 0 && i > 0 && strcmp(roster->passkeys[i - 1].id, p.id) >= 0)
-            rc = err_set(err, ERR_INVALID, "stands out of order, or twice");
+            rc = err_set(err, ERR_INVALID, "listed twice or out of order");
         if (rc < 0 || (rc = roster_set_passkey(roster, &p, err)) < 0)
             return err_wrap(err, "roster: passkey %zu", i + 1);
     }
@@ -437,8 +442,8 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
                     "version", &version, "threshold", &threshold, "issued_at", &issued_at, "people",
                     &people, "gates", &gates, "roots", &roots, "passkeys", &passkeys) < 0)
         return err_set(err, ERR_INVALID,
-                       "roster: body wants cluster, version, threshold, issued_at, people, gates, "
-                       "roots and passkeys alone");
+                       "roster: body: expected only the fields cluster, version, threshold, "
+                       "issued_at, people, gates, roots and passkeys");
     if (!uuid_is_valid(cluster))
         return err_set(err, ERR_INVALID, "roster: cluster is not a lower-case UUID");
     if (version < 1 || version > (json_int_t)CANON_NUMBER_MAX)
@@ -458,7 +463,8 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
     size_t admins = count_admins(roster);
     if (threshold < 1 || (size_t)threshold > admins)
         return err_set(err, ERR_INVALID,
-                       "roster: threshold %" PRId64 " with %zu admins: wants 1 to their number",
+                       "roster: the signature threshold is %" PRId64
+                       ", but must be between 1 and the number of admins (%zu)",
                        (int64_t)threshold, admins);
     roster->threshold = (unsigned)threshold;
     return 0;
@@ -486,7 +492,7 @@ static int check_signature(json_t *entry, const json_t *body, const struct ancho
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct subject subject;
     if (json_unpack(entry, "{s:s, s:s !}", "certificate", &pem, "signature", &signature) < 0)
-        return err_set(err, ERR_INVALID, "wants certificate and signature alone");
+        return err_set(err, ERR_INVALID, "expected only the fields certificate and signature");
     int rc = chain_read(pem, &chain, err);
     if (rc < 0)
         return rc;
@@ -495,7 +501,7 @@ static int check_signature(json_t *entry, const json_t *body, const struct ancho
                       &signers->skipped) < 0)
         return 0;
     if ((rc = signature_check(chain.crts[0], ROSTER_SCHEMA, body, signature, err)) < 0)
-        return err_wrap(err, "of %s", subject.name);
+        return err_wrap(err, "signer %s", subject.name);
     add_signer(signers, subject.key);
     return 0;
 }
@@ -523,11 +529,11 @@ static int check_threshold(const struct roster *roster, const struct signers *si
         n += p != NULL && (p->roles & ROLE_ADMIN) != 0;
     }
     if (n < roster->threshold)
-        return err_set(err, ERR_UNAUTHENTICATED,
-                       "roster: signed by %u of the admins of version %" PRIu64 ", wants %u%s%s", n,
-                       roster->version, roster->threshold,
-                       signers->skipped.code != ERR_OK ? "; not counted: " : "",
-                       signers->skipped.msg);
+        return err_set(
+            err, ERR_UNAUTHENTICATED,
+            "roster: signed by %u of the admins in roster version %" PRIu64 ", but requires %u%s%s",
+            n, roster->version, roster->threshold,
+            signers->skipped.code != ERR_OK ? "; not counted: " : "", signers->skipped.msg);
     return 0;
 }
 
@@ -535,11 +541,11 @@ static int check_succession(const struct roster *roster, const struct roster *pr
                             const struct cluster *cluster, struct err *err)
 {
     if (strcmp(roster->cluster, cluster->uuid) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "roster: of another cluster (%s)",
+        return err_set(err, ERR_UNAUTHENTICATED, "roster: belongs to another cluster (%s)",
                        roster->cluster);
     if (previous != NULL && roster->version <= previous->version)
         return err_set(err, ERR_STALE,
-                       "roster: version %" PRIu64 " does not follow version %" PRIu64,
+                       "roster: version %" PRIu64 " is not newer than the current version %" PRIu64,
                        roster->version, previous->version);
     return 0;
 }

@@ -33,16 +33,18 @@ int voucher_verify(const char *bytes, size_t len, const uint8_t group[HASH_SIZE]
         return rc;
     if (json_unpack(json_object_get(doc, "body"), "{s:s, s:s, s:s, s:s !}", "cluster", &uuid,
                     "group", &of, "host", &name, "at", &at) < 0)
-        return err_set(err, ERR_INVALID, "voucher: body wants cluster, group, host and at alone");
+        return err_set(err, ERR_INVALID,
+                       "voucher: body: expected only the fields cluster, group, host and at");
     if (strcmp(uuid, cluster->uuid) != 0 || strcmp(of, digest) != 0 || strcmp(name, host) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "voucher: of another group, host or cluster");
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "voucher: issued for another voter group, host or cluster");
     /* A clock that is ahead must not keep the voters from agreeing on who they are. */
     if ((rc = time_parse(at, &when, err)) < 0 ||
         (rc = host_signature_check(doc, VOUCHER_SCHEMA, machines, cluster, MIN(when, now), &subject,
                                    err)) < 0)
         return err_wrap(err, "voucher of %s", host);
     if (strcmp(subject.name, host) != 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "voucher: signed by %s in the name of %s",
+        return err_set(err, ERR_UNAUTHENTICATED, "voucher: signed by %s, but names %s as its host",
                        subject.name, host);
     return 0;
 }

@@ -30,7 +30,7 @@ void dial_remove(struct transport *t, struct dial *dial)
     if (dial->link != NULL) {
         dial->link->dial = NULL;
         if (dial->link->state != LINK_UP && dial->link->state != LINK_DRAINING)
-            link_fail(dial->link, ERR_CANCELLED, "not wanted any more");
+            link_fail(dial->link, ERR_CANCELLED, "the connection is no longer needed");
     }
     for (size_t i = 0; i < t->n_dials; i++)
         if (t->dials[i] == dial)

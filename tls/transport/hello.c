@@ -35,7 +35,8 @@ static int check_port(const char *text, struct err *err, const char *address)
     char *end;
     unsigned long port = strtoul(text, &end, 10);
     if (text[0] < '1' || text[0] > '9' || *end != '\0' || port > 65535)
-        return err_set(err, ERR_INVALID, "\"%.60s\": wants a port from 1 to 65535", address);
+        return err_set(err, ERR_INVALID,
+                       "invalid address \"%.60s\": the port must be between 1 and 65535", address);
     return 0;
 }
 
@@ -47,10 +48,11 @@ int address_check(const char *address, struct err *err)
     const char *end = six ? strchr(address, ']') : strchr(address, ':');
     const char *from = address + six, *port = end != NULL ? end + six : NULL;
     if (strlen(address) >= TRANSPORT_ADDRESS_SIZE || end == NULL || *port != ':')
-        return err_set(err, ERR_INVALID, "\"%.60s\" is not IP:PORT", address);
+        return err_set(err, ERR_INVALID, "invalid address \"%.60s\": expected IP:PORT", address);
     snprintf(host, sizeof host, "%.*s", (int)(end - from), from);
     if (inet_pton(six ? AF_INET6 : AF_INET, host, ip) != 1)
-        return err_set(err, ERR_INVALID, "\"%.60s\": \"%s\" is not an IP address", address, host);
+        return err_set(err, ERR_INVALID, "invalid address \"%.60s\": \"%s\" is not an IP address",
+                       address, host);
     return check_port(port + 1, err, address);
 }
 
@@ -60,7 +62,8 @@ static int copy_text(const char *what, const char *from, char *to, size_t size, 
     if (from == NULL)
         from = "";
     if (strlen(from) >= size)
-        return err_set(err, ERR_LIMIT, "hello: %s longer than %zu bytes", what, size - 1);
+        return err_set(err, ERR_LIMIT, "hello message: %s is longer than %zu bytes", what,
+                       size - 1);
     snprintf(to, size, "%s", from);
     return 0;
 }
@@ -74,7 +77,7 @@ static int take_texts(const Skein__Hello *m, struct hello *h, struct err *err)
         (rc = copy_text("listen", m->listen, h->peer.listen, sizeof h->peer.listen, err)) < 0)
         return rc;
     if (!uuid_is_valid(h->cluster))
-        return err_set(err, ERR_INVALID, "hello: cluster is not a lower-case UUID");
+        return err_set(err, ERR_INVALID, "hello message: cluster is not a lower-case UUID");
     if ((rc = name_check("host", h->peer.host, err)) < 0 ||
         (h->peer.listen[0] != '\0' && (rc = address_check(h->peer.listen, err)) < 0))
         return err_wrap(err, "hello");
@@ -86,13 +89,14 @@ int hello_unpack(const uint8_t *bytes, size_t len, struct hello *ret, struct err
     _cleanup_(hello_freep) Skein__Hello *m = NULL;
     struct hello h = {0};
     if (len > HELLO_MAX)
-        return err_set(err, ERR_LIMIT, "hello: larger than %d bytes", HELLO_MAX);
+        return err_set(err, ERR_LIMIT, "hello message: larger than %d bytes", HELLO_MAX);
     int rc =
         codec_unpack(&skein__hello__descriptor, "hello", bytes, len, (ProtobufCMessage **)&m, err);
     if (rc < 0 || (rc = take_texts(m, &h, err)) < 0)
         return rc;
     if (!m->has_protocol || !m->has_incarnation || !m->has_link)
-        return err_set(err, ERR_INVALID, "hello: protocol, incarnation or link is missing");
+        return err_set(err, ERR_INVALID,
+                       "hello message: the protocol, incarnation or link field is missing");
     h.protocol = m->protocol;
     h.peer.incarnation = m->incarnation;
     h.link = m->link;

@@ -144,8 +144,8 @@ static void send_control(struct link *link, enum wire_kind kind, const void *byt
 int link_send(struct link *link, const void *bytes, size_t len, struct err *err)
 {
     if (wire_queued(link->wire) + len > link->t->conf.max_queue)
-        return err_set(err, ERR_CAPACITY, "%s: %zu bytes wait for it already", link->peer.host,
-                       wire_queued(link->wire));
+        return err_set(err, ERR_CAPACITY, "the send queue for %s is full (%zu bytes are waiting)",
+                       link->peer.host, wire_queued(link->wire));
     wire_queue(link->wire, WIRE_DATA, bytes, len);
     link->frames_out++;
     if (link->blocked)
@@ -244,18 +244,23 @@ static int check_hello(struct link *link, const struct hello *hello, struct err 
     const struct transport *t = link->t;
     const struct subject *subject = wire_subject(link->wire);
     if (strcmp(hello->cluster, t->conf.cluster.uuid) != 0)
-        return err_set(err, ERR_DENIED, "of another cluster (%s)", hello->cluster);
+        return err_set(err, ERR_DENIED, "the peer belongs to another cluster (%s)", hello->cluster);
     if (strcmp(hello->peer.host, subject->name) != 0)
-        return err_set(err, ERR_DENIED, "calls itself %s with the certificate of %s",
+        return err_set(err, ERR_DENIED,
+                       "the peer calls itself %s, but presented the certificate of %s",
                        hello->peer.host, subject->name);
     if (hello->protocol != HELLO_PROTOCOL)
-        return err_set(err, ERR_INCOMPATIBLE, "%s speaks protocol %" PRIu32 ", we speak %d",
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "%s uses protocol version %" PRIu32 ", but this agent uses version %d",
                        hello->peer.host, hello->protocol, HELLO_PROTOCOL);
     if (link->dialled && hello->link != link->sequence)
-        return err_set(err, ERR_INVALID, "%s answered another link's hello", hello->peer.host);
+        return err_set(err, ERR_INVALID,
+                       "%s replied to the hello message of a different connection",
+                       hello->peer.host);
     if (t->conf.may_join != NULL && !t->conf.may_join(t->conf.arg, &hello->peer, err))
-        return err->code != ERR_OK ? -(int)err->code
-                                   : err_set(err, ERR_DENIED, "%s is no member", subject->name);
+        return err->code != ERR_OK
+                   ? -(int)err->code
+                   : err_set(err, ERR_DENIED, "%s is not a cluster member", subject->name);
     return 0;
 }
 
@@ -266,7 +271,7 @@ static int on_hello(struct link *link, enum wire_kind kind, const uint8_t *bytes
     int rc;
     *err = (struct err){0};
     if (link->state != LINK_GREETING || (kind == WIRE_HELLO_ACK) != link->dialled)
-        return err_set(err, ERR_INVALID, "a hello out of turn");
+        return err_set(err, ERR_INVALID, "the peer sent an unexpected hello message");
     if ((rc = hello_unpack(bytes, len, &hello, err)) < 0 ||
         (rc = check_hello(link, &hello, err)) < 0) {
         link->say_bye = true;
@@ -304,7 +309,7 @@ static int on_bye(const uint8_t *bytes, size_t len, struct err *err)
     for (size_t i = 0; i < n; i++)
         text[i] = bytes[i] >= ' ' && bytes[i] < 0x7f ? (char)bytes[i] : '?';
     text[n] = '\0';
-    return err_set(err, ERR_UNAVAILABLE, "the peer says: %s", text);
+    return err_set(err, ERR_UNAVAILABLE, "the peer closed the connection: %s", text);
 }
 
 static int on_frame(void *arg, unsigned kind, const uint8_t *bytes, size_t len, struct err *err)
@@ -317,7 +322,7 @@ static int on_frame(void *arg, unsigned kind, const uint8_t *bytes, size_t len, 
     if (kind == WIRE_HELLO || kind == WIRE_HELLO_ACK)
         return on_hello(link, kind, bytes, len, err);
     if (!is_joined)
-        return err_set(err, ERR_DENIED, "a frame before the hello");
+        return err_set(err, ERR_DENIED, "the peer sent a frame before its hello message");
     if (kind == WIRE_PONG)
         return on_pong(link, bytes, len);
     if (kind == WIRE_PING && len == sizeof(msec)) {
@@ -327,7 +332,7 @@ static int on_frame(void *arg, unsigned kind, const uint8_t *bytes, size_t len, 
         link->frames_in++;
         t->conf.on_frame(t->conf.arg, link->peer.host, bytes, len);
     } else {
-        return err_set(err, ERR_INVALID, "a malformed frame of kind %u", kind);
+        return err_set(err, ERR_INVALID, "the peer sent a malformed frame of type %u", kind);
     }
     return link->failed ? 1 : 0;
 }
@@ -352,7 +357,7 @@ void link_connected(struct link *link)
 static int check_not_self(const struct link *link, struct err *err)
 {
     if (strcmp(wire_subject(link->wire)->name, link->t->host) == 0)
-        return err_set(err, ERR_CONFLICT, "the other end is %s too, as this host is",
+        return err_set(err, ERR_CONFLICT, "the peer has the same name as this host (%s)",
                        link->t->host);
     return 0;
 }
@@ -393,7 +398,8 @@ static msec tick_joined(struct link *link)
     const struct transport_conf *conf = &link->t->conf;
     msec now = link->t->now, silent_until = link->last_in + conf->silence_ms;
     if (now >= silent_until) {
-        link_fail(link, ERR_TIMEOUT, "no answer for %" PRId64 " ms", now - link->last_in);
+        link_fail(link, ERR_TIMEOUT, "no response from the peer for %" PRId64 " ms",
+                  now - link->last_in);
         return now;
     }
     msec ping_due = MAX(link->last_in, link->ping_at) + conf->ping_ms;
@@ -419,13 +425,15 @@ static void end_drain(struct link *link)
     struct link *other = link_current(t, link->peer.host);
     if (other != NULL && (other->failed || other->last_in >= link->since)) {
         link->say_bye = true;
-        link_fail(link, ERR_CONFLICT, "another link to %s is kept", link->peer.host);
+        link_fail(link, ERR_CONFLICT, "closed as a duplicate of another connection to %s",
+                  link->peer.host);
         return;
     }
     if (other != NULL) {
         unmake_current(other);
         drain(other);
-        link_fail(other, ERR_TIMEOUT, "silent, and %s has dialled anew", other->peer.host);
+        link_fail(other, ERR_TIMEOUT, "the connection was unresponsive, and %s has reconnected",
+                  other->peer.host);
     }
     make_current(link);
     if (other == NULL) {

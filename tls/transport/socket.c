@@ -238,12 +238,15 @@ static bool has_room(const struct transport *t, const char *address, struct err 
         return true;
     struct link *way = s.same >= share ? s.oldest_same : s.oldest;
     if (way != NULL && t->now - way->born >= STRANGER_MS) {
-        link_fail(way, ERR_CAPACITY, "not joined for %d ms, it made way for another caller",
-                  STRANGER_MS);
+        link_fail(
+            way, ERR_CAPACITY,
+            "the peer did not authenticate within %d ms, and was dropped to admit a new connection",
+            STRANGER_MS);
         return true;
     }
     err_set(err, ERR_CAPACITY,
-            "%zu links, %zu of them not joined, %zu of these from there: no room for another",
+            "connection limit reached: %zu connections, %zu of them unauthenticated, %zu of those "
+            "from this address",
             t->n_links, t->n_unjoined, s.same);
     return false;
 }

@@ -62,7 +62,9 @@ static void respect_file_limit(struct transport_conf *c)
     unsigned fits = transport_links_fit(c->max_links);
     if (fits == 0)
         return;
-    log_warn("mesh: too few open files are allowed: at most %u links, not %u", fits, c->max_links);
+    log_warn(
+        "mesh: the open file limit allows only %u connections instead of %u; raise LimitNOFILE",
+        fits, c->max_links);
     c->max_links = fits;
 }
 
@@ -70,8 +72,9 @@ static int check_conf(const struct transport_conf *c, struct err *err)
 {
     int rc;
     if (c->max_frame > WIRE_FRAME_LIMIT)
-        return err_set(err, ERR_INVALID, "frames of %zu bytes: at most %u", c->max_frame,
-                       WIRE_FRAME_LIMIT);
+        return err_set(err, ERR_INVALID,
+                       "a maximum frame size of %zu bytes exceeds the limit of %u bytes",
+                       c->max_frame, WIRE_FRAME_LIMIT);
     if ((rc = name_check("host", c->host, err)) < 0 ||
         (c->listen != NULL && (rc = address_check(c->listen, err)) < 0) ||
         (c->advertise != NULL && (rc = address_check(c->advertise, err)) < 0))
@@ -311,10 +314,10 @@ int transport_send(struct transport *t, const char *host, const void *bytes, siz
 {
     struct link *link = link_current(t, host);
     if (link == NULL || link->failed)
-        return err_set(err, ERR_UNAVAILABLE, "%s is not linked", host);
+        return err_set(err, ERR_UNAVAILABLE, "there is no connection to %s", host);
     if (len > t->conf.max_frame)
-        return err_set(err, ERR_LIMIT, "a frame of %zu bytes, at most %zu are sent", len,
-                       t->conf.max_frame);
+        return err_set(err, ERR_LIMIT, "cannot send a frame of %zu bytes: the limit is %zu bytes",
+                       len, t->conf.max_frame);
     return link_send(link, bytes, len, err);
 }
 

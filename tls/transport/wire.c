@@ -168,7 +168,7 @@ static int explain(struct wire *w, int code, struct err *err)
         return err_set(err, ERR_DENIED, "refused by the peer: %s", alert != NULL ? alert : "alert");
     }
     if (code == GNUTLS_E_NO_CERTIFICATE_FOUND || code == GNUTLS_E_CERTIFICATE_REQUIRED)
-        return err_set(err, ERR_UNAUTHENTICATED, "the peer showed no certificate");
+        return err_set(err, ERR_UNAUTHENTICATED, "the peer presented no certificate");
     return tls_error(err, code, "TLS");
 }
 
@@ -181,7 +181,7 @@ int wire_handshake(struct wire *w, struct err *err)
     if (rc == GNUTLS_E_AGAIN)
         return 0;
     if (rc == 0 && !w->judged)
-        return err_set(err, ERR_UNAUTHENTICATED, "the peer showed no certificate");
+        return err_set(err, ERR_UNAUTHENTICATED, "the peer presented no certificate");
     if (rc == 0)
         return 1;
     gnutls_alert_send_appropriate(w->session, rc);
@@ -210,8 +210,8 @@ static int deliver(struct wire *w, frame_handler on_frame, void *arg, struct err
         const uint8_t *p = fifo_data(&w->plain_in);
         size_t len = (size_t)p[1] << 16 | (size_t)p[2] << 8 | p[3];
         if (len > w->max_frame)
-            return err_set(err, ERR_LIMIT, "a frame of %zu bytes, at most %zu are taken", len,
-                           w->max_frame);
+            return err_set(err, ERR_LIMIT, "received a frame of %zu bytes: the limit is %zu bytes",
+                           len, w->max_frame);
         if (fifo_len(&w->plain_in) < HEADER_SIZE + len)
             break;
         int rc = on_frame(arg, p[0], p + HEADER_SIZE, len, err);
@@ -233,7 +233,7 @@ int wire_receive(struct wire *w, frame_handler on_frame, void *arg, struct err *
         if (n == GNUTLS_E_INTERRUPTED)
             continue;
         if (n == 0)
-            return err_set(err, ERR_UNAVAILABLE, "the peer ended the session");
+            return err_set(err, ERR_UNAVAILABLE, "the peer closed the session");
         if (n < 0)
             return explain(w, (int)n, err);
         b->len += (size_t)n;

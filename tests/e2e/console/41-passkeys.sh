@@ -65,13 +65,13 @@ both_refuse() { # WHAT ENVELOPE WHY
     check "destination: $1" prints "$3" lie hv2 reserve "$2"
 }
 both_refuse "the right one opens the gate, and lacks only the voters' permit" right "permit 0011"
-both_refuse "another digest" digest "it signs something else"
-both_refuse "another origin" origin "signed on https://hv2:7443, which is no page of hv1"
+both_refuse "another digest" digest "the signed challenge does not match"
+both_refuse "another origin" origin "signed at origin https://hv2:7443, which does not belong to hv1"
 both_refuse "another cluster" cluster "for another cluster"
 both_refuse "replayed" replayed "0 of 1 approvals"
-both_refuse "an unknown passkey" unknown "does not name this passkey"
-both_refuse "another key under its name" forged "the signature does not fit"
-both_refuse "without verification" unverified "the person was not verified"
+both_refuse "an unknown passkey" unknown "this passkey is not in the roster"
+both_refuse "another key under its name" forged "the signature does not match"
+both_refuse "without verification" unverified "did not verify the user"
 
 serial=$("$SKEIN" cert list --directory "$STATE/pki" -o json | jq -r 'first(.. | objects | select(.name? == "approver")).serial')
 "$SKEIN" cert revoke --directory "$STATE/pki" "$serial" >/dev/null

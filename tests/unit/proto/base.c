@@ -83,7 +83,7 @@ static void canon_refuses_what_has_no_form(void **state)
     assert_err(canon_parse("{} x", 4, "f", &doc, &err), &err, ERR_INVALID, "end of file");
     _cleanup_json_ json_t *big = json_pack("{s:f}", "n", 1e13);
     char *text = NULL;
-    assert_err(canon_dump(big, &text, NULL, &err), &err, ERR_INVALID, "too large");
+    assert_err(canon_dump(big, &text, NULL, &err), &err, ERR_INVALID, "out of range");
     assert_null(text);
 }
 

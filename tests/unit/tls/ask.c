@@ -67,7 +67,7 @@ static void nobody_is_waited_for_for_ever(void **state _unused_)
                                .now = 1795000000000,
                                .patience = 300};
         assert_err(ask(&question, "/v1/join", "{}", 1000, &answer, &len, &err), &err, ERR_TIMEOUT,
-                   "takes too long");
+                   "timed out waiting");
         door_close(&d);
     }
 }

@@ -105,7 +105,7 @@ static void test_keys_that_are_away(void **state _unused_)
         authority_done(&a);
         if (n == ARRAY_SIZE(names))
             assert_err(authority_open(p.directory, &keys, NOW, &a, &err), &err, ERR_NOT_FOUND,
-                       "put them back");
+                       "copy them back");
         else
             must_issue(&p, &a);
         for (size_t i = 0; i < n; i++)

@@ -66,7 +66,7 @@ static void others_stay_beside_ours(void **state _unused_)
     assert_int_equal(count(lists, "BEGIN X509 CRL"), 2);
     assert_non_null(strstr(lists, theirs.crl));
     char *none = NULL;
-    assert_err(beside_authorities(before, "", &none, &err), &err, ERR_INVALID, "there is no");
+    assert_err(beside_authorities(before, "", &none, &err), &err, ERR_INVALID, "no PEM block");
 }
 
 static char *read_in(const char *folder, const char *name)

@@ -120,7 +120,8 @@ static void test_does_not_hold(void **state)
     assert_err(verify(t, early, &c, NULL, NULL, &err), &err, ERR_EXPIRED, "not valid yet");
     _cleanup_(freep) char *altered = sign(t, "hv1", t->hv1, NOW);
     strstr(altered, "\"size\":12")[8] = '3';
-    assert_err(verify(t, altered, &c, NULL, NULL, &err), &err, ERR_UNAUTHENTICATED, "does not fit");
+    assert_err(verify(t, altered, &c, NULL, NULL, &err), &err, ERR_UNAUTHENTICATED,
+               "does not match");
     _cleanup_(freep) char *text = sign(t, "hv1", t->hv1, NOW);
     struct cluster other = t->world.cluster;
     memcpy(other.uuid, UUID_TWO, sizeof UUID_TWO);
@@ -147,16 +148,16 @@ static void test_a_voucher_is_one_hosts_word(void **state)
     assert_ok(voucher_verify(text, len, group, "hv1", t->machines, cluster, NOW - 60000, &err),
               &err);
     assert_err(voucher_verify(text, len, another, "hv1", t->machines, cluster, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "another group");
+               ERR_UNAUTHENTICATED, "another voter group");
     assert_err(voucher_verify(text, len, group, "hv2", t->machines, cluster, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "another group, host");
+               ERR_UNAUTHENTICATED, "another voter group, host");
     snprintf(other.uuid, sizeof other.uuid, "%s", UUID_TWO);
     assert_err(voucher_verify(text, len, group, "hv1", t->machines, &other, NOW, &err), &err,
                ERR_UNAUTHENTICATED, "cluster");
     free(TAKE_PTR(text));
     assert_ok(voucher_sign(group, cluster, "hv1", t->hv2, NOW, &text, &err), &err);
     assert_err(voucher_verify(text, strlen(text), group, "hv1", t->machines, cluster, NOW, &err),
-               &err, ERR_UNAUTHENTICATED, "signed by hv2 in the name of hv1");
+               &err, ERR_UNAUTHENTICATED, "signed by hv2, but names hv1");
     assert_true(voucher_verify("{}", 2, group, "hv1", t->machines, cluster, NOW, &err) < 0);
 }
 

@@ -169,18 +169,18 @@ static void forged_parts_are_refused(void **state)
     refuse(c, "payload", "command", json_string("x"), ERR_INVALID, "type");
     refuse(c, "payload", "command", json_object(), ERR_INVALID, "type");
     refuse(c, "payload", "command", json_pack("{s:s}", "type", "freeze"), ERR_UNAUTHENTICATED,
-           "signature does not fit");
+           "signature does not match");
     refuse(c, "payload", "issued_at", json_string("yesterday"), ERR_INVALID, "issued_at");
     refuse(c, "payload", "expires_at", json_string("2099-01-01T00:00:00Z"), ERR_INVALID,
            "lifetime");
-    refuse(c, "payload", "extra", json_true(), ERR_INVALID, "alone");
-    refuse(c, NULL, "extra", json_true(), ERR_INVALID, "alone");
+    refuse(c, "payload", "extra", json_true(), ERR_INVALID, "expected only the fields");
+    refuse(c, NULL, "extra", json_true(), ERR_INVALID, "expected only the fields");
     refuse(c, NULL, "schema", json_string("skein.envelope/2"), ERR_INVALID, "schema");
     refuse(c, NULL, "certificate", json_string("none"), ERR_INVALID, "certificate");
-    refuse(c, NULL, "certificate", json_string(mallory), ERR_UNAUTHENTICATED, "does not fit");
+    refuse(c, NULL, "certificate", json_string(mallory), ERR_UNAUTHENTICATED, "does not match");
     refuse(c, NULL, "signature", json_string("!!"), ERR_UNAUTHENTICATED, "base64");
     refuse(c, NULL, "signature", json_string(""), ERR_UNAUTHENTICATED, "base64");
-    refuse(c, NULL, "signature", json_string("AAAA"), ERR_UNAUTHENTICATED, "does not fit");
+    refuse(c, NULL, "signature", json_string("AAAA"), ERR_UNAUTHENTICATED, "does not match");
 }
 
 static void acted_on_is_what_was_signed(void **state)

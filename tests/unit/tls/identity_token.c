@@ -97,11 +97,12 @@ static void it_does_not_without(void **state)
     struct identity *none;
     struct err err;
     assert_err(load("pkcs11:token=skein-test;object=bert", PIN, &none, &err), &err, ERR_NOT_FOUND,
-               "no token has it");
+               "not found on any PKCS#11 token");
     asked = 0;
-    assert_err(load(URL, "0815", &none, &err), &err, ERR_UNAUTHENTICATED, "wrong PIN");
+    assert_err(load(URL, "0815", &none, &err), &err, ERR_UNAUTHENTICATED,
+               "PIN is wrong or missing");
     assert_int_equal(asked, 1); /* a token locks itself after some */
-    assert_err(load(URL, NULL, &none, &err), &err, ERR_UNAUTHENTICATED, "wrong PIN");
+    assert_err(load(URL, NULL, &none, &err), &err, ERR_UNAUTHENTICATED, "PIN is wrong or missing");
 }
 
 int main(void)

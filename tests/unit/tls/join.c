@@ -113,22 +113,22 @@ static void what_is_no_request_is_refused(void **state _unused_)
     make_keys(&all, true);
     _cleanup_(freep) char *text = asked("hv9", SECRET, &all), *none = xstrdup("{}");
     refused(with(text, "host", json_string("../hv9")), ERR_INVALID, "host name");
-    refused(with(text, "host", json_integer(9)), ERR_INVALID, "wants schema");
+    refused(with(text, "host", json_integer(9)), ERR_INVALID, "expected schema");
     refused(with(text, "secret", json_string("FF")), ERR_INVALID, "secret");
-    refused(with(text, "more", json_true()), ERR_INVALID, "wants schema");
-    refused(with(text, "schema", json_string("skein.join/2")), ERR_INVALID, "wants schema");
-    refused(with(text, "requests", json_array()), ERR_INVALID, "requests: wants");
-    refused(with(text, "requests", json_object()), ERR_INVALID, "requests: wants");
+    refused(with(text, "more", json_true()), ERR_INVALID, "expected schema");
+    refused(with(text, "schema", json_string("skein.join/2")), ERR_INVALID, "expected schema");
+    refused(with(text, "requests", json_array()), ERR_INVALID, "requests: expected");
+    refused(with(text, "requests", json_object()), ERR_INVALID, "requests: expected");
     refused(with(text, "requests", json_pack("{s:s}", "agent", "x")), ERR_INVALID, "for agent");
     refused(swapped(text, "libvirt", "agent"), ERR_INVALID, "P-256");
     refused(swapped(text, "agent", "qemu"), ERR_INVALID, "RSA");
-    refused(swapped(text, "agent", "person"), ERR_INVALID, "requests: wants");
-    refused(parsed(none), ERR_INVALID, "wants schema");
+    refused(swapped(text, "agent", "person"), ERR_INVALID, "requests: expected");
+    refused(parsed(none), ERR_INVALID, "expected schema");
     struct err err = {0};
     struct join_request r;
     _cleanup_(freep) char *large = xcalloc(JOIN_REQUEST_MAX + 2, 1);
     memset(large, ' ', JOIN_REQUEST_MAX + 1);
-    assert_err(read_text(large, &r, &err), &err, ERR_LIMIT, "more than");
+    assert_err(read_text(large, &r, &err), &err, ERR_LIMIT, "larger than");
     assert_err(read_text("", &r, &err), &err, ERR_INVALID, "request");
 }
 
@@ -147,7 +147,7 @@ static void keys_are_looked_at(void **state _unused_)
     assert_int_equal(gnutls_pem_base64_encode2("NEW CERTIFICATE REQUEST", &der, &out), 0);
     _cleanup_(freep) char *forged = xasprintf("%.*s", (int)out.size, (char *)out.data);
     refused(with(text, "requests", json_pack("{s:s}", "agent", forged)), ERR_UNAUTHENTICATED,
-            "did not sign");
+            "not signed by its own key");
     gnutls_free(der.data);
     gnutls_free(out.data);
 
@@ -269,20 +269,20 @@ static void answer_is_checked(void **state)
     const gnutls_x509_privkey_t *keys = s.keys.of;
     assert_ok(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err);
     assert_err(join_answer_check(&a, SECRET, "dc1", "hv9", keys, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "another machines' root");
+               ERR_UNAUTHENTICATED, "unexpected root CA for hosts");
     assert_err(join_answer_check(&a, s.root, "dc2", "hv9", keys, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "cluster dc1");
+               ERR_UNAUTHENTICATED, "cluster (dc1)");
     assert_err(join_answer_check(&a, s.root, "dc1", "hv8", keys, NOW, &err), &err, ERR_CONFLICT,
-               "of host hv9");
+               "different host (hv9)");
     _cleanup_(keys_done) struct keys others = {0};
     make_keys(&others, false);
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", others.of, NOW, &err), &err,
-               ERR_CONFLICT, "another key");
+               ERR_CONFLICT, "different key");
     _cleanup_(freep) char *libvirts =
         certificate_for(w, &s.issuer, "hv9", USE_LIBVIRT, s.keys.of[USE_AGENT]);
     a.certificates[USE_AGENT] = libvirts;
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err, ERR_DENIED,
-               "certificate of libvirt");
+               "the libvirt certificate");
     a.certificates[USE_AGENT] = NULL;
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err, ERR_INVALID,
                "missing");
@@ -311,7 +311,7 @@ static void answer_there_and_back(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         struct join_answer c;
         assert_err(join_answer_read(bad[i], strlen(bad[i]), &c, &err), &err, ERR_INVALID,
-                   "no answer of an issuer");
+                   "not a valid certificate issuer response");
     }
 }
 
@@ -334,7 +334,7 @@ static void peers_and_voters_are_plain(void **state)
             continue;
         _cleanup_(freep) char *text = join_answer_write(&a);
         assert_err(join_answer_read(text, strlen(text), &b, &err), &err, ERR_INVALID,
-                   "no answer of an issuer");
+                   "not a valid certificate issuer response");
     }
 }
 
@@ -359,10 +359,10 @@ static void no_other_people_come_along(void **state)
     a.people = rogue;
     a.roster = rogues;
     assert_err(join_answer_check_people(&a, people, NOW, &err), &err, ERR_UNAUTHENTICATED,
-               "another people's root");
+               "unexpected root CA for users");
     a.people = both;
     assert_err(join_answer_check_people(&a, people, NOW, &err), &err, ERR_UNAUTHENTICATED,
-               "people's root: 2 certificates");
+               "users: expected one certificate, found 2");
     a.people = s.people;
     assert_true(join_answer_check_people(&a, people, NOW, &err) < 0);
     a.roster = others;
@@ -410,7 +410,7 @@ static void no_other_authority_comes_along(void **state)
     world_done(&other);
     a.machines = roots;
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "machines' root: 2 certificates");
+               ERR_UNAUTHENTICATED, "hosts: expected one certificate, found 2");
     a.machines = s.machines;
     a.issuer = issuers;
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err,
@@ -418,7 +418,7 @@ static void no_other_authority_comes_along(void **state)
     a.issuer = s.issuer_pem;
     a.certificates[USE_AGENT] = leaves;
     assert_err(join_answer_check(&a, s.root, "dc1", "hv9", keys, NOW, &err), &err,
-               ERR_UNAUTHENTICATED, "2 certificates");
+               ERR_UNAUTHENTICATED, "found 2");
 }
 
 int main(void)

@@ -119,15 +119,18 @@ static void what_is_wrong_is_refused(void **state _unused_)
         struct ceremony c;
         const char *says;
     } wrong[] = {
-        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 5, false, other}, "signs something else"},
-        {{"webauthn.create", ORIGIN, RP, "Y3JlZC0x", 5, false, NULL}, "no assertion"},
-        {{"webauthn.get", "https://evil.org", RP, "Y3JlZC0x", 5, false, NULL}, "no page of"},
-        {{"webauthn.get", "https://evil-" RP, RP, "Y3JlZC0x", 5, false, NULL}, "no page of"},
-        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 5, true, NULL}, "no page of"},
+        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 5, false, other},
+         "the signed challenge does not match"},
+        {{"webauthn.create", ORIGIN, RP, "Y3JlZC0x", 5, false, NULL}, "not a WebAuthn assertion"},
+        {{"webauthn.get", "https://evil.org", RP, "Y3JlZC0x", 5, false, NULL},
+         "does not belong to"},
+        {{"webauthn.get", "https://evil-" RP, RP, "Y3JlZC0x", 5, false, NULL},
+         "does not belong to"},
+        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 5, true, NULL}, "does not belong to"},
         {{"webauthn.get", ORIGIN, "example.org", "Y3JlZC0x", 5, false, NULL}, "relying party"},
         {{"webauthn.get", ORIGIN, RP, "Y3JlZC0y", 5, false, NULL}, "another credential"},
-        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 4, false, NULL}, "nobody was present"},
-        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 1, false, NULL}, "not verified"},
+        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 4, false, NULL}, "did not confirm user presence"},
+        {{"webauthn.get", ORIGIN, RP, "Y3JlZC0x", 1, false, NULL}, "did not verify the user"},
     };
 
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
@@ -238,11 +241,11 @@ static void a_passkey_signs_a_command(void **state _unused_)
     assert_string_equal(json_string_value(json_object_get(e.command, "plan")), "p1");
     envelope_done(&e);
     assert_int_equal(verify(&c, forged, &e, &err), -ERR_UNAUTHENTICATED);
-    assert_non_null(strstr(err.msg, "signs something else"));
+    assert_non_null(strstr(err.msg, "the signed challenge does not match"));
 
     assert_ok(roster_remove_passkey(c.roster, "Y3J", &err), &err);
     assert_int_equal(verify(&c, text, &e, &err), -ERR_DENIED);
-    assert_non_null(strstr(err.msg, "does not name this passkey"));
+    assert_non_null(strstr(err.msg, "this passkey is not in the roster"));
     court_done(&c);
 }
 
@@ -260,7 +263,7 @@ static void a_revoked_certificate_stops_passkeys_too(void **state _unused_)
     assert_int_equal(envelope_verify(text, strlen(text), c.roster, after, &c.world.cluster,
                                      NOW + 1000, &e, &err),
                      -ERR_DENIED);
-    assert_non_null(strstr(err.msg, "wait for the next roster"));
+    assert_non_null(strstr(err.msg, "until a new roster is signed"));
     c.roster->issued_at = NOW + 1000; /* signed since: it says which passkeys are left */
     assert_ok(envelope_verify(text, strlen(text), c.roster, after, &c.world.cluster, NOW + 1000, &e,
                               &err),

@@ -56,10 +56,10 @@ static void names_are_checked(void **state)
     struct err err = {0};
     assert_ok(name_check("host", "HV-1.example_x", &err), &err);
     assert_err(name_check("host", "", &err), &err, ERR_INVALID, "host name");
-    assert_err(name_check("host", "-x", &err), &err, ERR_INVALID, "first");
+    assert_err(name_check("host", "-x", &err), &err, ERR_INVALID, "starting with");
     assert_err(name_check("host", "a/b", &err), &err, ERR_INVALID, "a/b");
     assert_err(name_check("host", "h\xc3\xa9", &err), &err, ERR_INVALID, "letters");
-    assert_err(name_check("cluster", "DC1", &err), &err, ERR_INVALID, "capitals");
+    assert_err(name_check("cluster", "DC1", &err), &err, ERR_INVALID, "upper-case");
     char name[NAME_SIZE + 1];
     memset(name, 'a', sizeof name);
     name[NAME_SIZE] = '\0';
@@ -135,7 +135,7 @@ static void certificates_have_their_time(void **state)
     make_pair(w, USE_AGENT, "timed", 7, NOW, NULL, &crt);
     assert_ok(anchor_verify(anchor, &crt, 1, "dc1", USE_AGENT, NOW - 299000, &s, &err), &err);
     assert_err(anchor_verify(anchor, &crt, 1, "dc1", USE_AGENT, NOW - 301000, &s, &err), &err,
-               ERR_EXPIRED, "is the clock here right?");
+               ERR_EXPIRED, "check this host's clock");
     assert_ok(anchor_verify(anchor, &crt, 1, "dc1", USE_AGENT, NOW + 7 * DAY - 1, &s, &err), &err);
     assert_err(anchor_verify(anchor, &crt, 1, "dc1", USE_AGENT, NOW + 7 * DAY, &s, &err), &err,
                ERR_EXPIRED, "expired at");
@@ -157,7 +157,7 @@ static void odd_names_say_nothing(void **state)
         {NAME("*"), GNUTLS_SAN_DNSNAME, true, NULL},
         {NAME("root@example.org"), GNUTLS_SAN_RFC822NAME, true, NULL},
         {NAME("spiffe://dc1/host/hv1"), GNUTLS_SAN_URI, true, "more than one URI"},
-        {NAME("odd"), GNUTLS_SAN_DNSNAME, false, "without a URI"},
+        {NAME("odd"), GNUTLS_SAN_DNSNAME, false, "has no URI"},
         {NAME("spiffe://dc1/host/*"), GNUTLS_SAN_URI, false, "names neither"},
         {NAME("spiffe://dc1/host/hv1#.example.org"), GNUTLS_SAN_URI, false, "malformed URI"},
         {NAME("spiffe://dc1/host/hv1#"), GNUTLS_SAN_URI, false, "malformed URI"},
@@ -315,7 +315,7 @@ static void foreign_is_refused(void **state)
     assert_err(anchor_verify(w->people_anchor, &person, 1, "dc2", USE_PERSON, NOW, &s, &err), &err,
                ERR_UNAUTHENTICATED, "another cluster");
     assert_err(anchor_verify(w->people_anchor, &w->people.crt, 1, "dc1", USE_PERSON, NOW, &s, &err),
-               &err, ERR_UNAUTHENTICATED, "without a URI");
+               &err, ERR_UNAUTHENTICATED, "has no URI");
     world_done(&other);
 }
 
@@ -349,7 +349,7 @@ static void roots_are_kept_with_their_keys(void **state)
     assert_int_equal(rename(wrong, crt), 0);
     struct pki_root bad = {0};
     assert_err(pki_root_load(w->directory, ROOT_MACHINES, "key", &keys, &bad, &err), &err,
-               ERR_CONFLICT, "is not the key");
+               ERR_CONFLICT, "is not the private key");
 }
 
 static void passphrase_guards_a_key(void **state)
@@ -365,13 +365,13 @@ static void passphrase_guards_a_key(void **state)
     assert_ok(file_read(key, 65536, &text, NULL, &err), &err);
     assert_non_null(strstr(text, "BEGIN ENCRYPTED PRIVATE KEY"));
     assert_err(identity_load(crt, key, NULL, NULL, &id, &err), &err, ERR_UNAUTHENTICATED,
-               "wants its passphrase");
+               "requires a passphrase");
     assert_err(identity_load(crt, key, give, NULL, &id, &err), &err, ERR_UNAUTHENTICATED,
-               "wants its passphrase");
+               "requires a passphrase");
     assert_err(identity_load(crt, key, give, "wrong", &id, &err), &err, ERR_UNAUTHENTICATED,
                "wrong passphrase");
     assert_err(identity_load(other, key, give, PERSONS_PASSPHRASE, &id, &err), &err, ERR_CONFLICT,
-               "not the key of");
+               "not the private key of");
     assert_ok(identity_load(crt, key, give, PERSONS_PASSPHRASE, &id, &err), &err);
     char name[NAME_SIZE];
     assert_ok(identity_name(id, "dc1", name, &err), &err);
@@ -467,7 +467,8 @@ static void cluster_file_is_strict(void **state)
     assert_string_equal(c.uuid, UUID_ONE);
     const char *extra =
         "{\"schema\":\"skein.cluster/1\",\"name\":\"a\",\"uuid\":\"" UUID_ONE "\",\"x\":1}";
-    assert_err(cluster_parse(extra, strlen(extra), "f", &c, &err), &err, ERR_INVALID, "f: wants");
+    assert_err(cluster_parse(extra, strlen(extra), "f", &c, &err), &err, ERR_INVALID,
+               "f: expected");
     const char *uuid = "{\"schema\":\"skein.cluster/1\",\"name\":\"a\",\"uuid\":\"X\"}";
     assert_err(cluster_parse(uuid, strlen(uuid), "f", &c, &err), &err, ERR_INVALID, "UUID");
 }

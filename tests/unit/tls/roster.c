@@ -76,8 +76,8 @@ static void roles_are_words(void **state)
     assert_ok(roles_parse("approver", &set, &err), &err);
     assert_int_equal(set, ROLE_APPROVER);
     assert_err(roles_parse("aprover", &set, &err), &err, ERR_INVALID, "did you mean \"approver\"");
-    assert_err(roles_parse("", &set, &err), &err, ERR_INVALID, "no role");
-    assert_err(roles_parse("viewer,", &set, &err), &err, ERR_INVALID, "no role");
+    assert_err(roles_parse("", &set, &err), &err, ERR_INVALID, "unknown role");
+    assert_err(roles_parse("viewer,", &set, &err), &err, ERR_INVALID, "unknown role");
 }
 
 static void first_version_names_its_signer(void **state)
@@ -131,7 +131,7 @@ static void nobody_makes_himself_admin(void **state)
     name(new, "eve", o->eve, ROLE_ADMIN);
     _cleanup_(freep) char *text = sign(new, o->eve, NULL);
     assert_err(verify(o, text, old, NOW, &none, &err), &err, ERR_UNAUTHENTICATED,
-               "of the admins of version 4");
+               "of the admins in roster version 4");
     _cleanup_(roster_freep) struct roster *got = NULL;
     _cleanup_(freep) char *agreed = sign(new, o->eve, o->ann);
     assert_ok(verify(o, agreed, old, NOW, &got, &err), &err);
@@ -149,11 +149,11 @@ static void threshold_counts_distinct_admins(void **state)
     name(r, "eve", o->eve, ROLE_APPROVER);
     _cleanup_(freep) char *alone = sign(r, o->ann, NULL), *twice = sign(r, o->ann, o->ann);
     _cleanup_(freep) char *approver = sign(r, o->ann, o->eve), *both = sign(r, o->ann, o->ben);
-    assert_err(verify(o, alone, NULL, NOW, &none, &err), &err, ERR_UNAUTHENTICATED, "wants 2");
+    assert_err(verify(o, alone, NULL, NOW, &none, &err), &err, ERR_UNAUTHENTICATED, "requires 2");
     assert_err(verify(o, twice, NULL, NOW, &none, &err), &err, ERR_UNAUTHENTICATED, "by 1 of");
     assert_err(verify(o, approver, NULL, NOW, &none, &err), &err, ERR_UNAUTHENTICATED, "by 1 of");
     assert_ok(verify(o, both, NULL, NOW, &got, &err), &err);
-    assert_err(verify(o, both, got, NOW, &none, &err), &err, ERR_STALE, "does not follow");
+    assert_err(verify(o, both, got, NOW, &none, &err), &err, ERR_STALE, "is not newer");
 }
 
 static void revoked_signers_do_not_count(void **state)
@@ -213,19 +213,19 @@ static void bodies_are_checked(void **state)
     refuse_body(o, "cluster", json_string(UUID_TWO), ERR_UNAUTHENTICATED, "another cluster");
     refuse_body(o, "cluster", json_string("x"), ERR_INVALID, "UUID");
     refuse_body(o, "version", json_integer(0), ERR_INVALID, "out of range");
-    refuse_body(o, "version", json_integer(2), ERR_UNAUTHENTICATED, "does not fit");
-    refuse_body(o, "threshold", json_integer(0), ERR_INVALID, "threshold 0 with 1 admins");
-    refuse_body(o, "threshold", json_integer(2), ERR_INVALID, "threshold 2 with 1 admins");
+    refuse_body(o, "version", json_integer(2), ERR_UNAUTHENTICATED, "does not match");
+    refuse_body(o, "threshold", json_integer(0), ERR_INVALID, "threshold is 0, but");
+    refuse_body(o, "threshold", json_integer(2), ERR_INVALID, "threshold is 2, but");
     refuse_body(o, "issued_at", json_string("now"), ERR_INVALID, "issued_at");
-    refuse_body(o, "extra", json_true(), ERR_INVALID, "alone");
+    refuse_body(o, "extra", json_true(), ERR_INVALID, "expected only the fields");
     refuse_body(o, "people", json_object(), ERR_INVALID, "list");
-    refuse_body(o, "people", json_array(), ERR_INVALID, "with 0 admins");
+    refuse_body(o, "people", json_array(), ERR_INVALID, "number of admins (0)");
     refuse_body(o, "people",
                 json_pack("[{s:s,s:[s],s:s}]", "name", "a/b", "roles", "admin", "key", key),
-                ERR_INVALID, "person 1");
+                ERR_INVALID, "user 1");
     refuse_body(o, "people",
                 json_pack("[{s:s,s:[s],s:s}]", "name", "a", "roles", "root", "key", key),
-                ERR_INVALID, "\"root\" is no role");
+                ERR_INVALID, "unknown role \"root\"");
     refuse_body(o, "people", json_pack("[{s:s,s:[],s:s}]", "name", "a", "roles", "key", key),
                 ERR_INVALID, "no roles");
     refuse_body(o, "people",
@@ -234,7 +234,7 @@ static void bodies_are_checked(void **state)
     refuse_body(o, "people",
                 json_pack("[{s:s,s:[s],s:s},{s:s,s:[s],s:s}]", "name", "b", "roles", "admin", "key",
                           key, "name", "a", "roles", "admin", "key", identity_key(o->ben)),
-                ERR_INVALID, "out of order");
+                ERR_INVALID, "out of alphabetical order");
 }
 
 static void documents_are_checked(void **state)

@@ -243,7 +243,7 @@ static void silent_peers_are_given_up(void **state)
     struct transport *held = b->t;
     b->t = NULL;
     run_until(a->downs == 1);
-    assert_non_null(strstr(a->down_why, "no answer for"));
+    assert_non_null(strstr(a->down_why, "no response from the peer for"));
     b->t = held;
     run_until(linked(a, b));
 }

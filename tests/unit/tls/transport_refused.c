@@ -35,8 +35,8 @@ static void two_clusters_of_one_root_never_join(void **state)
     dial(c, a);
     run_until(a->refusals >= 2 && b->refusals >= 1 && c->refusals >= 1);
     assert_int_equal(a->ups + b->ups + c->ups, 0);
-    assert_non_null(strstr(a->refused_why, "of another cluster"));
-    assert_non_null(strstr(c->refused_why, "of another cluster"));
+    assert_non_null(strstr(a->refused_why, "to another cluster"));
+    assert_non_null(strstr(c->refused_why, "to another cluster"));
 }
 
 /* A client of our own: a TCP connection, then TLS with the files of a directory (NULL: none). */
@@ -133,7 +133,7 @@ static void strangers_are_refused(void **state)
         const char *name, *says;
     } cases[] = {{"alice", "not signed by the cluster's root"},
                  {"qemu", "no certificate"}, /* its key is RSA: it cannot show it */
-                 {"odd", "certificate of qemu"},
+                 {"odd", "the qemu certificate"},
                  {"stale", "expired at"}};
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -208,7 +208,7 @@ static void silent_callers_are_dropped(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
         fds[i] = caller_connect(a);
     run_until(a->refusals == 6); /* two at once for want of room, four by the timer */
-    assert_non_null(strstr(a->refused_why, "no room"));
+    assert_non_null(strstr(a->refused_why, "connection limit reached"));
     assert_non_null(strstr(a->refused_why, "no TLS handshake within 200 ms"));
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++) {
         char byte;
@@ -232,11 +232,11 @@ static void silent_callers_make_way(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
         fds[i] = caller_connect(a);
     run_until(a->refusals == 4); /* 16 for one address */
-    assert_non_null(strstr(a->refused_why, "16 of these from there: no room"));
+    assert_non_null(strstr(a->refused_why, "16 of those from this address"));
     assert_int_equal(links_of(a), 16);
     dial(b, a);
     run_until(linked(a, b));
-    assert_non_null(strstr(a->refused_why, "made way"));
+    assert_non_null(strstr(a->refused_why, "dropped to admit a new connection"));
     assert_int_equal(links_of(a), 16);
     for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
         close(fds[i]);
@@ -376,7 +376,7 @@ static void membership_is_asked(void **state)
     dial(b, a);
     run_until(a->refusals >= 1 && b->refusals >= 1);
     assert_int_equal(a->ups + b->ups, 0);
-    assert_non_null(strstr(b->refused_why, "hv2 is no member"));
+    assert_non_null(strstr(b->refused_why, "hv2 is not a cluster member"));
     a->banned = NULL;
     run_until(linked(a, b));
 }
@@ -388,7 +388,7 @@ static void clones_are_refused(void **state)
     dial(a, clone);
     run_until(a->refusals >= 1);
     assert_int_equal(a->ups + clone->ups, 0);
-    assert_non_null(strstr(a->refused_why, "as this host is"));
+    assert_non_null(strstr(a->refused_why, "same name as this host"));
 }
 
 static bool takes_rsa(const char *priorities)
@@ -422,7 +422,7 @@ static void wrong_files_are_told(void **state)
     struct transport *t = NULL;
     struct transport_conf conf = conf_of(a);
     conf.host = "hv9";
-    assert_err(transport_new(&conf, &t, &err), &err, ERR_CONFLICT, "certificate of host hv1");
+    assert_err(transport_new(&conf, &t, &err), &err, ERR_CONFLICT, "issued for host hv1");
     conf = conf_of(a);
     conf.listen = "localhost:1";
     assert_err(transport_new(&conf, &t, &err), &err, ERR_INVALID, "localhost");
