@@ -19,7 +19,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
 {
     if (conf->trust == NULL || conf->host == NULL || conf->cluster_uuid == NULL ||
         conf->own == NULL)
-        return err_set(err, ERR_INTERNAL, "node: the configuration is not complete");
+        return err_set(err, ERR_INTERNAL, "node: the configuration is incomplete");
     struct node *node = xcalloc(1, sizeof *node);
     node->conf = conf;
     node->rng = seed;
@@ -182,11 +182,10 @@ static void hear_term(struct node *node, struct step *s, const Skein__HostSummar
         node->term_heard = MAX(node->term_heard, s->now.mono - age);
     else if (age < TERM_FORGET_MS / 2 && s->now.mono - node->term_heard >= TERM_FORGET_MS &&
              summary->term == node->other_term && strcmp(summary->planner, node->other) == 0) {
-        effect_notice(
-            s,
-            "the voters have begun anew, in term %llu after %llu: what people had ordered "
-            "is forgotten",
-            (unsigned long long)node->other_term, (unsigned long long)node->term);
+        effect_notice(s,
+                      "the voters restarted with empty state (term %llu after term %llu): earlier "
+                      "operator commands, such as cordons and freezes, are lost",
+                      (unsigned long long)node->other_term, (unsigned long long)node->term);
         node->term = 0;
         set_leader(node, s, node->other_term, node->other);
     }
@@ -265,7 +264,7 @@ static void confirm_asked(struct node *node, struct step *s, const char *from,
     Skein__Reply reply = SKEIN__REPLY__INIT;
     if (!step_votes(node->conf, s->conf->host) || request->confirm->permit == NULL) {
         struct err err;
-        err_set(&err, ERR_DENIED, "%s does not vote", s->conf->host);
+        err_set(&err, ERR_DENIED, "%s is not a voter", s->conf->host);
         effect_reply(s, from, request->id, NULL, &err);
         return;
     }
@@ -295,7 +294,7 @@ static void reserve_asked(struct node *node, struct step *s, const char *from,
         exec_arrivals(node->exec, reserve_count(node->reserve));
         return;
     }
-    err_set(&err, ERR_UNAVAILABLE, "%s goes to sleep", s->conf->host);
+    err_set(&err, ERR_UNAVAILABLE, "%s is going into standby", s->conf->host);
     effect_reply(s, from, request->id, NULL, &err);
 }
 
@@ -339,7 +338,9 @@ static void request_received(struct node *node, struct step *s, const char *from
     case SKEIN__REQUEST__KIND__NOT_SET:
     case _SKEIN__REQUEST__KIND__CASE_IS_INT_SIZE: {
         struct err err; /* of a newer version */
-        err_set(&err, ERR_UNSUPPORTED, "%s does not know this request", s->conf->host);
+        err_set(&err, ERR_UNSUPPORTED,
+                "%s does not recognise this request; its agent may be an older version",
+                s->conf->host);
         effect_reply(s, from, request->id, NULL, &err);
         break;
     }

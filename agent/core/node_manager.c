@@ -10,7 +10,7 @@ void node_manager_asked(struct node *node, struct step *s, const char *from,
     struct err err;
     if (node->holder == NULL) {
         err_set(&err, ERR_UNSUPPORTED,
-                "%s holds no manager's credentials: see manager.holders in its configuration",
+                "%s has no credentials for a VM manager: see manager.holders in its configuration",
                 s->conf->host);
         effect_reply(s, from, request->id, NULL, &err);
     } else if (request->kind_case == SKEIN__REQUEST__KIND_CARRY) {

@@ -106,9 +106,10 @@ static void tell_people(const struct membership *m, struct step *s, const struct
         effect_notice(s, "member %s %s", e->item->name,
                       e->state == GOSSIP_GONE_LEFT ? "has left" : "is dead");
     else if (was_gone && !is_gone)
-        effect_notice(s, "member %s is back", e->item->name);
+        effect_notice(s, "member %s is reachable again", e->item->name);
     if (e->cloned && (known == NULL || !known->cloned))
-        effect_notice(s, "member %s: two hosts speak in its name: quarantine", e->item->name);
+        effect_notice(s, "member %s is quarantined: two hosts are using its identity",
+                      e->item->name);
 }
 
 static void member_changed(struct membership *m, struct step *s, const struct gossip_effect *e)

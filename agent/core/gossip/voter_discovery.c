@@ -186,7 +186,7 @@ void voter_discovery_asked(struct step *s, const char *from, uint64_t id, uint64
     Skein__Reply reply = SKEIN__REPLY__INIT;
     struct err err = {0};
     if (s->conf->group.number == 0) {
-        err_set(&err, ERR_UNSUPPORTED, "the voters are fixed");
+        err_set(&err, ERR_UNSUPPORTED, "the voter set is fixed by the configuration");
         effect_reply(s, from, id, NULL, &err);
         return;
     }
@@ -221,7 +221,9 @@ static void complain(struct voter_discovery *e, struct step *s, const char *from
     if (!s->conf->begins || e->complained || reply->code == NULL)
         return;
     e->complained = true;
-    effect_notice(s, "%s does not say how the voters begin (%s): is raft.replace_after_s the same?",
+    effect_notice(s,
+                  "%s did not report its initial voter set (%s); check that raft.replace_after_s "
+                  "is the same on all hosts",
                   from, reply->message != NULL ? reply->message : reply->code);
 }
 

@@ -167,11 +167,12 @@ static int get_verdict(const Skein__GossipVerdict *v, enum gossip_kind kind,
                        struct gossip_item **ret, struct err *err)
 {
     if (!v->has_by || !v->has_host || v->by == 0 || v->host == 0 || !v->has_incarnation)
-        return err_set(err, ERR_INVALID, "a verdict of nobody or on nobody");
+        return err_set(err, ERR_INVALID,
+                       "a gossip verdict lacks its author, its subject or its incarnation");
     if (v->n_voters > GOSSIP_VOTERS_MAX || v->epoch > GOSSIP_EPOCH_MAX)
-        return err_set(err, ERR_LIMIT, "a verdict beyond all bounds");
+        return err_set(err, ERR_LIMIT, "a gossip verdict has too many voters or an invalid epoch");
     if (kind == GOSSIP_LEFT && v->by != v->host)
-        return err_set(err, ERR_INVALID, "a goodbye in another's name");
+        return err_set(err, ERR_INVALID, "a host announced the departure of another host");
     struct gossip_item *item = gossip_item_new(kind, v->by, v->host);
     item->incarnation = v->incarnation;
     item->epoch = v->epoch;
@@ -191,9 +192,10 @@ static bool text_given(const char *text)
 static int get_member(const Skein__GossipMember *m, struct gossip_item **ret, struct err *err)
 {
     if (!text_given(m->host) || !text_given(m->address) || !m->has_incarnation)
-        return err_set(err, ERR_INVALID, "a member without a name or an address");
+        return err_set(err, ERR_INVALID,
+                       "a gossip member entry lacks its name, address or incarnation");
     if (m->epoch > GOSSIP_EPOCH_MAX)
-        return err_set(err, ERR_LIMIT, "member %s: beyond all bounds", m->host);
+        return err_set(err, ERR_LIMIT, "member %s: the epoch is out of range", m->host);
     gossip_id id = gossip_id_of(m->host);
     struct gossip_item *item = gossip_item_new(GOSSIP_MEMBER, id, id);
     item->incarnation = m->incarnation;
@@ -211,7 +213,8 @@ static int get_summary(Skein__GossipItem *w, struct gossip_item **ret, struct er
 {
     Skein__HostSummary *s = w->summary;
     if (!text_given(s->host) || !s->has_incarnation || !s->has_sequence)
-        return err_set(err, ERR_INVALID, "a summary of nobody");
+        return err_set(err, ERR_INVALID,
+                       "a host summary lacks its host name, incarnation or sequence number");
     gossip_id id = gossip_id_of(s->host);
     struct gossip_item *item = gossip_item_new(GOSSIP_SUMMARY, id, id);
     item->incarnation = s->incarnation;
@@ -267,10 +270,10 @@ static int check_counts(const Skein__GossipMessage *w, struct err *err)
 {
     if (w->n_items != w->n_ages_ms || w->n_list_hosts != w->n_list_versions ||
         w->n_pull != w->n_pull_sequences || (w->n_digest != 0 && w->n_digest != GOSSIP_BUCKETS))
-        return err_set(err, ERR_INVALID, "gossip: lists of different lengths");
+        return err_set(err, ERR_INVALID, "gossip: the message's lists have inconsistent lengths");
     if (w->n_items > ITEMS_MAX || w->n_list_hosts > LIST_MAX || w->n_want > LIST_MAX ||
         w->n_pull > LIST_MAX)
-        return err_set(err, ERR_LIMIT, "gossip: a list beyond all bounds");
+        return err_set(err, ERR_LIMIT, "gossip: a list in the message is too long");
     return 0;
 }
 

@@ -138,7 +138,7 @@ void holder_asked(struct holder *h, struct step *s, const char *from, uint64_t i
     const struct node_manager *conf = &s->conf->manager;
     if (ask->manager == NULL || strcmp(ask->manager, conf->name) != 0) {
         struct err err;
-        err_set(&err, ERR_INVALID, "%s holds the credentials of %s alone", s->conf->host,
+        err_set(&err, ERR_INVALID, "host %s has credentials only for %s", s->conf->host,
                 conf->name);
         effect_reply(s, from, id, NULL, &err);
         return;

@@ -162,12 +162,13 @@ static void tick_prepare(struct holder *h, struct step *s, struct carriage *c)
     const Skein__ManagerHost *to = part_host(&s->conf->manager, h->facts, c->record->to);
     if (s->now.mono >= c->start_by_mono) {
         if (c->err.code == ERR_OK)
-            err_set(&c->err, ERR_UNAVAILABLE, "%s did not answer while permit %s was good",
+            err_set(&c->err, ERR_UNAVAILABLE, "%s did not respond before permit %s expired",
                     s->conf->manager.name, c->record->permit->id);
         end(h, s, c, &c->err);
     } else if (to != NULL && (to->ours || to->closed != NULL)) {
-        err_set(&c->err, ERR_UNAVAILABLE, "%s puts no VM on %s: %s", s->conf->manager.name,
-                c->record->to, to->closed != NULL ? to->closed : "it is still closed");
+        err_set(&c->err, ERR_UNAVAILABLE, "%s does not schedule VMs on host %s: %s",
+                s->conf->manager.name, c->record->to,
+                to->closed != NULL ? to->closed : "the host is still disabled");
         holder_look_soon(h, s);
     } else if (c->job == 0 && s->now.mono >= c->next_mono) {
         c->job = call(s, c, MANAGER_PREPARE);
@@ -236,7 +237,7 @@ static void followed(struct holder *h, struct step *s, struct carriage *c,
                 p->text[0] != '\0' ? p->text : "the migration failed");
         end(h, s, c, &err);
     } else if (c->none_since != 0 && s->now.mono - c->none_since >= NEVER_ARRIVED) {
-        err_set(&err, ERR_UNAVAILABLE, "%s has no record of the request", manager);
+        err_set(&err, ERR_UNAVAILABLE, "%s has no record of the migration request", manager);
         end(h, s, c, &err);
     } else {
         c->progress = *p;
@@ -300,7 +301,7 @@ static void take_wish(struct holder *h, struct step *s, struct carriage *c, Skei
         return;
     if (c->stage == CONFIRM || c->stage == PREPARE) {
         struct err err;
-        err_set(&err, ERR_CANCELLED, "%s took it back", c->record->from);
+        err_set(&err, ERR_CANCELLED, "the source host %s cancelled the migration", c->record->from);
         end(h, s, c, &err);
         return;
     }
@@ -327,7 +328,8 @@ static int check_others(const struct holder *h, const struct step *s, const stru
     for (size_t i = 0; i < h->n; i++) {
         const struct carriage *c = h->carriages[i];
         if (c->stage != ENDED && strcmp(c->record->uuid, move->uuid) == 0)
-            return err_set(err, ERR_CONFLICT, "%s is in action %s/%s, which has not ended",
+            return err_set(err, ERR_CONFLICT,
+                           "VM %s is already part of action %s/%s, which has not finished",
                            move->vm, c->record->plan, c->record->action);
         pending += c->stage < BEGIN && order->order[0] != '\0' &&
                    strcmp(c->order.order, order->order) == 0;
@@ -345,10 +347,10 @@ static int check_request(const struct holder *h, const struct step *s, const cha
     const char *manager = s->conf->manager.name;
     struct gate_verdict verdict;
     if (h->facts == NULL)
-        return err_set(err, ERR_UNAVAILABLE, "%s has not answered yet", manager);
+        return err_set(err, ERR_UNAVAILABLE, "%s has not responded yet", manager);
     const Skein__VmDetail *known = known_vm(h, q->vm);
     if (known == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s has no such VM", manager);
+        return err_set(err, ERR_NOT_FOUND, "%s does not know this VM", manager);
     Skein__VmDetail vm = *q->vm;
     vm.tags = known->n_tags > 0 ? known->tags : vm.tags;
     vm.n_tags = known->n_tags > 0 ? known->n_tags : vm.n_tags;
@@ -363,9 +365,11 @@ static int check_request(const struct holder *h, const struct step *s, const cha
         return err_set(err, ERR_DENIED, "permit %s is for %s, not for %s", q->permit->id,
                        q->permit->source, from);
     if (strcmp(vm.uuid, move->uuid) != 0)
-        return err_set(err, ERR_INVALID, "the VM described is not the action's");
+        return err_set(err, ERR_INVALID,
+                       "the VM in the request is not the VM of the plan's action");
     if (move->type != PLAN_MIGRATE || move->how.mode == MIGRATE_OFFLINE)
-        return err_set(err, ERR_UNSUPPORTED, "%s is asked for live migrations alone", manager);
+        return err_set(err, ERR_UNSUPPORTED, "only live migrations can be delegated to %s",
+                       manager);
     *ret_order = budget_order_of(&verdict);
     rc = verify_orders(s, h->state, *ret_body, move, q->permit, err);
     return rc < 0 ? rc : check_others(h, s, *ret_body, move, ret_order, err);
@@ -383,7 +387,7 @@ static int take_on(struct holder *h, struct step *s, const char *from, const Ske
     const Skein__ManagerHost *source = part_host(&s->conf->manager, h->facts, move->from);
     const Skein__ManagerHost *destination = part_host(&s->conf->manager, h->facts, move->to);
     if (source == NULL || destination == NULL)
-        return err_set(err, ERR_INCOMPATIBLE, "%s has no host %s", s->conf->manager.name,
+        return err_set(err, ERR_INCOMPATIBLE, "%s does not know host %s", s->conf->manager.name,
                        source == NULL ? move->from : move->to);
     Skein__Carriage carriage = SKEIN__CARRIAGE__INIT;
     carriage.from = source->name;
@@ -414,7 +418,7 @@ void holder_carry(struct holder *h, struct step *s, const char *from, uint64_t i
     struct err err = {0};
     struct carriage *c = permit != NULL && permit->id != NULL ? find(h, permit->id) : NULL;
     if (permit == NULL || permit->id == NULL) {
-        err_set(&err, ERR_INVALID, "there is no permit");
+        err_set(&err, ERR_INVALID, "the request contains no permit");
     } else if (c != NULL && strcmp(c->record->from, from) != 0) {
         err_set(&err, ERR_DENIED, "permit %s is for %s, not for %s", permit->id, c->record->from,
                 from);

@@ -104,7 +104,7 @@ static bool take_problem(struct member *m, struct step *s, const char *problem)
     if (strcmp(m->problem != NULL ? m->problem : "", problem != NULL ? problem : "") == 0)
         return false;
     if (problem == NULL)
-        effect_notice(s, "%s answers again", s->conf->manager.name);
+        effect_notice(s, "%s is responding again", s->conf->manager.name);
     else if (m->problem == NULL)
         effect_notice(s, "%s", problem);
     free(m->problem);
@@ -149,7 +149,7 @@ bool member_reply(struct member *m, struct step *s, const char *from, const Skei
 static char *nobody_answers(const struct node_manager *conf)
 {
     struct buf text = {0};
-    buf_addf(&text, "no holder of the credentials of %s answers:", conf->name);
+    buf_addf(&text, "no host with the credentials for %s is responding:", conf->name);
     for (size_t i = 0; i < conf->n_holders; i++)
         buf_addf(&text, " %s", conf->holders[i]);
     return buf_take(&text);

@@ -183,15 +183,18 @@ static char *why_wait(const struct node_conf *conf, const struct part *part,
     const char *manager = conf->manager.name;
     if (part->facts == NULL || part->stale)
         return xasprintf(MANAGER_SILENT_BLOCKER
-                         "nothing recent is known of %s; see why (skein status)",
+                         "no recent data was received from %s; check the connection (skein status)",
                          manager);
     if (known != NULL && known->busy != NULL)
-        return fitted(xasprintf(MANAGER_BUSY_BLOCKER "%s is at work on it (%s); wait for the end",
-                                manager, known->busy));
+        return fitted(
+            xasprintf(MANAGER_BUSY_BLOCKER
+                      "%s is running an operation on the VM (%s); wait for the operation to finish",
+                      manager, known->busy));
     if (known == NULL || !same(known->host, conf->host))
-        return xasprintf(MANAGER_BUSY_BLOCKER
-                         "%s does not have it on this host; wait, or put its books right",
-                         manager);
+        return xasprintf(
+            MANAGER_BUSY_BLOCKER
+            "%s does not list the VM on this host; wait, or correct the manager's records",
+            manager);
     return NULL;
 }
 
@@ -204,8 +207,9 @@ static Skein__Managed *managed_of(const struct node_conf *conf, const struct par
     if (part->problem != NULL)
         problem = fitted(xstrdup(part->problem));
     else if (facts != NULL && host == NULL && has_vms)
-        problem = xasprintf("%s has no host %s: say its name there in manager.hosts",
-                            conf->manager.name, conf->host);
+        problem = xasprintf(
+            "%s does not know host %s: map the host to its name in the manager with manager.hosts",
+            conf->manager.name, conf->host);
     Skein__Managed managed = SKEIN__MANAGED__INIT;
     managed.manager = (char *)conf->manager.name;
     managed.has_member = managed.member = host != NULL;

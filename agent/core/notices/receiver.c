@@ -38,7 +38,8 @@ static int split_topic(const char *url, struct receiver *r, struct err *err)
         end--;
     const char *slash = memrchr(host, '/', (size_t)(end - host));
     if (slash == NULL)
-        return err_set(err, ERR_INVALID, "the topic is missing: ntfy:https://HOST/TOPIC");
+        return err_set(err, ERR_INVALID,
+                       "the ntfy topic is missing: expected ntfy:https://HOST/TOPIC");
     r->topic = xasprintf("%.*s", (int)(end - slash - 1), slash + 1);
     r->address = xasprintf("%.*s%s", (int)(slash + 1 - url), url, query);
     return 0;
@@ -57,12 +58,13 @@ int receiver_parse(const char *text, struct receiver *ret, struct err *err)
         }
     r.kind = kinds[r.form];
     if (r.form == FORM_MAIL && !receiver_is_mail_address(rest))
-        return err_set(err, ERR_INVALID, "one address is wanted, as in mail:ops@example.org");
+        return err_set(err, ERR_INVALID,
+                       "expected exactly one email address, as in mail:ops@example.org");
     if (r.form != FORM_MAIL && !is_url(rest) &&
         (r.form != FORM_JSON || strncmp(rest, "command:/", 9) != 0))
         return err_set(err, ERR_INVALID,
-                       "wanted is slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, a "
-                       "URL alone, or command:/PATH");
+                       "expected slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, a "
+                       "plain URL or command:/PATH");
     if (r.form != FORM_NTFY)
         r.address = xstrdup(rest);
     else if (split_topic(rest, &r, err) < 0)

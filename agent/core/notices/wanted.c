@@ -6,9 +6,9 @@
 
 #define REMIND_MS (15 * (msec)60000) /* before a plan expires; a quarter of its life at most */
 
-#define APPROVE "skein plan show @, then: skein plan approve @"
-static const struct health_check waits = {"SKEIN_PLAN_WAITS", "info", "a plan waits for approval",
-                                          APPROVE};
+#define APPROVE "review with skein plan show @, then run: skein plan approve @"
+static const struct health_check waits = {"SKEIN_PLAN_WAITS", "info",
+                                          "a plan is waiting for approval", APPROVE};
 static const struct health_check expires = {"SKEIN_PLAN_EXPIRES", "warning",
                                             "a plan is about to expire", APPROVE};
 
@@ -67,7 +67,7 @@ static json_t *plan_finding(const struct plan *p, const struct health_check *che
     return health_finding_of(check, b->id,
                              json_sprintf("plan %s (%s, %zu action%s) %s %s: %s", b->id, b->class,
                                           b->n_moves, b->n_moves == 1 ? "" : "s",
-                                          check == &waits ? "waits for approval until"
+                                          check == &waits ? "is waiting for approval until"
                                                           : "is not approved yet, and expires at",
                                           until, b->reason));
 }
@@ -107,8 +107,8 @@ json_t *wanted_no_more(const char *key, const struct state *state)
     const struct plan *p = check == &waits ? state_plan(state, about) : NULL;
     json_t *message =
         p != NULL
-            ? json_sprintf("plan %s waits no more: it is %s%s%s", about, plan_state_name(p->state),
-                           p->reason[0] != '\0' ? ": " : "", p->reason)
+            ? json_sprintf("plan %s is no longer waiting for approval: its state is %s%s%s", about,
+                           plan_state_name(p->state), p->reason[0] != '\0' ? ": " : "", p->reason)
             : json_sprintf("%s%s%s", check->headline, about[0] != '\0' ? ": " : "", about);
     json_t *finding = health_finding_of(check, about, message);
     json_object_del(finding, "remedy");

@@ -17,20 +17,22 @@
 #define BMC ON("*")
 #define SUPPLY ON("power supply*")
 
-static const char own[] = "the processor's own sensor";
-static const char control[] = "the processor's control temperature";
-static const char die[] = "a part of the processor";
-static const char board[] = "a sensor of the board near the processor";
-static const char heard[] = "the processor's own value, as the board's chip hears it";
-static const char firmware[] = "the processor, as the firmware says";
-static const char in[] = "the air that goes in";
-static const char before[] = "the air before the machine";
-static const char panel[] = "the air at the front panel";
-static const char inside[] = "the air that reaches some part of the machine";
-static const char whole[] = "the power of the whole machine";
-static const char alone[] = "a processor or its memory alone: the machine takes more";
-static const char module[] = "a processor with its memory and GPU: the machine takes more";
-static const char supply[] = "what a power supply takes; all of them are added up";
+static const char own[] = "the CPU's built-in sensor";
+static const char control[] = "the CPU's control temperature";
+static const char die[] = "the temperature of one part of the CPU";
+static const char board[] = "a mainboard sensor near the CPU";
+static const char heard[] = "the CPU's built-in sensor, read through the mainboard's chip";
+static const char firmware[] = "the CPU temperature as reported by the firmware";
+static const char in[] = "the inlet air temperature";
+static const char before[] = "the ambient air temperature outside the machine";
+static const char panel[] = "the air temperature at the front panel";
+static const char inside[] = "the air temperature at a component inside the machine";
+static const char whole[] = "the power draw of the whole machine";
+static const char alone[] =
+    "the power draw of one CPU or its memory only; the whole machine draws more";
+static const char module[] =
+    "the power draw of one CPU with its memory and GPU; the whole machine draws more";
+static const char supply[] = "the power draw of one power supply; all supplies are summed";
 
 /* clang-format off */
 static const struct chip_row rows[] = {
@@ -133,9 +135,9 @@ static const struct chip_row rows[] = {
     {BMC, "*amb[_ ]temp*",             T, PLACE_INLET, RANK_LAST, 0, inside},
     {"*", "*inlet*",                   T, PLACE_INLET, RANK_BEST, 0, in},
     {"*", "*intake*",                  T, PLACE_INLET, RANK_BEST, 0, in},
-    {"*", "*outlet*",                  T, PLACE_OUTLET, RANK_BEST, 0, "the air that comes out"},
-    {"*", "*exhaust*",                 T, PLACE_OUTLET, RANK_BEST, 0, "the air that comes out"},
-    {"*", "*exit air*",                T, PLACE_OUTLET, RANK_BEST, 0, "the air that comes out"},
+    {"*", "*outlet*",                  T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
+    {"*", "*exhaust*",                 T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
+    {"*", "*exit air*",                T, PLACE_OUTLET, RANK_BEST, 0, "the exhaust air temperature"},
 
     /* ---- ARM's firmware interfaces: the labels are the vendor's, or empty ---- */
     {"sc[mp]i_*",    "*vr*",      T, PLACE_NONE, 0, 0, NULL},
@@ -154,7 +156,7 @@ static const struct chip_row rows[] = {
     {"sc[mp]i_*",    "*soc*",     T, PLACE_CPU, RANK_GOOD, 0, own},
     {"sc[mp]i_*",    "*pkg*",     T, PLACE_CPU, RANK_GOOD, 0, own},
     {"sc[mp]i_*",    "*package*", T, PLACE_CPU, RANK_GOOD, 0, own},
-    {"sc[mp]i_*",    "*",         T, PLACE_CPU, RANK_FIRMWARE, 0, "a sensor that the processor's firmware reads"},
+    {"sc[mp]i_*",    "*",         T, PLACE_CPU, RANK_FIRMWARE, 0, "a sensor read by the CPU's firmware"},
 
     /* ---- the processor, as others see it ---- */
     {"*", "peci agent [0-9]", T, PLACE_CPU, RANK_DIGITAL, 0, heard},
@@ -234,7 +236,7 @@ static const struct chip_row rows[] = {
     {"corsairpsu", "power total", P, PLACE_WATTS, RANK_FIRMWARE, CHIP_ADD, supply},
     {"cffps*",     "pin*",    P, PLACE_WATTS, RANK_FIRMWARE, CHIP_ADD, supply},
     {"ipsps*",     "pin*",    P, PLACE_WATTS, RANK_FIRMWARE, CHIP_ADD, supply},
-    {"rapl",       "psys*",   P, PLACE_WATTS, RANK_BOARD, CHIP_ADD, "the board's power, as the processor counts it"},
+    {"rapl",       "psys*",   P, PLACE_WATTS, RANK_BOARD, CHIP_ADD, "the mainboard's power draw as measured by the CPU"},
     {"rapl",       "*",       P, PLACE_WATTS, RANK_LAST, CHIP_ADD, alone},
 };
 

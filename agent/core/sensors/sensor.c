@@ -53,12 +53,12 @@ static struct claim claim_of(struct sensor *s, const struct sensor_names *names)
         if ((order[i] == PLACE_WATTS) == (s->kind == SENSOR_WATTS) &&
             is_named(names->of[order[i]], s)) {
             s->place = order[i];
-            return (struct claim){RANK_NAMED, 0, "named in the configuration"};
+            return (struct claim){RANK_NAMED, 0, "selected in the configuration"};
         }
     const struct chip_row *row = chips_find(s);
     s->place = row != NULL ? row->place : PLACE_NONE;
     if (row == NULL)
-        return (struct claim){RANK_LAST, 0, "tells nothing that is asked for"};
+        return (struct claim){RANK_LAST, 0, "measures nothing that Skein uses"};
     return (struct claim){row->rank, row->flags, row->what};
 }
 
@@ -75,20 +75,20 @@ static milli limit_of(const struct sensor *s, const struct claim *claim)
 static const char *doubt(const struct sensor *s, const struct claim *claim)
 {
     if (s->fault)
-        return "the chip reports it as faulty";
+        return "the chip reports this sensor as faulty";
     if (s->value == QUANTITY_UNKNOWN)
         return "cannot be read";
     if (s->value <= places[s->place].least || s->value >= places[s->place].most)
-        return "not plausible: nothing is connected, or it is broken";
+        return "implausible value: the sensor is disconnected or broken";
     if (s->kind == SENSOR_WATTS && (claim->flags & CHIP_ADD) == 0 && s->value < MACHINE_LEAST)
-        return "not plausible: no machine runs on so little";
+        return "implausible value: too low for a running machine";
     if (claim->rank != RANK_BOARD || s->kind != SENSOR_CELSIUS)
         return NULL;
     milli limit = limit_of(s, claim);
     if (limit != QUANTITY_UNKNOWN && s->crit > limit)
         limit = s->crit; /* between the two it is hot, and works */
     if (s->value >= BOARD_MOST || (limit != QUANTITY_UNKNOWN && s->value > limit))
-        return "above its limit, as inputs read that nothing is connected to";
+        return "reads above its limit, which is typical of an unconnected input";
     return NULL;
 }
 
@@ -124,7 +124,8 @@ static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
         struct sensor *s = &sensors[i];
         if (s->place != place || s->why != NULL)
             continue;
-        s->why = claims[i].rank == best ? "another one is higher" : "there is a better one";
+        s->why = claims[i].rank == best ? "another sensor reads higher"
+                                        : "a more suitable sensor is available";
         if (claims[i].rank != best)
             continue;
         if ((claims[i].flags & CHIP_ADD) != 0) {
@@ -167,7 +168,7 @@ void sensors_judge(struct sensor *sensors, size_t n, const struct sensor_names *
         if (s->place == PLACE_NONE)
             s->why = claims[i].what;
         else if (names != NULL && names->of[s->place] != NULL && claims[i].rank != RANK_NAMED)
-            s->why = "the configuration names another one";
+            s->why = "the configuration selects another sensor";
         else
             s->why = doubt(s, &claims[i]);
     }

@@ -16,16 +16,19 @@ static int check_permit_form(const struct state *st, const Skein__Permit *t, str
         !t->has_expires_at_ms || !t->has_attempt)
         return err_set(err, ERR_INVALID, "permit: a field is missing");
     if (t->term != st->term)
-        return err_set(err, ERR_STALE, "permit of term %llu, now is term %llu",
+        return err_set(err, ERR_STALE,
+                       "the permit was issued in leader term %llu, but the current term is %llu",
                        (unsigned long long)t->term, (unsigned long long)st->term);
     uint64_t at = (uint64_t)st->last.at;
     if (t->issued_at_ms > at || t->expires_at_ms <= at ||
         t->expires_at_ms - t->issued_at_ms > STATE_PERMIT_MAX_MS)
-        return err_set(err, ERR_EXPIRED, "permit: issued and expiry do not fit its entry's time");
+        return err_set(
+            err, ERR_EXPIRED,
+            "permit: the issue and expiry times are inconsistent with the log entry's timestamp");
     const struct plan *p;
     const struct plan_item *i;
     if (state_find_permit(st, t->id, &p, &i) != NULL)
-        return err_set(err, ERR_EXISTS, "permit %s was given before", t->id);
+        return err_set(err, ERR_EXISTS, "permit %s was already issued", t->id);
     return 0;
 }
 
@@ -40,10 +43,10 @@ static int check_permit_plan(const struct state *st, const struct plan *p,
         return -(int)err->code;
     if (strcmp(t->digest, p->body->digest) != 0 ||
         !plan_move_permits(i->move, t->source, t->destination))
-        return err_set(err, ERR_INVALID, "permit: not of plan %s, action %s", p->body->id,
-                       i->move->id);
+        return err_set(err, ERR_INVALID, "the permit does not match plan %s, action %s",
+                       p->body->id, i->move->id);
     if (i->move->step != plan_step(p))
-        return err_set(err, ERR_CONFLICT, "plan %s: action %s is not of the present step",
+        return err_set(err, ERR_CONFLICT, "plan %s: action %s is not part of the current step",
                        p->body->id, i->move->id);
     return admin_check_move(st->admin, p->body, i->move, p->made_at, st->last.at, err);
 }
@@ -56,9 +59,9 @@ static int check_permit_action(const struct state *st, const struct plan_item *i
         return err_set(err, ERR_CONFLICT, "action %s is %s", i->move->id, plan_action_name(s));
     if (i->permit != NULL && i->permit->expires_at_ms > (uint64_t)st->last.at &&
         !plan_item_returned(i)) /* used up: no source takes one twice */
-        return err_set(err, ERR_EXISTS, "action %s has a permit that has not expired", i->move->id);
+        return err_set(err, ERR_EXISTS, "action %s already has a valid permit", i->move->id);
     if (t->attempt != (i->permit != NULL ? i->permit->attempt : 0) + 1)
-        return err_set(err, ERR_STALE, "action %s: attempt %u is not the next", i->move->id,
+        return err_set(err, ERR_STALE, "action %s: attempt %u is out of sequence", i->move->id,
                        t->attempt);
     return 0;
 }
@@ -101,12 +104,15 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
     const struct plan_item *i;
     const Skein__Permit *known = state_find_permit(st, permit->id, &p, &i);
     if (known == NULL)
-        return err_set(err, ERR_NOT_FOUND, "no such permit at index %llu",
+        return err_set(err, ERR_NOT_FOUND,
+                       "the permit is not in the replicated state (log index %llu)",
                        (unsigned long long)st->index);
     if (!same_permit(known, permit))
-        return err_set(err, ERR_DENIED, "permit %s was altered", known->id);
+        return err_set(err, ERR_DENIED,
+                       "permit %s differs from the permit that the voters committed", known->id);
     if (known->term != st->term)
-        return err_set(err, ERR_STALE, "permit of term %llu, now is term %llu",
+        return err_set(err, ERR_STALE,
+                       "the permit was issued in leader term %llu, but the current term is %llu",
                        (unsigned long long)known->term, (unsigned long long)st->term);
     if ((msec)known->expires_at_ms <= wall)
         return err_set(err, ERR_EXPIRED, "permit %s has expired", known->id);
@@ -131,24 +137,25 @@ static int check_report(const struct state *st, const struct plan *p, const stru
     Skein__ActionState to = r->state;
     Skein__ActionState from = plan_item_state(i);
     if (plan_report_is_stale(i, r))
-        return err_set(err, ERR_STALE, "action %s: a report of an earlier attempt", i->move->id);
+        return err_set(err, ERR_STALE, "action %s: the report belongs to an earlier attempt",
+                       i->move->id);
     if (to == SKEIN__ACTION_STATE__ACTION_PENDING &&
         (r->permit == NULL || (p->state != SKEIN__PLAN_STATE__PLAN_ONGOING &&
                                p->state != SKEIN__PLAN_STATE__PLAN_PAUSED)))
-        return err_set(err, ERR_CONFLICT, "action %s is not to be tried again", i->move->id);
+        return err_set(err, ERR_CONFLICT, "action %s cannot be retried", i->move->id);
     bool late = from == SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR && plan_state_ended(p->state);
     if (!plan_state_running(p->state) && !late)
         return err_set(err, ERR_CONFLICT, "plan %s is %s", p->body->id, plan_state_name(p->state));
     if (!plan_report_allowed(from, to))
-        return err_set(err, ERR_CONFLICT, "action %s is %s: it cannot become %s", i->move->id,
+        return err_set(err, ERR_CONFLICT, "action %s cannot change from %s to %s", i->move->id,
                        plan_action_name(from), plan_action_name(to));
     bool not_begun =
         to == SKEIN__ACTION_STATE__ACTION_CANCELLED || to == SKEIN__ACTION_STATE__ACTION_SKIPPED;
     if (from == SKEIN__ACTION_STATE__ACTION_PENDING && not_begun && i->move->step > plan_step(p))
-        return err_set(err, ERR_CONFLICT, "action %s is not of the present step", i->move->id);
+        return err_set(err, ERR_CONFLICT, "action %s is not part of the current step", i->move->id);
     if (from == SKEIN__ACTION_STATE__ACTION_PERMITTED && not_begun &&
         i->permit->expires_at_ms > (uint64_t)st->last.at)
-        return err_set(err, ERR_CONFLICT, "action %s may still begin under its permit",
+        return err_set(err, ERR_CONFLICT, "action %s still has a valid permit and may yet start",
                        i->move->id);
     return 0;
 }
@@ -178,7 +185,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
     struct plan_item *i = r->action != NULL ? plan_item(p, r->action) : NULL;
     if (i == NULL || !r->has_state)
         return err_set(err, ERR_NOT_FOUND, "plan %s has no action %s", p->body->id,
-                       r->action != NULL ? r->action : "without id");
+                       r->action != NULL ? r->action : "(no ID)");
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     set_text(st->last.action, sizeof st->last.action, i->move->id);
     st->last.kind = STATE_REPORT;

@@ -41,7 +41,9 @@ static int check(const Skein__Alert *a, struct err *err)
                  a->n_labels <= STATE_ALERT_LABELS_MAX;
     for (size_t i = 0; whole && i < a->n_labels; i++)
         whole = a->labels[i]->key != NULL && a->labels[i]->value != NULL;
-    return whole ? 0 : err_set(err, ERR_INVALID, "alert: a field is missing, or too many labels");
+    return whole ? 0
+                 : err_set(err, ERR_INVALID,
+                           "alert: a field is missing, or there are too many labels");
 }
 
 static size_t position_of(const struct state *st, const Skein__Alert *a)
@@ -92,14 +94,15 @@ static void take(struct state *st, const Skein__Alert *a)
 int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err *err)
 {
     if (put->n_alerts > STATE_ALERTS_MAX)
-        return err_set(err, ERR_LIMIT, "more than %d alerts at once", STATE_ALERTS_MAX);
+        return err_set(err, ERR_LIMIT, "more than %d alerts in one update", STATE_ALERTS_MAX);
     for (size_t i = 0; i < put->n_alerts; i++) {
         const Skein__Alert *a = put->alerts[i];
         if (check(a, err) < 0)
             return -(int)err->code;
         if (!state_admits_alerts(st, a->person, a->host, NULL, st->last.at))
-            return err_set(err, ERR_DENIED, "no standing order lets %s send alerts about %s",
-                           a->person, a->host);
+            return err_set(err, ERR_DENIED,
+                           "no standing order allows %s to send alerts about host %s", a->person,
+                           a->host);
     }
     for (size_t i = st->n_alerts; i-- > 0;)
         if (!state_alert_fires(st->alerts[i], st->last.at))

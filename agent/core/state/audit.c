@@ -17,10 +17,10 @@ static size_t position_of(const struct state *st, const char *host)
 static int check(const Skein__AuditHead *head, struct err *err)
 {
     if (head->host == NULL || head->host[0] == '\0' || !head->has_size || !head->has_document)
-        return err_set(err, ERR_INVALID, "audit head: a field is missing");
+        return err_set(err, ERR_INVALID, "audit checkpoint: a field is missing");
     if (head->document.len > HEAD_BYTES_MAX)
-        return err_set(err, ERR_LIMIT, "audit head of %s: %zu bytes", head->host,
-                       head->document.len);
+        return err_set(err, ERR_LIMIT, "the audit checkpoint of %s is too large (%zu bytes)",
+                       head->host, head->document.len);
     return 0;
 }
 
@@ -31,7 +31,8 @@ int state_apply_head(struct state *st, const Skein__AuditHead *head, struct err 
     size_t at = position_of(st, head->host);
     bool there = at < st->n_heads && strcmp(st->heads[at]->host, head->host) == 0;
     if (!there && st->n_heads >= HEADS_MAX)
-        return err_set(err, ERR_LIMIT, "%d hosts have an audit head", HEADS_MAX);
+        return err_set(err, ERR_LIMIT, "cannot store audit checkpoints for more than %d hosts",
+                       HEADS_MAX);
     st->last.kind = STATE_HEAD;
     Skein__AuditHead *copy = (Skein__AuditHead *)codec_copy(&head->base);
     if (there) {

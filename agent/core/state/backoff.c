@@ -134,9 +134,8 @@ int breaker_check(const struct state *st, const char *class, msec wall, struct e
     if (!b.open)
         return 0;
     time_format(b.until, until);
-    return err_set(
-        err, ERR_UNAVAILABLE,
-        "the circuit breaker is open: %u of %u moves failed within %d minutes; it closes "
-        "at %s unless more fails",
-        b.failed, b.ended, BREAKER_WINDOW_MS / 60000, until);
+    return err_set(err, ERR_UNAVAILABLE,
+                   "the circuit breaker is open: %u of %u migrations failed within %d minutes; the "
+                   "breaker closes at %s unless more migrations fail",
+                   b.failed, b.ended, BREAKER_WINDOW_MS / 60000, until);
 }

@@ -76,14 +76,14 @@ static int restore_items(struct plan *p, const Skein__PlanRecord *r, struct err 
         struct plan_item *item = t->action != NULL ? plan_item(p, t->action) : NULL;
         if (item == NULL || item->permit != NULL || t->id == NULL || t->plan == NULL ||
             t->digest == NULL || t->source == NULL || t->destination == NULL)
-            return err_set(err, ERR_INVALID, "plan %s: permits[%zu]", p->body->id, i);
+            return err_set(err, ERR_INVALID, "plan %s: permits[%zu] is invalid", p->body->id, i);
         item->permit = (Skein__Permit *)codec_copy(&t->base);
     }
     for (size_t i = 0; i < r->n_reports; i++) {
         const Skein__ActionReport *a = r->reports[i];
         struct plan_item *item = a->action != NULL ? plan_item(p, a->action) : NULL;
         if (item == NULL || item->report != NULL || !a->has_state)
-            return err_set(err, ERR_INVALID, "plan %s: reports[%zu]", p->body->id, i);
+            return err_set(err, ERR_INVALID, "plan %s: reports[%zu] is invalid", p->body->id, i);
         item->report = (Skein__ActionReport *)codec_copy(&a->base);
     }
     return 0;
@@ -94,7 +94,7 @@ static int restore_plan(struct state *st, const Skein__PlanRecord *r, struct err
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (r->put == NULL || !r->has_state || (int)r->state < 0 ||
         r->state > SKEIN__PLAN_STATE__PLAN_REJECTED)
-        return err_set(err, ERR_INVALID, "a plan without body or of an unknown state");
+        return err_set(err, ERR_INVALID, "a plan has no body or an unknown state");
     if (plan_new(r->put, &p, err) < 0)
         return -(int)err->code;
     p->state = r->state;
@@ -104,10 +104,10 @@ static int restore_plan(struct state *st, const Skein__PlanRecord *r, struct err
     free(p->reason);
     p->reason = xstrdup(r->reason != NULL ? r->reason : "");
     if (r->n_votes > GATE_VOTES_MAX)
-        return err_set(err, ERR_LIMIT, "plan %s carries too many commands", p->body->id);
+        return err_set(err, ERR_LIMIT, "plan %s has too many signed commands", p->body->id);
     for (size_t i = 0; i < r->n_votes; i++) {
         if (!vote_is_whole(r->votes[i]))
-            return err_set(err, ERR_INVALID, "plan %s: votes[%zu]", p->body->id, i);
+            return err_set(err, ERR_INVALID, "plan %s: votes[%zu] is invalid", p->body->id, i);
         state_add_vote(p, (Skein__Vote *)codec_copy(&r->votes[i]->base));
     }
     if (restore_items(p, r, err) < 0 || plan_invariant(p, err) < 0)

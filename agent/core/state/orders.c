@@ -14,7 +14,7 @@ int state_read_order(const Skein__Vote *v, struct order *ret, struct err *err)
 {
     _cleanup_json_ json_t *command = NULL;
     if (!v->has_command)
-        return err_set(err, ERR_INVALID, "a standing order without its command");
+        return err_set(err, ERR_INVALID, "a standing order is missing its signed command");
     if (canon_parse((const char *)v->command.data, v->command.len, "order", &command, err) < 0)
         return -(int)err->code;
     return order_read(command, ret, err);
@@ -67,7 +67,10 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
     size_t len;
     forget_expired(st);
     if (st->n_orders >= ORDERS_MAX)
-        return err_set(err, ERR_LIMIT, "%d standing orders are in force", ORDERS_MAX);
+        return err_set(err, ERR_LIMIT,
+                       "the limit of %d standing orders has been reached; remove one first (skein "
+                       "order remove)",
+                       ORDERS_MAX);
     if (canon_dump(command, &text, &len, err) < 0)
         return -(int)err->code;
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);
@@ -153,8 +156,8 @@ static int check_roll(const struct state *st, const struct plan *p, const Skein_
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (p->body->moves[i].type == PLAN_MIGRATE &&
             !admin_is_taken(st->admin, p->body->moves[i].from, id))
-            return err_set(err, ERR_DENIED, "%s is not drained by roll %s", p->body->moves[i].from,
-                           id);
+            return err_set(err, ERR_DENIED, "host %s is not being drained by rolling update %s",
+                           p->body->moves[i].from, id);
     return 0;
 }
 
@@ -167,16 +170,18 @@ static int check_use(const struct state *st, const struct plan *p, const Skein__
     if (!plan_state_waits(p->state))
         return err_set(err, ERR_STALE, "plan %s is %s", p->body->id, plan_state_name(p->state));
     if (uses(p, vote->key))
-        return err_set(err, ERR_EXISTS, "plan %s stands under this order already", p->body->id);
+        return err_set(err, ERR_EXISTS, "plan %s is already covered by this standing order",
+                       p->body->id);
     if (state_read_order(vote, &o, err) < 0 || order_covers(&o, p->body, at, err) < 0 ||
         (o.rolled[0] != '\0' && check_roll(st, p, vote, err) < 0))
         return -(int)err->code;
     unsigned n = spent(st, vote->key, at);
     if (n + p->body->n_moves > o.moves_per_hour)
-        return err_set(err, ERR_LIMIT, "standing order %s: %u of its %u moves an hour are spent",
+        return err_set(err, ERR_LIMIT,
+                       "standing order %s has already used %u of its %u migrations per hour",
                        o.name, n, o.moves_per_hour);
     if (p->n_votes >= GATE_VOTES_MAX - 1)
-        return err_set(err, ERR_LIMIT, "plan %s carries too many commands", p->body->id);
+        return err_set(err, ERR_LIMIT, "plan %s has too many signed commands", p->body->id);
     return 0;
 }
 
@@ -184,7 +189,7 @@ const Skein__Vote *state_order_for(const struct state *st, const struct plan *p,
                                    struct err *err)
 {
     struct err why;
-    err_set(err, ERR_NOT_FOUND, "no standing order is in force");
+    err_set(err, ERR_NOT_FOUND, "no standing order is active");
     for (size_t i = 0; i < st->n_orders; i++) {
         if (check_use(st, p, st->orders[i], wall, &why) == 0)
             return st->orders[i];

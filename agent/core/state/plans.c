@@ -34,17 +34,19 @@ static int check_put(const struct state *st, const Skein__PlanPut *put, struct e
     for (size_t i = 0; i < st->n_plans; i++)
         open += !plan_state_ended(st->plans[i]->state);
     if (open >= STATE_OPEN_MAX)
-        return err_set(err, ERR_LIMIT, "%zu plans are open", open);
+        return err_set(err, ERR_LIMIT, "the limit of %zu open plans has been reached", open);
     if (put->n_gates > GATES_MAX)
-        return err_set(err, ERR_LIMIT, "a new plan under more than %d gate rules", GATES_MAX);
+        return err_set(err, ERR_LIMIT, "the new plan is subject to more than %d approval rules",
+                       GATES_MAX);
     if (state_find_plan(st, put->id) != NULL)
-        return err_set(err, ERR_EXISTS, "plan %s is there already", put->id);
+        return err_set(err, ERR_EXISTS, "plan %s already exists", put->id);
     if (!put->has_state || (put->state != SKEIN__PLAN_STATE__PLAN_RECOMMENDED &&
                             put->state != SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL))
-        return err_set(err, ERR_INVALID, "a new plan is RECOMMENDED or PENDING_APPROVAL");
+        return err_set(err, ERR_INVALID,
+                       "a new plan must be in state RECOMMENDED or PENDING_APPROVAL");
     if (!put->has_expires_at_ms || put->expires_at_ms > INT64_MAX ||
         (msec)put->expires_at_ms <= st->last.at)
-        return err_set(err, ERR_EXPIRED, "a new plan that has expired already");
+        return err_set(err, ERR_EXPIRED, "the new plan has already expired");
     return 0;
 }
 
@@ -70,7 +72,9 @@ static int attach_rollback(struct state *st, struct plan *p, const Skein__Reques
         return -(int)err->code;
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (!has_moved(of, &p->body->moves[i]))
-            return err_set(err, ERR_DENIED, "plan %s: it does not undo plan %s: VM %s to %s",
+            return err_set(err, ERR_DENIED,
+                           "plan %s is not a rollback of plan %s: moving VM %s to %s undoes none "
+                           "of that plan's migrations",
                            p->body->id, of->body->id, p->body->moves[i].vm, p->body->moves[i].to);
     if (gate_rollback_names(st->conf->trust, st->conf->cluster_uuid, p->body, &r->vote->envelope, 1,
                             st->last.at, err) < 0)
@@ -91,7 +95,8 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
                        struct err *err)
 {
     if (p->put->author == NULL || strcmp(p->put->author, r->vote->person) != 0)
-        return err_set(err, ERR_DENIED, "plan %s: its author is %s", p->body->id, r->vote->person);
+        return err_set(err, ERR_DENIED, "plan %s must name the requester, %s, as its author",
+                       p->body->id, r->vote->person);
     if ((msec)r->vote->expires_at_ms <= st->last.at)
         return err_set(err, ERR_EXPIRED, "the request of %s has expired", r->vote->person);
     if (r->rolls_back != NULL)
@@ -100,12 +105,13 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return 0;
     if (r->drill || p->body->n_moves != 1 || strcmp(p->body->moves[0].uuid, r->uuid) != 0 ||
         strcmp(p->body->moves[0].to, r->to) != 0)
-        return err_set(err, ERR_DENIED, "plan %s is not what %s asked for", p->body->id,
+        return err_set(err, ERR_DENIED, "plan %s does not match the request of %s", p->body->id,
                        r->vote->person);
     const struct migration_choice *how = &p->body->moves[0].how;
     if (how->mode == MIGRATE_STORAGE && !gate_same_how(r->parameters, how))
-        return err_set(err, ERR_DENIED, "plan %s: not that disk, or not to pool %s", p->body->id,
-                       how->pool);
+        return err_set(err, ERR_DENIED,
+                       "plan %s does not match the requested disk or the requested pool %s",
+                       p->body->id, how->pool);
     return 0;
 }
 
@@ -124,10 +130,10 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
         return 0;
     bool fits = r != NULL && strcmp(class_for(r), p->body->class) == 0;
     if (!fits || !state_request_open(r))
-        return err_set(err, ERR_DENIED, "plan %s: class %s, but %s", p->body->id, p->body->class,
-                       r == NULL ? "there is no such request"
-                       : !fits   ? "it answers a person's request"
-                                 : "the request was answered before");
+        return err_set(err, ERR_DENIED, "plan %s has class %s, but %s", p->body->id, p->body->class,
+                       r == NULL ? "no matching request exists"
+                       : !fits   ? "its request is for a different class of plan"
+                                 : "its request was already answered");
     if (check_asked(st, p, r, err) < 0)
         return -(int)err->code;
     state_add_vote(p, (Skein__Vote *)codec_copy(&r->vote->base));
@@ -166,10 +172,10 @@ int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err
 static int check_end(const struct plan *p, Skein__PlanState to, struct err *err)
 {
     if (plan_step(p) < p->body->n_steps)
-        return err_set(err, ERR_CONFLICT, "plan %s has actions that have not ended", p->body->id);
+        return err_set(err, ERR_CONFLICT, "plan %s has unfinished actions", p->body->id);
     if (plan_outcome(p) != to)
-        return err_set(err, ERR_CONFLICT, "plan %s has %s", p->body->id,
-                       plan_state_name(plan_outcome(p)));
+        return err_set(err, ERR_CONFLICT, "the actions of plan %s have a different outcome: %s",
+                       p->body->id, plan_state_name(plan_outcome(p)));
     return 0;
 }
 
@@ -181,8 +187,8 @@ static int check_change(const struct state *st, const struct plan *p, Skein__Pla
     switch (to) {
     case SKEIN__PLAN_STATE__PLAN_ONGOING:
         if (p->state != SKEIN__PLAN_STATE__PLAN_APPROVED) /* paused: people resume it */
-            return err_set(err, ERR_DENIED, "plan %s is %s: people alone let it go on", p->body->id,
-                           plan_state_name(p->state));
+            return err_set(err, ERR_DENIED, "plan %s is %s: only an operator can resume the plan",
+                           p->body->id, plan_state_name(p->state));
         if (state_judge(st, p, st->last.at, err) < 0 ||
             state_gate_when(st, p, st->last.at, err) < 0)
             return -(int)err->code;
@@ -212,8 +218,8 @@ static int check_change(const struct state *st, const struct plan *p, Skein__Pla
     case _SKEIN__PLAN_STATE_IS_INT_SIZE:
         break;
     }
-    return err_set(err, ERR_DENIED, "plan %s: a planner does not make it %s", p->body->id,
-                   plan_state_name(to));
+    return err_set(err, ERR_DENIED, "plan %s: the leader is not allowed to set the state %s",
+                   p->body->id, plan_state_name(to));
 }
 
 int state_apply_change(struct state *st, const Skein__PlanChange *change, struct err *err)
@@ -222,7 +228,7 @@ int state_apply_change(struct state *st, const Skein__PlanChange *change, struct
     if (state_need_plan(st, change->plan, &p, err) < 0)
         return -(int)err->code;
     if (!change->has_state || !plan_transition_allowed(p->state, change->state))
-        return err_set(err, ERR_CONFLICT, "plan %s is %s: it cannot become %s", p->body->id,
+        return err_set(err, ERR_CONFLICT, "plan %s cannot change from %s to %s", p->body->id,
                        plan_state_name(p->state), plan_state_name(change->state));
     if (check_change(st, p, change->state, err) < 0)
         return -(int)err->code;

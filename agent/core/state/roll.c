@@ -25,13 +25,15 @@ int state_roll_goes(const struct state *st, msec wall, struct err *err)
     const struct roll_terms *t = &st->roll_terms;
     const Skein__Freeze *f = admin_freeze(st->admin, wall);
     if (st->roll->state != ROLL_STATE(RUNS))
-        return err_set(err, ERR_CONFLICT, "the roll is %s", roll_state_name(st->roll->state));
+        return err_set(err, ERR_CONFLICT, "the rolling update is %s",
+                       roll_state_name(st->roll->state));
     if ((msec)st->roll->vote->expires_at_ms <= wall)
-        return err_set(err, ERR_EXPIRED, "the roll's signature has expired");
+        return err_set(err, ERR_EXPIRED, "the rolling update's signature has expired");
     if (f != NULL)
-        return err_set(err, ERR_UNAVAILABLE, "frozen by %s", f->vote->person);
+        return err_set(err, ERR_UNAVAILABLE, "the cluster was frozen by %s", f->vote->person);
     if (!window_open(t->windows, t->n_windows, wall))
-        return err_set(err, ERR_UNAVAILABLE, "it is outside its windows");
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the current time is outside the rolling update's time windows");
     return 0;
 }
 
@@ -104,9 +106,10 @@ static int start(struct state *st, const struct trust_command *t, const struct r
     struct gate_vote order;
     const json_t *hosts = json_object_get(t->command, "hosts");
     if (!roll_is_over(st->roll))
-        return err_set(err, ERR_CONFLICT,
-                       "roll %s is not over; try: skein roll show, skein roll cancel",
-                       st->roll->id);
+        return err_set(
+            err, ERR_CONFLICT,
+            "rolling update %s has not finished; try: skein roll show, skein roll cancel",
+            st->roll->id);
     if (gate_command(t, &order, err) < 0 ||
         state_apply_order(st, &order, t->command, &vote->envelope, err) < 0)
         return -(int)err->code;
@@ -133,11 +136,12 @@ static int resume(struct state *st, const struct roll_command *c, const Skein__V
 {
     Skein__Roll *r = st->roll;
     if (r->state != ROLL_STATE(PAUSED) && r->state != ROLL_STATE(STOPPED))
-        return err_set(err, ERR_CONFLICT, "roll %s is %s", r->id, roll_state_name(r->state));
+        return err_set(err, ERR_CONFLICT, "rolling update %s is %s", r->id,
+                       roll_state_name(r->state));
     if ((msec)r->vote->expires_at_ms <= st->last.at)
         return err_set(err, ERR_EXPIRED,
-                       "the signature of roll %s has expired; try: skein roll cancel, and start "
-                       "another",
+                       "the signature of rolling update %s has expired; run skein roll cancel, "
+                       "then start a new rolling update",
                        r->id);
     for (size_t i = 0; i < r->n_hosts; i++) {
         Skein__RollHost *h = r->hosts[i];
@@ -173,11 +177,13 @@ static int steer(struct state *st, const struct roll_command *c, const Skein__Vo
     _cleanup_(freep) char *by = xasprintf("%s by %s%s%s", done[c->verb], c->person,
                                           c->reason[0] != '\0' ? ": " : "", c->reason);
     if (r == NULL || strcmp(r->id, c->id) != 0)
-        return err_set(err, ERR_NOT_FOUND, "there is no roll %s; try: skein roll show", c->id);
+        return err_set(err, ERR_NOT_FOUND, "rolling update %s does not exist; try: skein roll show",
+                       c->id);
     if (c->verb == ROLL_RESUME)
         return resume(st, c, vote, by, err);
     if (roll_is_over(r) || (c->verb == ROLL_PAUSE && r->state != ROLL_STATE(RUNS)))
-        return err_set(err, ERR_CONFLICT, "roll %s is %s", r->id, roll_state_name(r->state));
+        return err_set(err, ERR_CONFLICT, "rolling update %s is %s", r->id,
+                       roll_state_name(r->state));
     if (c->verb == ROLL_PAUSE)
         set_state(st, ROLL_STATE(PAUSED), by);
     else
@@ -217,20 +223,21 @@ static int check_step(const struct state *st, const Skein__RollStep *step, struc
 {
     const Skein__Roll *r = st->roll;
     if (roll_is_over(r) || step->roll == NULL || strcmp(step->roll, r->id) != 0)
-        return err_set(err, ERR_STALE, "that roll is over");
+        return err_set(err, ERR_STALE, "the rolling update has already finished");
     for (size_t i = 0; i < step->n_hosts; i++) {
         const Skein__RollHost *h = roll_host(r, step->hosts[i]);
         if (h == NULL || h->failed || h->stage >= ROLL_STAGE(DONE) ||
             (step->has_stage && !may_follow(h->stage, step->stage)))
-            return err_set(err, ERR_STALE, "roll %s: that is not the next step of %s", r->id,
+            return err_set(err, ERR_STALE,
+                           "rolling update %s: this step is out of sequence for host %s", r->id,
                            step->hosts[i]);
         if (step->stage == ROLL_STAGE(DRAINS) && admin_drains(st->admin, h->host))
-            return err_set(err, ERR_CONFLICT, "%s is drained already", h->host);
+            return err_set(err, ERR_CONFLICT, "host %s is already drained", h->host);
     }
     size_t busy = roll_count(r, ROLL_STAGE(DRAINS)) + roll_count(r, ROLL_STAGE(WORKS));
     if (step->stage == ROLL_STAGE(DRAINS) && busy + step->n_hosts > st->roll_terms.parallel)
-        return err_set(err, ERR_LIMIT, "roll %s takes %u hosts at a time", r->id,
-                       st->roll_terms.parallel);
+        return err_set(err, ERR_LIMIT, "rolling update %s handles at most %u hosts at a time",
+                       r->id, st->roll_terms.parallel);
     return is_drained(step->stage) ? state_roll_goes(st, st->last.at, err) : 0;
 }
 
@@ -274,7 +281,7 @@ int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err)
     for (size_t i = 0; whole && i < r->n_hosts; i++)
         whole = r->hosts[i]->host != NULL && r->hosts[i]->reason != NULL;
     if (!whole)
-        return err_set(err, ERR_INVALID, "the record of the roll");
+        return err_set(err, ERR_INVALID, "the stored record of the rolling update is invalid");
     if (canon_parse((const char *)v->command.data, v->command.len, "roll", &command, err) < 0 ||
         roll_read_terms(command, &st->roll_terms, err) < 0)
         return -(int)err->code;

@@ -16,9 +16,9 @@ static int follow(struct state *st, const Skein__Roots *roots, const struct trus
 {
     const struct trust *trust = st->conf->trust;
     if (trust->follow == NULL)
-        return err_set(err, ERR_UNSUPPORTED, "roots are not agreed on here");
+        return err_set(err, ERR_UNSUPPORTED, "this agent does not replicate root CAs");
     if (!roots->has_machines || !roots->has_people || !roots->has_crl || !roots->has_roster)
-        return err_set(err, ERR_INVALID, "roots: a field is missing");
+        return err_set(err, ERR_INVALID, "root CA update: a field is missing");
     _cleanup_(freep) char *machines = text_of(&roots->machines), *people = text_of(&roots->people);
     _cleanup_(freep) char *crl = text_of(&roots->crl), *roster = text_of(&roots->roster);
     struct trust_roots texts = {

@@ -63,7 +63,7 @@ int state_need_plan(const struct state *st, const char *id, struct plan **ret, s
 {
     *ret = state_find_plan(st, id);
     if (*ret == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no plan %s", id != NULL ? id : "without id");
+        return err_set(err, ERR_NOT_FOUND, "plan %s does not exist", id != NULL ? id : "(no ID)");
     return 0;
 }
 
@@ -263,7 +263,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;
     }
-    return err_set(err, ERR_UNSUPPORTED, "an entry of a kind unknown to this version");
+    return err_set(err, ERR_UNSUPPORTED,
+                   "this version of Skein does not support the log entry's type");
 }
 
 int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uint64_t term,
@@ -273,10 +274,11 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     st->index = index;
     st->last = (struct state_change){.index = index, .term = term};
     if (term < st->term)
-        rc = err_set(err, ERR_STALE, "an entry of term %llu after one of term %llu",
+        rc = err_set(err, ERR_STALE,
+                     "a log entry of term %llu follows an entry of the later term %llu",
                      (unsigned long long)term, (unsigned long long)st->term);
     else if (!entry->has_at_ms || entry->at_ms == 0 || entry->at_ms > INT64_MAX / 2)
-        rc = err_set(err, ERR_INVALID, "an entry without a time");
+        rc = err_set(err, ERR_INVALID, "a log entry has no valid timestamp");
     else {
         st->term = term;
         st->last.at = (msec)entry->at_ms;

@@ -27,11 +27,13 @@ const Skein__Told *state_told(const struct state *st, const char *receiver)
 int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
 {
     if (told->receiver == NULL || told->n_keys > STATE_TOLD_KEYS_MAX)
-        return err_set(err, ERR_INVALID, "told: no receiver, or more than %d notices",
-                       STATE_TOLD_KEYS_MAX);
+        return err_set(
+            err, ERR_INVALID,
+            "notification record: the receiver is missing, or there are more than %d notifications",
+            STATE_TOLD_KEYS_MAX);
     size_t i = position_of(st, told->receiver);
     if (i < st->n_told && st->told[i]->number >= told->number)
-        return err_set(err, ERR_STALE, "told: message %llu is known",
+        return err_set(err, ERR_STALE, "notification record: message %llu was already recorded",
                        (unsigned long long)told->number);
     if (i < st->n_told)
         forget(st, i);

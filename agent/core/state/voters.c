@@ -24,13 +24,15 @@ int state_apply_voters(struct state *st, const Skein__VoterGroup *m, struct err 
     struct voter_group next;
     const Skein__Permit *standing = find_standing(st);
     if (st->conf->group.number == 0)
-        return err_set(err, ERR_UNSUPPORTED, "the voters are fixed");
+        return err_set(err, ERR_UNSUPPORTED, "the voter set is fixed by the configuration");
     if (group_read(m, &next, err) < 0 || group_check_next(&st->conf->group, &next, err) < 0)
         return -(int)err->code;
     if (next.index != 0)
-        return err_set(err, ERR_INVALID, "the place of an entry is not in it");
+        return err_set(err, ERR_INVALID,
+                       "a proposed voter group must not contain its own log index");
     if (standing != NULL)
-        return err_set(err, ERR_UNAVAILABLE, "permit %s stands", standing->id);
+        return err_set(err, ERR_UNAVAILABLE, "the voter set cannot change while permit %s is valid",
+                       standing->id);
     next.index = st->index;
     next.term = st->term;
     st->next = next;

@@ -101,8 +101,8 @@ static int check_notice(const struct gate_rule *r, const struct plan *p, msec wa
     msec until = sat_add(approved_at(p), r->notice);
     if (r->notice == 0 || wall >= until)
         return 0;
-    return err_set(err, ERR_UNAVAILABLE, "gate rule %s: %lld s are left of the notice", r->name,
-                   (long long)((until - wall + 999) / 1000));
+    return err_set(err, ERR_UNAVAILABLE, "approval rule %s: %lld s of the notice period remain",
+                   r->name, (long long)((until - wall + 999) / 1000));
 }
 
 int state_gate_when(const struct state *st, const struct plan *p, msec wall, struct err *err)
@@ -126,16 +126,20 @@ static int check_canary(const struct gate_rule *r, const struct plan *p, const s
         const struct plan_item *o = &p->items[k];
         Skein__ActionState s = plan_item_state(o);
         if (!plan_action_ended(s))
-            return err_set(err, ERR_UNAVAILABLE, "gate rule %s: %s goes first", r->name,
-                           o->move->vm);
+            return err_set(err, ERR_UNAVAILABLE,
+                           "approval rule %s: waiting for the canary VM %s to migrate first",
+                           r->name, o->move->vm);
         if (s != SKEIN__ACTION_STATE__ACTION_SUCCEEDED && s != SKEIN__ACTION_STATE__ACTION_SKIPPED)
-            return err_set(err, ERR_CANCELLED, "gate rule %s: %s, which went first, %s", r->name,
-                           o->move->vm, plan_action_name(s));
+            return err_set(err, ERR_CANCELLED,
+                           "approval rule %s: the migration of the canary VM %s ended as %s",
+                           r->name, o->move->vm, plan_action_name(s));
         ended = MAX(ended, (msec)o->report->ended_at_ms);
     }
     if (wall < sat_add(ended, r->soak) && ended > 0)
-        return err_set(err, ERR_UNAVAILABLE, "gate rule %s: %lld s are left of its rest", r->name,
-                       (long long)((ended + r->soak - wall + 999) / 1000));
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "approval rule %s: %lld s of the soak time after the canary migrations remain", r->name,
+            (long long)((ended + r->soak - wall + 999) / 1000));
     return 0;
 }
 
@@ -185,9 +189,12 @@ static int check_unused(const struct state *st, const struct trust_command *c, s
 {
     for (size_t i = 0; i < st->n_used; i++)
         if (strcmp(st->used[i]->digest, c->digest) == 0)
-            return err_set(err, ERR_EXISTS, "this command of %s was given before", c->person);
+            return err_set(err, ERR_EXISTS, "this signed command from %s was already submitted",
+                           c->person);
     if (st->n_used >= STATE_USED_MAX)
-        return err_set(err, ERR_LIMIT, "too many commands that have not expired");
+        return err_set(
+            err, ERR_LIMIT,
+            "too many signed commands are still valid; try again after some have expired");
     return 0;
 }
 
@@ -213,7 +220,8 @@ static int make_room_for_request(struct state *st, struct err *err)
                 (--st->n_requests - i) * sizeof *st->requests);
         return 0;
     }
-    return err_set(err, ERR_LIMIT, "%d requests wait already", STATE_REQUESTS_MAX);
+    return err_set(err, ERR_LIMIT, "%d requests are already waiting; try again later",
+                   STATE_REQUESTS_MAX);
 }
 
 /* What has ended, and moved something, may be put back; once. */
@@ -223,13 +231,14 @@ static int check_rollback(const struct state *st, const struct gate_vote *v, str
     if (state_need_plan(st, v->plan, &p, err) < 0)
         return -(int)err->code;
     if (strcmp(v->digest, p->body->digest) != 0)
-        return err_set(err, ERR_DENIED, "plan %s: what %s signed has another digest", p->body->id,
-                       v->person);
+        return err_set(err, ERR_DENIED, "plan %s: %s signed a different digest than the plan's",
+                       p->body->id, v->person);
     if (!plan_state_ended(p->state))
         return err_set(err, ERR_CONFLICT, "plan %s is %s; try: skein plan cancel %s", p->body->id,
                        plan_state_name(p->state), p->body->id);
     if (plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
-        return err_set(err, ERR_CONFLICT, "plan %s has moved nothing", p->body->id);
+        return err_set(err, ERR_CONFLICT,
+                       "plan %s migrated no VMs, so there is nothing to roll back", p->body->id);
     return 0;
 }
 
@@ -239,7 +248,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     if (v->verb == GATE_ROLLBACK && check_rollback(st, v, err) < 0)
         return -(int)err->code;
     if (state_find_request(st, v->nonce) != NULL)
-        return err_set(err, ERR_EXISTS, "this request was made before");
+        return err_set(err, ERR_EXISTS, "this request was already submitted");
     if (make_room_for_request(st, err) < 0)
         return -(int)err->code;
     Skein__RequestRecord r = SKEIN__REQUEST_RECORD__INIT;
@@ -290,17 +299,19 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
     struct gate_facts facts = state_gate_facts(st, p);
     bool alone = gate_one_person(state_gates(st), &facts);
     if (strcmp(v->digest, p->body->digest) != 0)
-        return err_set(err, ERR_DENIED, "plan %s: what %s signed has another digest", p->body->id,
-                       v->person);
+        return err_set(err, ERR_DENIED, "plan %s: %s signed a different digest than the plan's",
+                       p->body->id, v->person);
     if (!vote_in_time(p, v->verb)) {
         bool ended = plan_state_ended(p->state);
-        return err_set(err, ERR_STALE, "plan %s is %s: too %s to %s it%s", p->body->id,
+        return err_set(err, ERR_STALE, "plan %s is %s: too %s to %s the plan%s", p->body->id,
                        plan_state_name(p->state),
                        v->verb == GATE_PAUSE && !ended ? "early" : "late", gate_verb_name(v->verb),
                        v->verb == GATE_REJECT && !ended ? "; try: skein plan cancel" : "");
     }
     if (v->verb == GATE_APPROVE && !alone && gate_ordered_by(v, &facts, p->body))
-        return err_set(err, ERR_DENIED, "plan %s: %s ordered what it does and does not approve it",
+        return err_set(err, ERR_DENIED,
+                       "plan %s: %s issued the command that caused this plan and cannot approve "
+                       "it; another user must approve the plan",
                        p->body->id, v->person);
     for (size_t i = 0; v->verb == GATE_APPROVE && i < p->n_votes; i++) {
         const Skein__Vote *o = p->votes[i];
@@ -312,11 +323,12 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
             continue;
         if (same && asked)
             return err_set(err, ERR_DENIED,
-                           "plan %s: %s asked for it and does not approve it: another person "
-                           "has to, unless the roster says that one suffices",
+                           "plan %s: %s requested this plan and cannot approve it; another user "
+                           "must approve the plan, unless the roster allows self-approval",
                            p->body->id, v->person);
         if (same)
-            return err_set(err, ERR_EXISTS, "plan %s: %s has approved it", p->body->id, v->person);
+            return err_set(err, ERR_EXISTS, "plan %s: %s has already approved this plan",
+                           p->body->id, v->person);
     }
     return 0;
 }
@@ -356,7 +368,7 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
     bool kept = v->verb != GATE_PAUSE && v->verb != GATE_RESUME;
     size_t limit = v->verb == GATE_APPROVE ? GATE_VOTES_MAX - 1 : GATE_VOTES_MAX;
     if (kept && p->n_votes >= limit)
-        return err_set(err, ERR_LIMIT, "plan %s carries too many commands", p->body->id);
+        return err_set(err, ERR_LIMIT, "plan %s has too many signed commands", p->body->id);
     if (kept)
         state_add_vote(p, state_vote_record(v, envelope, st->last.at));
     set_text(st->last.reason, sizeof st->last.reason, v->reason);
@@ -531,7 +543,7 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
     _cleanup_(trust_command_done) struct trust_command c = {0};
     st->last.command = true;
     if (!put->has_envelope)
-        return err_set(err, ERR_INVALID, "a command without an envelope");
+        return err_set(err, ERR_INVALID, "the command has no signed envelope");
     if (state_trust(st, &trust, err) < 0 ||
         command_open(trust, st->conf->cluster_uuid, put->envelope.data, put->envelope.len,
                      st->last.at, &c, err) < 0)
@@ -548,9 +560,9 @@ int state_apply_close(struct state *st, const Skein__RequestClose *close, struct
 {
     Skein__RequestRecord *r = state_find_request(st, close->nonce);
     if (r == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no such request");
+        return err_set(err, ERR_NOT_FOUND, "the request does not exist");
     if (!state_request_open(r))
-        return err_set(err, ERR_CONFLICT, "the request was answered before");
+        return err_set(err, ERR_CONFLICT, "the request was already answered");
     r->message = xstrdup(close->reason != NULL ? close->reason : "");
     st->last.kind = STATE_COMMAND;
     set_text(st->last.request, sizeof st->last.request, r->nonce);

@@ -17,12 +17,12 @@ static int by_host(const void *a, const void *b)
 static int check(const struct voter_group *g, struct err *err)
 {
     if (g->n < 1 || g->n > GROUP_VOTERS_MAX || g->number < 1)
-        return err_set(err, ERR_INVALID, "a group of %zu voters: 1 to %d are possible", g->n,
+        return err_set(err, ERR_INVALID, "a voter group has %zu voters: expected 1 to %d", g->n,
                        GROUP_VOTERS_MAX);
     for (size_t i = 0; i < g->n; i++)
         if (g->voters[i].host[0] == '\0' ||
             (i > 0 && strcmp(g->voters[i - 1].host, g->voters[i].host) >= 0))
-            return err_set(err, ERR_INVALID, "the voters are not in order");
+            return err_set(err, ERR_INVALID, "the voter names are empty, duplicated or not sorted");
     return 0;
 }
 
@@ -100,19 +100,21 @@ int group_read(const Skein__VoterGroup *m, struct voter_group *ret, struct err *
         return check(&g, err);
     if (m->has_previous != (g.number > 1) ||
         (m->has_previous && m->previous.len != sizeof g.previous))
-        return err_set(err, ERR_INVALID, "group %llu does not say which was before it",
+        return err_set(err, ERR_INVALID,
+                       "voter group %llu has an invalid reference to its predecessor",
                        (unsigned long long)g.number);
     if (m->has_previous)
         memcpy(g.previous, m->previous.data, sizeof g.previous);
     for (size_t i = 0; i < g.n; i++) {
         const Skein__Voter *v = m->voters[i];
         if (v->host == NULL || strlen(v->host) > GROUP_HOST_MAX)
-            return err_set(err, ERR_INVALID, "a voter without a name");
+            return err_set(err, ERR_INVALID, "a voter's name is missing or too long");
         snprintf(g.voters[i].host, sizeof g.voters[i].host, "%s", v->host);
         g.voters[i].store = v->store;
     }
     if (m->reason != NULL && strlen(m->reason) >= sizeof g.reason)
-        return err_set(err, ERR_INVALID, "a reason of %zu bytes", strlen(m->reason));
+        return err_set(err, ERR_INVALID, "the reason for the voter change is too long (%zu bytes)",
+                       strlen(m->reason));
     snprintf(g.reason, sizeof g.reason, "%s", m->reason != NULL ? m->reason : "");
     int rc = check(&g, err);
     if (rc >= 0)
@@ -150,7 +152,8 @@ int group_next(const struct voter_group *g, const char *add, uint64_t store, con
         if (remove == NULL || strcmp(g->voters[i].host, remove) != 0)
             next.voters[next.n++] = g->voters[i];
     if (add != NULL && next.n == GROUP_VOTERS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu vote already", next.n);
+        return err_set(err, ERR_LIMIT,
+                       "cannot add a voter: the maximum of %zu voters has been reached", next.n);
     if (add != NULL) {
         snprintf(next.voters[next.n].host, sizeof next.voters[next.n].host, "%s", add);
         next.voters[next.n++].store = store;
@@ -191,7 +194,7 @@ int group_check_next(const struct voter_group *g, const struct voter_group *next
     uint8_t digest[HASH_SIZE];
     group_digest(g, digest);
     if (next->number != g->number + 1 || memcmp(next->previous, digest, sizeof digest) != 0)
-        return err_set(err, ERR_CONFLICT, "it does not follow group %llu of voters",
+        return err_set(err, ERR_CONFLICT, "the new voter group is not the successor of group %llu",
                        (unsigned long long)g->number);
     size_t gone = 0, come = 0, filled = 0;
     for (size_t i = 0; i < g->n; i++)
@@ -201,13 +204,17 @@ int group_check_next(const struct voter_group *g, const struct voter_group *next
         come += !is_same(before, v);
         filled += is_same(before, v) && before->store != v->store;
         if (v->store == 0 && !is_same(before, v))
-            return err_set(err, ERR_INVALID, "the store of %s is not known", v->host);
+            return err_set(err, ERR_INVALID, "the store ID of voter %s is unknown", v->host);
     }
     if (next->n < MIN(g->n, (size_t)LEAST))
-        return err_set(err, ERR_INVALID, "%zu of %zu voters: fewer than %d could be one host's own",
+        return err_set(err, ERR_INVALID,
+                       "cannot shrink to %zu of %zu voters: with fewer than %d, a single host "
+                       "could control the cluster",
                        next->n, g->n, LEAST);
     if (gone > 1 || come > 1 || gone + come + filled == 0)
-        return err_set(err, ERR_INVALID, "of the voters %zu go and %zu come: one at a time", gone,
-                       come);
+        return err_set(
+            err, ERR_INVALID,
+            "the change removes %zu voters and adds %zu; voters must change one at a time", gone,
+            come);
     return 0;
 }

@@ -31,11 +31,11 @@ uint8_t *voter_history_pack(const Skein__VoterGroups *lineage, size_t *ret_len)
 static int check_vouchers(const Skein__VoterGroup *g, struct err *err)
 {
     if (g->n_vouchers > VOUCHERS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu vouchers for a group", g->n_vouchers);
+        return err_set(err, ERR_LIMIT, "a voter group has too many vouchers (%zu)", g->n_vouchers);
     for (size_t i = 0; i < g->n_vouchers; i++) {
         const Skein__Voucher *v = g->vouchers[i];
         if (v->host == NULL || !v->has_document || v->document.len > VOUCHER_MAX)
-            return err_set(err, ERR_INVALID, "a voucher wants host and document");
+            return err_set(err, ERR_INVALID, "a voucher must contain a host and a document");
     }
     return 0;
 }
@@ -45,13 +45,14 @@ int voter_history_check(const Skein__VoterGroups *lineage, struct err *err)
     struct voter_group g;
     uint64_t before = 0;
     if (lineage->n_groups < 1 || lineage->n_groups > VOTER_HISTORY_MAX)
-        return err_set(err, ERR_INVALID, "%zu groups of voters", lineage->n_groups);
+        return err_set(err, ERR_INVALID, "the voter history has an invalid number of groups (%zu)",
+                       lineage->n_groups);
     for (size_t i = 0; i < lineage->n_groups; i++) {
         int rc = group_read(lineage->groups[i], &g, err);
         if (rc < 0 || (rc = check_vouchers(lineage->groups[i], err)) < 0)
             return rc;
         if (g.number <= before)
-            return err_set(err, ERR_INVALID, "groups of voters out of order");
+            return err_set(err, ERR_INVALID, "the groups in the voter history are out of order");
         before = g.number;
     }
     return 0;
@@ -61,7 +62,7 @@ int voter_history_unpack(const uint8_t *bytes, size_t len, Skein__VoterGroups **
                          struct err *err)
 {
     Skein__VoterGroups *lineage = NULL;
-    int rc = codec_unpack(&skein__voter_groups__descriptor, "groups of voters", bytes, len,
+    int rc = codec_unpack(&skein__voter_groups__descriptor, "voter history", bytes, len,
                           (ProtobufCMessage **)&lineage, err);
     if (rc < 0)
         return rc;

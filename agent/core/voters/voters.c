@@ -183,8 +183,8 @@ static bool replace_going(const struct choice *c, struct voters_change *ret)
     if (add == NULL && !fewer)
         return false; /* nobody takes its place: it stays, a voter more or less is not worth less */
     if (going->there)
-        return change(ret, add, going, "%.60s is being emptied", going->name);
-    return change(ret, add, going, "%.60s has been away for %lld s", going->name,
+        return change(ret, add, going, "%.60s is being drained or put into standby", going->name);
+    return change(ret, add, going, "%.60s has been unreachable for %lld s", going->name,
                   (long long)(going->away / 1000));
 }
 
@@ -194,14 +194,16 @@ static bool grow(const struct choice *c, struct voters_change *ret)
     if (c->voters >= c->wanted || count_new(c) < (c->voters % 2 == 0 ? 1u : 2u))
         return false;
     const struct voters_host *add = find_new(c, NULL);
-    return add != NULL && change(ret, add, NULL, "%u should vote, not %zu", c->wanted, c->voters);
+    return add != NULL && change(ret, add, NULL, "the cluster should have %u voters, but has %zu",
+                                 c->wanted, c->voters);
 }
 
 static bool shrink(const struct choice *c, struct voters_change *ret)
 {
     const struct voters_host *spare = c->voters > c->wanted ? find_spare(c) : NULL;
     return spare != NULL &&
-           change(ret, NULL, spare, "%u should vote, not %zu", c->wanted, c->voters);
+           change(ret, NULL, spare, "the cluster should have %u voters, but has %zu", c->wanted,
+                  c->voters);
 }
 
 /* Only among hosts that are well, and known for long: it is not urgent. */
@@ -222,9 +224,8 @@ static bool spread(const struct choice *c, struct voters_change *ret)
         add = h;
         remove = old;
     }
-    return add != NULL &&
-           change(ret, add, remove, "%.40s stands in another failure domain than the others",
-                  add->name);
+    return add != NULL && change(ret, add, remove,
+                                 "%.40s spreads the voters over more failure domains", add->name);
 }
 
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,

@@ -274,7 +274,7 @@ static void test_approve(void **unused _unused_)
     assert_string_equal(text_at(o, "verdict"), "approve");
     call(w, "POST", path, NULL, text); /* the same again */
     commit_proposal(w);
-    assert_refused(w, 409, "EXISTS", "given before");
+    assert_refused(w, 409, "EXISTS", "already submitted");
     world_free(w);
 }
 
@@ -320,7 +320,7 @@ static void test_other_digest(void **unused _unused_)
     _cleanup_(freep) char *text = approval("anna", TRUST_APPROVER, "approve", other);
     call(w, "POST", path, NULL, text);
     commit_proposal(w);
-    assert_refused(w, 403, "DENIED", "another digest");
+    assert_refused(w, 403, "DENIED", "different digest");
     assert_int_equal(state_plan(w->state, digest)->state, SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL);
     world_free(w);
 }

@@ -280,7 +280,7 @@ static void a_lost_answer_is_looked_into(void **state)
     go(&t.w, 55000);
     assert_true(action_of(&t).active);
     go(&t.w, 15000);
-    ends(&t, EXEC_UNDONE, "has no record of the request", 1);
+    ends(&t, EXEC_UNDONE, "has no record of the migration request", 1);
 }
 
 static void what_the_manager_is_busy_with_is_waited_for(void **state)

@@ -42,11 +42,13 @@ static void one_voter_is_replaced_at_a_time(void **state _unused_)
     assert_false(group_has(&next, "b", 0, true));
     assert_ok(group_check_next(&g, &next, &err), &err);
     struct voter_group two = follow(&next, "e", 5, "a");
-    assert_err(group_check_next(&g, &two, &err), &err, ERR_CONFLICT, "does not follow group 1");
+    assert_err(group_check_next(&g, &two, &err), &err, ERR_CONFLICT,
+               "not the successor of group 1");
     two.number = 2;
     memcpy(two.previous, next.previous, sizeof two.previous);
-    assert_err(group_check_next(&g, &two, &err), &err, ERR_INVALID, "2 go and 2 come");
-    assert_err(group_next(&g, NULL, 0, NULL, "", &two, &err), &err, ERR_INVALID, "0 go and 0 come");
+    assert_err(group_check_next(&g, &two, &err), &err, ERR_INVALID, "removes 2 voters and adds 2");
+    assert_err(group_next(&g, NULL, 0, NULL, "", &two, &err), &err, ERR_INVALID,
+               "removes 0 voters and adds 0");
     struct voter_group again = follow(&next, "d", 9, "d"); /* it lost its store */
     assert_true(group_has(&again, "d", 9, false) && !group_has(&again, "d", 4, false) &&
                 again.n == 3);
@@ -73,15 +75,15 @@ static void seats_get_their_stores(void **state _unused_)
     assert_true(group_has(&g, "b", 7, true)); /* who held it keeps it, nobody else has it */
     assert_false(group_has(&g, "b", 7, false));
     assert_err(group_fill(&next, (const uint64_t[GROUP_VOTERS_MAX]){7, 8, 9}, &other, &err), &err,
-               ERR_INVALID, "0 go and 0 come");
+               ERR_INVALID, "removes 0 voters and adds 0");
     assert_err(group_next(&next, "d", 0, "a", "", &other, &err), &err, ERR_INVALID,
-               "store of d is not known");
+               "store ID of voter d is unknown");
     other = next;
     other.voters[0].store = 0; /* what is known stays known */
     assert_true(group_check_next(&g, &other, &err) >= 0);
     other.number = 3;
     group_digest(&next, other.previous);
-    assert_err(group_check_next(&next, &other, &err), &err, ERR_INVALID, "store of a");
+    assert_err(group_check_next(&next, &other, &err), &err, ERR_INVALID, "store ID of voter a");
 }
 
 /* ---- an agent ---- */

@@ -117,7 +117,7 @@ static void a_lost_voter_is_replaced(void **state)
     assert_int_equal(named(&w)->number, 2);
     assert_null(group_find(named(&w), "hv3"));
     assert_true(group_has(named(&w), "hv4", 13, false) && named(&w)->n == 3);
-    assert_non_null(strstr(named(&w)->reason, "hv3 has been away"));
+    assert_non_null(strstr(named(&w)->reason, "hv3 has been unreachable"));
     assert_true(named(&w)->index > 0 && named(&w)->term == w.term);
 }
 

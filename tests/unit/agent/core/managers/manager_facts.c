@@ -288,7 +288,7 @@ static void who_does_not_answer_is_told_of(void **state)
     has_problem(&p, "");
     p.holder_away = true;
     pair_run(&p, 30000);
-    has_problem(&p, "no holder of the credentials of " NOVA " answers: hv1 hv2");
+    has_problem(&p, "no host with the credentials for " NOVA " is responding: hv1 hv2");
     pair_done(&p);
 }
 

@@ -103,7 +103,8 @@ static void an_order_counts_once(void **state)
     _cleanup_(freep) char *again = xstrdup(envelope);
     assert_ok(apply(&f, test_said(f.now, envelope)), &f.err);
     assert_ok(ordered(&f, "uncordon", "hv1"), &f.err);
-    assert_err(apply(&f, test_said(f.now, xstrdup(again))), &f.err, ERR_EXISTS, "given before");
+    assert_err(apply(&f, test_said(f.now, xstrdup(again))), &f.err, ERR_EXISTS,
+               "already submitted");
     assert_int_equal(admin_host_state(admin(&f), "hv1"), H(UP));
 }
 

@@ -175,7 +175,7 @@ static void not_by(struct fixture *f, const struct plan *p, const char *person, 
     skein__bulletin__free_unpacked(b, NULL);
     assert_err(
         said(f, person, TRUST_OPERATOR | TRUST_APPROVER, test_vote("approve", p->body->digest)),
-        &f->err, ERR_DENIED, "does not approve it");
+        &f->err, ERR_DENIED, "cannot approve it");
     assert_err(judged(f, p, person, admin(f), &f->err), &f->err, ERR_DENIED, "asked for it");
     assert_err(judged(f, p, person, state_admin(other), &f->err), &f->err, ERR_DENIED,
                "asked for it");
@@ -212,7 +212,7 @@ static void one_person_orders_and_approves_a_drain(void **state)
     assert_ok(said(&f, "anna", TRUST_ADMIN, order("drain", "hv1")), &f.err);
     const struct plan *p = proposed(&f, ADMIN_DRAIN_POLICY, "drain", moves);
     assert_err(said(&f, "anna", TRUST_ADMIN, test_vote("approve", p->body->digest)), &f.err,
-               ERR_DENIED, "does not approve it");
+               ERR_DENIED, "cannot approve it");
     size_t len;
     _cleanup_(freep) char *body = test_body(ADMIN_DRAIN_POLICY, "drain", 78, NULL, moves, 1, &len);
     Skein__Entry *e = test_put(f.now, body, len, NULL, NULL);

@@ -474,7 +474,7 @@ static void a_plan_waits_for_all_its_approvals(void **state)
     begin(&f, NOW, "gold");
     assert_ok(vote(&f, "anna"), &f.err);
     assert_int_equal(f.p->state, SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL);
-    assert_err(vote(&f, "anna"), &f.err, ERR_EXISTS, "has approved it");
+    assert_err(vote(&f, "anna"), &f.err, ERR_EXISTS, "has already approved");
     assert_ok(vote(&f, "bert"), &f.err);
     assert_int_equal(f.p->state, SKEIN__PLAN_STATE__PLAN_APPROVED);
     state_free(f.st);
@@ -524,11 +524,11 @@ static void a_canary_goes_first_and_rests(void **state)
     begin(&f, NOW, NULL);
     assert_ok(vote(&f, "anna"), &f.err);
     assert_ok(to(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err);
-    assert_err(permits(&f, "s1-1"), &f.err, ERR_UNAVAILABLE, "vm1 goes first");
+    assert_err(permits(&f, "s1-1"), &f.err, ERR_UNAVAILABLE, "canary VM vm1 to migrate first");
     assert_ok(permits(&f, "s1-0"), &f.err);
     f.now += 5000;
     assert_ok(reports(&f, "s1-0", SKEIN__ACTION_STATE__ACTION_SUCCEEDED), &f.err);
-    assert_err(permits(&f, "s1-1"), &f.err, ERR_UNAVAILABLE, "60 s are left of its rest");
+    assert_err(permits(&f, "s1-1"), &f.err, ERR_UNAVAILABLE, "60 s of the soak time");
     f.now += 60000;
     assert_ok(permits(&f, "s1-1"), &f.err);
     state_free(f.st);
@@ -545,7 +545,7 @@ static void a_canary_that_failed_is_the_last(void **state)
     assert_ok(permits(&f, "s1-0"), &f.err);
     f.now += 5000;
     assert_ok(reports(&f, "s1-0", SKEIN__ACTION_STATE__ACTION_FAILED), &f.err);
-    assert_err(permits(&f, "s1-1"), &f.err, ERR_CANCELLED, "vm1, which went first, FAILED");
+    assert_err(permits(&f, "s1-1"), &f.err, ERR_CANCELLED, "canary VM vm1 ended as FAILED");
     state_free(f.st);
 }
 

@@ -196,7 +196,7 @@ static void test_an_order_approves(void **state)
     assert_null(state_order_for(f.st, second, NOW, &err));
     char second_id[PLAN_ID_SIZE];
     memcpy(second_id, second->body->id, sizeof second_id);
-    assert_err(use(&f, second, digest), &f.err, ERR_LIMIT, "2 of its 3 moves");
+    assert_err(use(&f, second, digest), &f.err, ERR_LIMIT, "2 of its 3 migrations");
     second = state_plan(f.st, second_id);
     assert_err(use(&f, second, TEST_POLICY_DIGEST), &f.err, ERR_NOT_FOUND, "no standing order");
 
@@ -212,7 +212,7 @@ static void test_an_order_approves(void **state)
     struct gate_verdict v;
     assert_err(state_gate(f.st, p, NOW, &v, &err), &err, ERR_DENIED, "0 of 1 approvals");
     f.nonce = 1;
-    assert_err(said(&f, TRUST_ADMIN, order_json("{}")), &f.err, ERR_EXISTS, "given before");
+    assert_err(said(&f, TRUST_ADMIN, order_json("{}")), &f.err, ERR_EXISTS, "already submitted");
     state_free(f.st);
 }
 

@@ -75,7 +75,7 @@ static void what_is_signed_is_checked(void **state _unused_)
                ERR_DENIED, "no role");
     assert_null(state_roll(f.st));
     assert_ok(start(&f, "{}"), &f.err);
-    assert_err(start(&f, "{}"), &f.err, ERR_CONFLICT, "is not over");
+    assert_err(start(&f, "{}"), &f.err, ERR_CONFLICT, "has not finished");
 }
 
 static void hosts_take_turns_and_end_as_they_were(void **state _unused_)
@@ -84,8 +84,8 @@ static void hosts_take_turns_and_end_as_they_were(void **state _unused_)
     WITH_STATE;
     assert_ok(ordered(&f, "cordon", "hv2"), &f.err);
     assert_ok(start(&f, "{}"), &f.err);
-    assert_err(step(&f, "hv1", ROLL_STAGE(WORKS)), &f.err, ERR_STALE, "not the next step");
-    assert_err(step(&f, "hv3", ROLL_STAGE(WAITS)), &f.err, ERR_STALE, "not the next step");
+    assert_err(step(&f, "hv1", ROLL_STAGE(WORKS)), &f.err, ERR_STALE, "out of sequence");
+    assert_err(step(&f, "hv3", ROLL_STAGE(WAITS)), &f.err, ERR_STALE, "out of sequence");
     bring(&f, "hv2", ROLL_STAGE(WAITS));
     bring(&f, "hv1", ROLL_STAGE(WORKS));
     assert_int_equal(admin_host_state(admin(&f), "hv1"), H(DRAINING));

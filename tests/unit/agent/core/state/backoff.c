@@ -148,7 +148,7 @@ static void the_breaker_opens_on_a_rate_and_closes(void **state)
     f.now += 1000;
     moved(&f, 91, A(FAILED));
     assert_err(breaker_check(f.st, "safety", f.now, &f.err), &f.err, ERR_UNAVAILABLE,
-               "6 of 12 moves failed");
+               "6 of 12 migrations failed");
     assert_ok(breaker_check(f.st, "user", f.now, &f.err), &f.err);
 
     const struct test_move m = {0, 200, "hv1", "hv2"};
@@ -245,7 +245,7 @@ static void without_the_clause_it_waits_for_somebody_else(void **state)
                "0 of 1 approvals");
     assert_err(
         said(&f, "olga", TRUST_OPERATOR | TRUST_APPROVER, test_vote("approve", p->body->digest)),
-        &f.err, ERR_DENIED, "does not approve it");
+        &f.err, ERR_DENIED, "cannot approve it");
     assert_ok(said(&f, "anna", TRUST_APPROVER, test_vote("approve", p->body->digest)), &f.err);
     assert_int_equal(p->state, P(APPROVED));
     assert_ok(gate_of(p, state_admin(f.st), f.now, &f.err), &f.err);
@@ -276,8 +276,8 @@ static void what_was_not_moved_or_not_signed_is_refused(void **state)
                                   elsewhere[] = {{0, 1, "hv2", "hv3"}};
     assert_err(said(&f, "anna", TRUST_APPROVER, rollback(p, 2)), &f.err, ERR_DENIED, "no role");
     assert_ok(said(&f, "olga", TRUST_OPERATOR, rollback(p, 1)), &f.err);
-    assert_err(put_back(&f, "olga", never, 1), &f.err, ERR_DENIED, "does not undo");
-    assert_err(put_back(&f, "olga", elsewhere, 1), &f.err, ERR_DENIED, "does not undo");
+    assert_err(put_back(&f, "olga", never, 1), &f.err, ERR_DENIED, "is not a rollback");
+    assert_err(put_back(&f, "olga", elsewhere, 1), &f.err, ERR_DENIED, "is not a rollback");
     assert_err(put_back(&f, "olga", back, 2), &f.err, ERR_DENIED, "names all of its moves");
     assert_ok(put_back(&f, "olga", back, 1), &f.err); /* a part is a plan too */
 }

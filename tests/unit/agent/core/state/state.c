@@ -53,7 +53,7 @@ static void a_plan_is_paused_and_resumed(void **state)
     /* what runs comes to its end */
     assert_ok(report(&f, "s1-0", A(RUNNING)), &f.err);
     assert_ok(report(&f, "s1-0", A(SUCCEEDED)), &f.err);
-    assert_err(change(&f, S(ONGOING)), &f.err, ERR_DENIED, "people");
+    assert_err(change(&f, S(ONGOING)), &f.err, ERR_DENIED, "only an operator");
     for (int i = 0; i < 2 * GATE_VOTES_MAX; i++) { /* as often as people like */
         assert_ok(said(&f, "olga", TRUST_OPERATOR, test_vote("resume", digest)), &f.err);
         assert_int_equal(f.p->state, S(ONGOING));
@@ -87,7 +87,7 @@ static void puts_are_checked(void **state)
 {
     (void)state;
     WITH_STATE(BEGIN_PENDING);
-    assert_err(put(&f, "p", 1, moves, 3), &f.err, ERR_EXISTS, "there already");
+    assert_err(put(&f, "p", 1, moves, 3), &f.err, ERR_EXISTS, "already exists");
     size_t len;
     _cleanup_(freep) char *body = test_body("p", "safety", 2, NULL, moves, 3, &len);
     Skein__Entry *e = test_put(f.now, body, len, NULL, NULL);
@@ -95,7 +95,7 @@ static void puts_are_checked(void **state)
     assert_err(apply(&f, e), &f.err, ERR_INVALID, "RECOMMENDED or PENDING");
     e = test_put(f.now, body, len, NULL, NULL);
     e->plan->expires_at_ms = (uint64_t)f.now;
-    assert_err(apply(&f, e), &f.err, ERR_EXPIRED, "expired already");
+    assert_err(apply(&f, e), &f.err, ERR_EXPIRED, "already expired");
     e = test_put(f.now, body, len, NULL, NULL);
     e->plan->body.data[30] ^= 1;
     assert_true(apply(&f, e) < 0);
@@ -103,18 +103,19 @@ static void puts_are_checked(void **state)
                "class safety");
     for (uint64_t seed = 10; seed < 10 + STATE_OPEN_MAX - 1; seed++)
         assert_ok(put(&f, "p", seed, moves, 3), &f.err);
-    assert_err(put(&f, "p", 9, moves, 3), &f.err, ERR_LIMIT, "64 plans are open");
+    assert_err(put(&f, "p", 9, moves, 3), &f.err, ERR_LIMIT, "limit of 64 open plans");
 }
 
 static void entries_without_sense_change_nothing(void **state)
 {
     (void)state;
     WITH_STATE(BEGIN_PENDING);
-    assert_err(apply(&f, test_entry(f.now)), &f.err, ERR_UNSUPPORTED, "unknown to this version");
+    assert_err(apply(&f, test_entry(f.now)), &f.err, ERR_UNSUPPORTED, "does not support");
     assert_err(apply(&f, test_change(0, f.p->body->id, S(SUPERSEDED))), &f.err, ERR_INVALID,
-               "without a time");
+               "no valid timestamp");
     f.term = 2;
-    assert_err(change(&f, S(SUPERSEDED)), &f.err, ERR_STALE, "term 2 after one of term 3");
+    assert_err(change(&f, S(SUPERSEDED)), &f.err, ERR_STALE,
+               "term 2 follows an entry of the later term 3");
     assert_int_equal(f.p->state, S(PENDING_APPROVAL));
     assert_err(apply(&f, test_change(f.now, "nosuch", S(EXPIRED))), &f.err, ERR_STALE, "term");
     f.term = 3;
@@ -136,7 +137,7 @@ static void approvals_are_checked(void **state)
     memcpy(other, digest, sizeof other);
     other[50] = other[50] == '0' ? '1' : '0';
     assert_err(said(&f, "anna", TRUST_APPROVER, test_vote("approve", other)), &f.err, ERR_DENIED,
-               "another digest");
+               "different digest");
     assert_string_equal(state_last(f.st)->who, "anna");
     assert_err(apply(&f, test_said(f.now, xstrdup("{\"forged\":true}"))), &f.err,
                ERR_UNAUTHENTICATED, "signature");
@@ -154,7 +155,8 @@ static void an_envelope_is_taken_once(void **state)
     _cleanup_(freep) char *envelope = test_envelope("anna", TRUST_APPROVER, 5, f.now + MINUTE,
                                                     test_vote("approve", f.p->body->digest));
     assert_ok(apply(&f, test_said(f.now, xstrdup(envelope))), &f.err);
-    assert_err(apply(&f, test_said(f.now, xstrdup(envelope))), &f.err, ERR_EXISTS, "given before");
+    assert_err(apply(&f, test_said(f.now, xstrdup(envelope))), &f.err, ERR_EXISTS,
+               "already submitted");
     assert_int_equal(f.p->n_votes, 1);
 }
 
@@ -256,14 +258,14 @@ static void the_planner_cannot_say_what_people_say(void **state)
 {
     (void)state;
     WITH_STATE(BEGIN_PENDING);
-    assert_err(change(&f, S(APPROVED)), &f.err, ERR_DENIED, "a planner does not make it");
-    assert_err(change(&f, S(REJECTED)), &f.err, ERR_DENIED, "a planner does not make it");
-    assert_err(change(&f, S(ONGOING)), &f.err, ERR_CONFLICT, "cannot become");
-    assert_err(change(&f, S(CANCELLED)), &f.err, ERR_CONFLICT, "have not ended");
+    assert_err(change(&f, S(APPROVED)), &f.err, ERR_DENIED, "the leader is not allowed");
+    assert_err(change(&f, S(REJECTED)), &f.err, ERR_DENIED, "the leader is not allowed");
+    assert_err(change(&f, S(ONGOING)), &f.err, ERR_CONFLICT, "cannot change");
+    assert_err(change(&f, S(CANCELLED)), &f.err, ERR_CONFLICT, "unfinished actions");
     assert_ok(approve(&f), &f.err);
     assert_ok(change(&f, S(ONGOING)), &f.err);
-    assert_err(change(&f, S(CANCELLING)), &f.err, ERR_DENIED, "a planner does not make it");
-    assert_err(change(&f, S(SUCCEEDED)), &f.err, ERR_CONFLICT, "have not ended");
+    assert_err(change(&f, S(CANCELLING)), &f.err, ERR_DENIED, "the leader is not allowed");
+    assert_err(change(&f, S(SUCCEEDED)), &f.err, ERR_CONFLICT, "unfinished actions");
 }
 
 static void an_approval_expires_before_it_is_used(void **state)
@@ -285,17 +287,17 @@ static void permits_need_everything_right(void **state)
     assert_err(apply(&f, test_permit(f.now, f.p, "s1-0", 2, 1)), &f.err, ERR_STALE, "term 2");
     assert_err(apply(&f, test_permit(f.now, f.p, "s1-0", 4, 1)), &f.err, ERR_STALE, "term 4");
     assert_err(apply(&f, test_permit(f.now, f.p, "s7-7", 3, 1)), &f.err, ERR_NOT_FOUND, "s7-7");
-    assert_err(permit(&f, "s2-2", 1), &f.err, ERR_CONFLICT, "present step");
-    assert_err(permit(&f, "s1-0", 2), &f.err, ERR_STALE, "not the next");
+    assert_err(permit(&f, "s2-2", 1), &f.err, ERR_CONFLICT, "current step");
+    assert_err(permit(&f, "s1-0", 2), &f.err, ERR_STALE, "out of sequence");
     Skein__Entry *e = test_permit(f.now, f.p, "s1-0", 3, 1);
     e->permit->destination[2] = '3';
-    assert_err(apply(&f, e), &f.err, ERR_INVALID, "not of plan");
+    assert_err(apply(&f, e), &f.err, ERR_INVALID, "does not match plan");
     e = test_permit(f.now, f.p, "s1-0", 3, 1);
     e->permit->digest[0] = 'x';
-    assert_err(apply(&f, e), &f.err, ERR_INVALID, "not of plan");
+    assert_err(apply(&f, e), &f.err, ERR_INVALID, "does not match plan");
     e = test_permit(f.now, f.p, "s1-0", 3, 1);
     e->permit->expires_at_ms += STATE_PERMIT_MAX_MS;
-    assert_err(apply(&f, e), &f.err, ERR_EXPIRED, "do not fit");
+    assert_err(apply(&f, e), &f.err, ERR_EXPIRED, "are inconsistent");
     e = test_permit(f.now, f.p, "s1-0", 3, 1);
     e->permit->id[5] = 'G';
     assert_err(apply(&f, e), &f.err, ERR_INVALID, "missing");
@@ -317,7 +319,7 @@ static void an_action_has_one_live_permit(void **state)
     assert_non_null(state_permit(f.st, first, &term));
     assert_int_equal(term, 3);
     f.now += 9999;
-    assert_err(permit(&f, "s1-0", 2), &f.err, ERR_EXISTS, "has not expired");
+    assert_err(permit(&f, "s1-0", 2), &f.err, ERR_EXISTS, "already has a valid permit");
     f.now += 1;
     assert_ok(permit(&f, "s1-0", 2), &f.err);
     assert_null(state_permit(f.st, first, NULL)); /* the old one is gone */
@@ -337,10 +339,11 @@ static void voters_confirm_what_they_hold(void **state)
     assert_ok(state_confirm(f.st, p, f.now, &f.err), &f.err);
     assert_err(state_confirm(f.st, p, f.now + 10000, &f.err), &f.err, ERR_EXPIRED, "expired");
     p->expires_at_ms++;
-    assert_err(state_confirm(f.st, p, f.now, &f.err), &f.err, ERR_DENIED, "altered");
+    assert_err(state_confirm(f.st, p, f.now, &f.err), &f.err, ERR_DENIED, "differs from");
     p->expires_at_ms--;
     p->id[0] = 'f';
-    assert_err(state_confirm(f.st, p, f.now, &f.err), &f.err, ERR_NOT_FOUND, "no such");
+    assert_err(state_confirm(f.st, p, f.now, &f.err), &f.err, ERR_NOT_FOUND,
+               "not in the replicated state");
     p->id[0] = '0';
     f.term++;
     assert_ok(permit(&f, "s1-1", 1), &f.err); /* a later term has begun */
@@ -362,16 +365,16 @@ static void reports_follow_the_table(void **state)
     assert_err(report(&f, "s9-9", A(RUNNING)), &f.err, ERR_NOT_FOUND, "s9-9");
     assert_err(apply(&f, test_report(f.now, "nosuch", "s1-0", A(RUNNING))), &f.err, ERR_NOT_FOUND,
                "nosuch");
-    assert_err(report(&f, "s2-2", A(SKIPPED)), &f.err, ERR_CONFLICT, "present step");
+    assert_err(report(&f, "s2-2", A(SKIPPED)), &f.err, ERR_CONFLICT, "current step");
     assert_ok(permit(&f, "s1-0", 1), &f.err);
-    assert_err(report(&f, "s1-0", A(CANCELLED)), &f.err, ERR_CONFLICT, "may still begin");
+    assert_err(report(&f, "s1-0", A(CANCELLED)), &f.err, ERR_CONFLICT, "may yet start");
     assert_ok(report(&f, "s1-0", A(UNKNOWN)), &f.err);
     assert_ok(report(&f, "s1-0", A(RUNNING)), &f.err);
     assert_ok(report(&f, "s1-0", A(SUCCEEDED)), &f.err);
     assert_ok(report(&f, "s1-0", A(SUCCEEDED)), &f.err);
     assert_true(state_last(f.st)->repeated);
-    assert_err(report(&f, "s1-0", A(FAILED)), &f.err, ERR_CONFLICT, "cannot become");
-    assert_err(report(&f, "s1-0", (Skein__ActionState)40), &f.err, ERR_CONFLICT, "cannot become");
+    assert_err(report(&f, "s1-0", A(FAILED)), &f.err, ERR_CONFLICT, "cannot change");
+    assert_err(report(&f, "s1-0", (Skein__ActionState)40), &f.err, ERR_CONFLICT, "cannot change");
     assert_ok(report(&f, "s1-1", A(SKIPPED)), &f.err);
     assert_ok(report(&f, "s2-2", A(CANCELLED)), &f.err);
     assert_err(change(&f, S(SUCCEEDED)), &f.err, ERR_CONFLICT, "PARTIAL");

@@ -17,20 +17,20 @@ static void a_persons_request_becomes_a_plan(void **state)
     assert_string_equal(state_request(f.st, nonce)->vote->person, "olga");
     _cleanup_(freep) char *bad = test_body("", "user", 1, NULL, wrong, 1, &len);
     assert_err(apply(&f, test_put(f.now, bad, len, "olga", nonce)), &f.err, ERR_DENIED,
-               "not what olga asked for");
+               "does not match the request of olga");
     _cleanup_(freep) char *good = test_body("", "user", 1, NULL, right, 1, &len);
     assert_err(apply(&f, test_put(f.now, good, len, "olga", NULL)), &f.err, ERR_DENIED,
-               "no such request");
+               "no matching request");
     assert_err(apply(&f, test_put(f.now, good, len, "planner", nonce)), &f.err, ERR_DENIED,
-               "its author is olga");
+               "the requester, olga,");
     assert_ok(apply(&f, test_put(f.now, good, len, "olga", nonce)), &f.err);
     assert_string_equal(state_request(f.st, nonce)->plan, state_last(f.st)->plan);
     f.p = state_plan(f.st, state_last(f.st)->plan);
     _cleanup_(freep) char *again = test_body("", "user", 2, NULL, right, 1, &len);
     assert_err(apply(&f, test_put(f.now, again, len, "olga", nonce)), &f.err, ERR_DENIED,
-               "answered before");
+               "already answered");
     assert_err(said(&f, "olga", TRUST_APPROVER, test_vote("approve", f.p->body->digest)), &f.err,
-               ERR_DENIED, "asked for it");
+               ERR_DENIED, "requested this plan");
     assert_ok(approve(&f), &f.err);
     assert_int_equal(f.p->state, S(APPROVED));
 }
@@ -59,8 +59,8 @@ static void requests_are_bounded_and_closed(void **state)
     snprintf(nonce, sizeof nonce, "%s", requests[7]->nonce);
     assert_ok(apply(&f, close_entry(&f, nonce)), &f.err);
     assert_string_equal(state_request(f.st, nonce)->message, "no host would do");
-    assert_err(apply(&f, close_entry(&f, nonce)), &f.err, ERR_CONFLICT, "answered before");
-    assert_err(apply(&f, close_entry(&f, "nosuch")), &f.err, ERR_NOT_FOUND, "no such");
+    assert_err(apply(&f, close_entry(&f, nonce)), &f.err, ERR_CONFLICT, "already answered");
+    assert_err(apply(&f, close_entry(&f, "nosuch")), &f.err, ERR_NOT_FOUND, "does not exist");
     assert_ok(said(&f, "olga", TRUST_ADMIN, test_request(5, "hv2")), &f.err);
     assert_null(state_request(f.st, nonce)); /* the answered one made room */
 }

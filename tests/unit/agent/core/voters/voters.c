@@ -93,7 +93,7 @@ static void a_lost_voter_is_replaced_after_a_while(void **state _unused_)
     expect(&f, "");
     lose(&f, 'c', conf.patience);
     expect(&f, "-c+d");
-    assert_string_equal(f.change.why, "c has been away for 600 s");
+    assert_string_equal(f.change.why, "c has been unreachable for 600 s");
     host(&f, 'd')->fit = false;
     expect(&f, "");
     host(&f, 'd')->fit = true;
@@ -126,7 +126,7 @@ static void a_voter_that_is_emptied_is_replaced(void **state _unused_)
     make(&f, "1234", 3);
     host(&f, 'b')->leaves = true;
     expect(&f, "-b+d");
-    assert_string_equal(f.change.why, "b is being emptied");
+    assert_string_equal(f.change.why, "b is being drained or put into standby");
     host(&f, 'b')->leaves = false;
     host(&f, 'a')->leaves = true; /* plans: it hands over first */
     expect(&f, "");
