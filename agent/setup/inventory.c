@@ -32,7 +32,7 @@ void inventory_done(struct inventory *inventory)
 static int check_word(const char *what, const char *word, struct err *err)
 {
     if (word[0] == '\0' || word[0] == '-' || strpbrk(word, " \t\r\n'\"`$;|&<>()\\") != NULL)
-        return err_set(err, ERR_INVALID, "\"%.100s\" is no %s", word, what);
+        return err_set(err, ERR_INVALID, "\"%.100s\" is not a valid %s", word, what);
     return 0;
 }
 
@@ -88,7 +88,7 @@ static int add(struct inventory *to, struct inventory_host *h, struct err *err)
             return 0;
         }
     if (to->n == INVENTORY_HOSTS_MAX)
-        err_set(err, ERR_LIMIT, "more than %d hosts", INVENTORY_HOSTS_MAX);
+        err_set(err, ERR_LIMIT, "the inventory has more than %d hosts", INVENTORY_HOSTS_MAX);
     else if (check_word("host", h->name, err) == 0 && check_word("address", address, err) == 0 &&
              (h->user == NULL || check_word("user", h->user, err) == 0) &&
              (h->port == NULL || check_word("port", h->port, err) == 0)) {
@@ -154,8 +154,8 @@ static int variable(const struct choice *c, const char *const *names, char **ret
             continue;
         if (text != NULL && strstr(text, "{{") != NULL)
             return err_set(err, ERR_UNSUPPORTED,
-                           "%s of %s is a template, which only a playbook fills in: use Skein's "
-                           "role for Ansible, or write the value out",
+                           "variable %s of %s is a template, which only a playbook can expand; use "
+                           "Skein's Ansible role, or replace the template with its value",
                            *names, c->entry);
         *ret = text != NULL ? xstrdup(text) : json_dumps(v, JSON_ENCODE_ANY);
         return 0;
@@ -198,8 +198,9 @@ static int nothing_chosen(const json_t *groups, const char *what, const char *on
             buf_addf(&names, "%s %s", names.len > 0 ? "," : "", name);
     }
     if (only == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s names no host", what);
-    return err_set(err, ERR_NOT_FOUND, "%s: no host is in \"%.100s\"; its groups:%s", what, only,
+        return err_set(err, ERR_NOT_FOUND, "%s contains no hosts", what);
+    return err_set(err, ERR_NOT_FOUND,
+                   "%s: no host matches \"%.100s\"; the inventory's groups are:%s", what, only,
                    names.len > 0 ? names.data : " none");
 }
 

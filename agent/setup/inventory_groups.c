@@ -45,7 +45,7 @@ struct expansion {
 static int add_name(struct expansion *x, const char *name, struct err *err)
 {
     if (++x->names > NAMES_MAX)
-        return err_set(err, ERR_LIMIT, "more than %d names", NAMES_MAX);
+        return err_set(err, ERR_LIMIT, "the inventory has more than %d names", NAMES_MAX);
     if (json_object_get(x->hosts, name) == NULL)
         json_object_set_new(x->hosts, name, json_object());
     json_object_update(json_object_get(x->hosts, name), x->variables);
@@ -170,7 +170,9 @@ int inventory_resolve(json_t *groups, json_t **ret, struct err *err)
     size_t n = 0;
     for (int round = 0; (name = deepen(groups)) != NULL; round++)
         if (round > DEPTH_MAX)
-            return err_set(err, ERR_INVALID, "groups hold each other in a circle, at %.60s", name);
+            return err_set(
+                err, ERR_INVALID,
+                "the inventory's groups contain each other in a cycle, which includes %.60s", name);
     if (expand_all(groups, err) < 0)
         return -(int)err->code;
     json_object_foreach(groups, name, g)

@@ -36,7 +36,7 @@ static int read_heading(struct reader *r, char *line)
     static const char *const parts[] = {"hosts", "children", "vars"};
     char *end = strchr(line, ']');
     if (end == NULL || end == line + 1)
-        return fail(r, "no group's heading:", line);
+        return fail(r, "invalid group heading:", line);
     *end = '\0';
     char *colon = strchr(line, ':');
     r->part = parts[0];
@@ -47,7 +47,7 @@ static int read_heading(struct reader *r, char *line)
             if (strcmp(colon + 1, parts[i]) == 0)
                 r->part = parts[i];
         if (r->part == NULL)
-            return fail(r, "a group has hosts, children and vars, not", colon + 1);
+            return fail(r, "a group section must be hosts, children or vars, not", colon + 1);
     }
     r->group = member(r->groups, line + 1);
     return 0;
@@ -89,7 +89,7 @@ static int read_variable(struct reader *r, char *line)
 {
     char *equals = strchr(line, '=');
     if (equals == NULL)
-        return fail(r, "a variable wants an equals sign:", line);
+        return fail(r, "expected NAME=VALUE, but found", line);
     size_t n = (size_t)(equals - line);
     while (n > 0 && isspace((unsigned char)line[n - 1]))
         n--;
@@ -123,8 +123,9 @@ static int read_line(struct reader *r, char *line)
     _cleanup_(freep) char *said = strndup(line, strcspn(line, "#"));
     _cleanup_json_ json_t *utf8 = json_string(said);
     if (utf8 == NULL)
-        return err_set(r->err, ERR_INVALID, "%s, line %u: this is not UTF-8; save it as that",
-                       r->what, r->line);
+        return err_set(r->err, ERR_INVALID,
+                       "%s, line %u: the text is not UTF-8; save the file as UTF-8", r->what,
+                       r->line);
     if (is_heading(line))
         return read_heading(r, line);
     if (strcmp(r->part, "vars") == 0)

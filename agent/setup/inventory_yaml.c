@@ -83,7 +83,7 @@ static int parse(const char *text, const char *what, json_t **ret, struct err *e
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
     if (!yaml_parser_load(&parser, &r.document)) {
         err_set(err, ERR_INVALID, "%s, line %zu: %s", what, parser.problem_mark.line + 1,
-                parser.problem != NULL ? parser.problem : "no YAML");
+                parser.problem != NULL ? parser.problem : "invalid YAML");
         yaml_parser_delete(&parser);
         return -(int)err->code;
     }
@@ -94,8 +94,8 @@ static int parse(const char *text, const char *what, json_t **ret, struct err *e
         doc = json_pack("{s:{s:o}}", "ungrouped", "hosts", doc);
     if (!json_is_object(doc)) {
         json_decref(doc);
-        return err_set(err, ERR_INVALID, "%s: not an inventory: groups with hosts are wanted",
-                       what);
+        return err_set(err, ERR_INVALID,
+                       "%s is not an inventory: expected groups that contain hosts", what);
     }
     *ret = doc;
     return 0;
@@ -128,7 +128,8 @@ static int flatten(json_t *to, const char *name, const json_t *group, const char
     json_t *own = json_object_get(to, name), *child;
     const char *key;
     if (depth > DEPTH_MAX)
-        return err_set(err, ERR_LIMIT, "%s: groups in groups, deeper than %d", what, DEPTH_MAX);
+        return err_set(err, ERR_LIMIT, "%s: groups are nested more than %d levels deep", what,
+                       DEPTH_MAX);
     if (own == NULL) {
         own = json_pack("{s:{}, s:{}, s:{}}", "hosts", "children", "vars");
         json_object_set_new(to, name, own);
@@ -136,9 +137,10 @@ static int flatten(json_t *to, const char *name, const json_t *group, const char
     json_object_foreach((json_t *)(uintptr_t)group, key, child)
     {
         if (strcmp(key, "hosts") != 0 && strcmp(key, "children") != 0 && strcmp(key, "vars") != 0)
-            return err_set(err, ERR_INVALID,
-                           "%s: group %.60s has \"%.60s\"; hosts, children and vars are known",
-                           what, name, key);
+            return err_set(
+                err, ERR_INVALID,
+                "%s: group %.60s has the unknown key \"%.60s\"; expected hosts, children or vars",
+                what, name, key);
     }
     _cleanup_json_ json_t *hosts = as_members(json_object_get(group, "hosts"));
     _cleanup_json_ json_t *children = as_members(json_object_get(group, "children"));

@@ -39,7 +39,7 @@ static int read_string(struct reader *r, char **ret)
     const char *from = r->at + (triple ? 3 : 1);
     const char *end = triple ? strstr(from, "\"\"\"") : strpbrk(from, quote);
     if (end == NULL || (!triple && strcspn(from, "\r\n") < (size_t)(end - from)))
-        return fail(r, "a quotation mark is missing");
+        return fail(r, "a closing quotation mark is missing");
     *ret = strndup(from, (size_t)(end - from));
     r->at = end + (triple ? 3 : 1);
     return 0;
@@ -55,7 +55,7 @@ static int read_list(struct reader *r, struct virconf_entry *e, unsigned depth)
             return -1;
         skip_lines(r);
         if (*r->at != ',' && *r->at != ']')
-            return fail(r, "a list wants a comma, or its closing bracket");
+            return fail(r, "expected a comma or a closing bracket in the list");
         r->at += *r->at == ',';
     }
     r->at++;
@@ -67,7 +67,7 @@ static int read_number(struct reader *r)
     size_t sign = *r->at == '-' || *r->at == '+';
     size_t digits = strspn(r->at + sign, "0123456789");
     if (digits == 0)
-        return fail(r, "a value is a number, a text in quotation marks or a list");
+        return fail(r, "expected a number, a quoted string or a list");
     r->at += sign + digits;
     return 0;
 }
@@ -77,7 +77,7 @@ static int read_value(struct reader *r, struct virconf_entry *e, unsigned depth)
 {
     skip_blanks(r);
     if (*r->at == '[')
-        return depth < DEPTH_MAX ? read_list(r, e, depth) : fail(r, "lists in lists");
+        return depth < DEPTH_MAX ? read_list(r, e, depth) : fail(r, "lists are nested too deeply");
     if (*r->at != '"' && *r->at != '\'')
         return read_number(r);
     char *item = NULL;
@@ -101,13 +101,13 @@ static int read_statement(struct reader *r, struct virconf_entry *e)
 {
     const char *name = r->at;
     if (!isalpha((unsigned char)*name))
-        return fail(r, "a setting's name is expected");
+        return fail(r, "expected the name of a setting");
     while (isalnum((unsigned char)*r->at) || *r->at == '_')
         r->at++;
     e->name = strndup(name, (size_t)(r->at - name));
     skip_blanks(r);
     if (*r->at != '=')
-        return fail(r, "an equals sign is expected");
+        return fail(r, "expected an equals sign");
     r->at++;
     skip_blanks(r);
     const char kind = *r->at;
@@ -128,7 +128,7 @@ static int read_separator(struct reader *r)
     if (*r->at == '#')
         r->at += strcspn(r->at, "\r\n");
     if (*r->at != '\0' && strchr("\r\n;", *r->at) == NULL)
-        return fail(r, "something stands behind the value");
+        return fail(r, "unexpected text after the value");
     r->at += *r->at == ';';
     return 0;
 }

@@ -38,7 +38,7 @@ static int read_uuid(const char *uuid, struct err *err)
 {
     if (uuid != NULL && uuid_is_valid(uuid))
         return 0;
-    return err_set(err, ERR_INVALID, "\"%.64s\" is not a VM's UUID", uuid != NULL ? uuid : "");
+    return err_set(err, ERR_INVALID, "\"%.64s\" is not a valid VM UUID", uuid != NULL ? uuid : "");
 }
 
 static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err *err)
@@ -56,7 +56,7 @@ static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err
     if ((from->mode != NULL && !migrate_mode_find(from->mode, &ret->how.mode)) ||
         (from->copy_storage != NULL &&
          !migrate_storage_find(from->copy_storage, &ret->how.storage)))
-        return err_set(err, ERR_UNSUPPORTED, "this world does not know that mode");
+        return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this migration mode");
     snprintf(ret->uuid, sizeof ret->uuid, "%s", from->uuid);
     snprintf(ret->vm, sizeof ret->vm, "%s", from->vm != NULL ? from->vm : "");
     snprintf(ret->to, sizeof ret->to, "%s", from->to != NULL ? from->to : "");
@@ -130,7 +130,7 @@ static void admit(struct world *w, size_t host, const Skein__SimAdmit *request, 
 {
     struct hv_move move;
     if (request->move == NULL || request->vm == NULL)
-        err_set(err, ERR_INVALID, "what shall arrive is not said");
+        err_set(err, ERR_INVALID, "the admission request lacks the VM or the migration");
     else if (read_move(request->move, &move, err) == 0)
         world_admit(w, host, &move, request->vm, err);
 }
@@ -141,7 +141,7 @@ static void disk(struct world *w, size_t host, const Skein__SimDiskRequest *requ
     struct hv_move move;
     struct hv_disk seen;
     if (request->move == NULL)
-        err_set(err, ERR_INVALID, "which disk is not said");
+        err_set(err, ERR_INVALID, "the request does not specify a disk");
     else if (read_move(request->move, &move, err) == 0 &&
              world_disk(w, host, HV_DISK_LOOK + (enum hv_kind)request->verb, &move, &seen, err) ==
                  0 &&
@@ -215,7 +215,7 @@ static bool ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
     case SKEIN__SIM_REQUEST__KIND_SPEED: /* the server's */
     case SKEIN__SIM_REQUEST__KIND__NOT_SET:
     case _SKEIN__SIM_REQUEST__KIND__CASE_IS_INT_SIZE:
-        err_set(err, ERR_UNSUPPORTED, "this world does not know that request");
+        err_set(err, ERR_UNSUPPORTED, "the simulator does not know this request");
         break;
     }
     return false;

@@ -14,25 +14,25 @@
 #define PATIENCE_MS 10000
 
 static const char help[] =
-    "usage: skein-sim ctl --socket PATH COMMAND\n"
-    "\n"
-    "  status [-o json]            hosts, and with json also the guests\n"
+    "usage: skein-sim ctl --socket PATH COMMAND\n\n"
+    "  status [-o json]            Show the hosts; with -o json, also the VMs\n"
     "  heat HOST C|+C|auto [--inlet]\n"
-    "                              hold a temperature sensor (the processor's by default) at C\n"
-    "                              degrees Celsius, add C to what it measures, or leave it alone\n"
-    "  fan HOST FACTOR             1 as built; 0.5 moves half of the heat\n"
-    "  load VM CORES|auto          what a guest asks of its processors\n"
+    "                              Fix the CPU (or inlet) temperature at C degrees Celsius,\n"
+    "                              add C degrees to it, or return to the simulated value\n"
+    "  fan HOST FACTOR             Scale the cooling: 1 is normal, 0.5 removes half as much heat\n"
+    "  load VM CORES|auto          Set a VM's CPU demand\n"
     "  power HOST on|off|standby [--silent]\n"
-    "                              silent: the host vanishes without a word, its network too\n"
-    "  hang HOST on|off            its hypervisor answers nothing until it wakes; its moves stand\n"
-    "  link HOST down|up|MBIT      its migration link\n"
-    "  fate VM FATE                of its next migration: none, fail, error-after-success,\n"
-    "                              success-without-move, stuck, leftover (of its definition),\n"
-    "                              paused (on both hosts)\n"
-    "  lose-events HOST on|off     changes are not told any more, only seen\n"
-    "  disk-full HOST on|off\n"
-    "  speed X                     seconds of the world in a real one, from now on\n"
-    "\n"
+    "                              Set the power state; with --silent, the host stops responding\n"
+    "                              instead of closing its connections\n"
+    "  hang HOST on|off            Make the hypervisor hang; its migrations stall\n"
+    "  link HOST down|up|MBIT      Set the state or speed of the host's migration link\n"
+    "  fate VM FATE                Set the outcome of the VM's next migration: none, fail,\n"
+    "                              error-after-success, success-without-move, stuck,\n"
+    "                              leftover (a definition remains), paused (on both hosts)\n"
+    "  lose-events HOST on|off     Drop the hypervisor's events, so that only polling sees "
+    "changes\n"
+    "  disk-full HOST on|off       Simulate a full disk\n"
+    "  speed X                     Run X simulated seconds per real second\n\n"
     "Examples:\n"
     "  skein-sim ctl --socket /run/user/1000/world fan hv03 0.4\n"
     "  skein-sim ctl --socket /run/user/1000/world fate web17 error-after-success\n";
@@ -61,7 +61,7 @@ static int read_choice(const char *word, const char *const *choices, unsigned *r
         }
         buf_addf(&known, "%s%s", i > 0 ? ", " : "", choices[i]);
     }
-    err_set(err, ERR_INVALID, "\"%s\" is none of %s", word, known.data);
+    err_set(err, ERR_INVALID, "invalid value \"%s\": expected one of %s", word, known.data);
     buf_done(&known);
     return -(int)ERR_INVALID;
 }
@@ -177,7 +177,7 @@ static int parse_flag(const char *flag, const struct command *c, Skein__SimInjec
     else if (power && strcmp(flag, "--silent") == 0 && !i->on)
         i->has_silent = i->silent = 1;
     else
-        return err_set(err, ERR_INVALID, "%s: \"%s\" is not expected", c->name, flag);
+        return err_set(err, ERR_INVALID, "%s: unexpected argument \"%s\"", c->name, flag);
     return 0;
 }
 
@@ -191,7 +191,7 @@ int ctl_parse(int n, char *const *words, Skein__SimInject *ret, struct err *err)
     if (command == NULL)
         return unknown_command(words[0], err);
     if (n < 3)
-        return err_set(err, ERR_INVALID, "%s wants two words", command->name);
+        return err_set(err, ERR_INVALID, "%s requires two arguments", command->name);
     ret->has_kind = 1;
     ret->kind = command->kind;
     ret->target = words[1];
@@ -219,8 +219,8 @@ static int ask(const char *socket, const Skein__SimRequest *request, Skein__SimR
         rc = frame_receive(fd, PATIENCE_MS, &bytes, &len, err);
     close(fd);
     if (rc == 0)
-        rc = codec_unpack(&skein__sim_reply__descriptor, "the world's reply", bytes, len, &reply,
-                          err);
+        rc = codec_unpack(&skein__sim_reply__descriptor, "the simulator's reply", bytes, len,
+                          &reply, err);
     if (rc < 0)
         return rc;
     *ret = (Skein__SimReply *)reply;
@@ -246,7 +246,7 @@ static int run_status(const char *socket, int n, char *const *words)
     Skein__SimReply *reply = NULL;
     bool json = n == 3 && strcmp(words[1], "-o") == 0 && strcmp(words[2], "json") == 0;
     if (n > 1 && !json) {
-        err_set(&err, ERR_INVALID, "status: only -o json may follow");
+        err_set(&err, ERR_INVALID, "status: the only option is -o json");
         return failed(&err, 2);
     }
     request.kind_case = SKEIN__SIM_REQUEST__KIND_STATUS;
@@ -281,7 +281,7 @@ static int run_speed(const char *socket, int n, char *const *words)
     Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
     Skein__SimReply *reply = NULL;
     if (n != 2)
-        err_set(&err, ERR_INVALID, "speed wants one number");
+        err_set(&err, ERR_INVALID, "speed requires one number");
     else if (read_number(words[1], &request.speed, &err) < 0)
         err_wrap(&err, "speed");
     if (err.code != ERR_OK)
@@ -308,7 +308,7 @@ int ctl_main(int argc, char **argv)
             fputs(help, stdout);
             return 0;
         } else {
-            err_set(&err, ERR_INVALID, "ctl: \"%s\" is not understood", argv[optind - 1]);
+            err_set(&err, ERR_INVALID, "ctl: invalid option \"%s\"", argv[optind - 1]);
             return failed(&err, 2);
         }
     }

@@ -16,28 +16,25 @@
 static const char help[] =
     "usage: skein-sim --hosts N [--vms M] [--seed S] --socket PATH [OPTION]...\n"
     "       skein-sim --snapshot FILE --socket PATH [OPTION]...\n"
-    "       skein-sim ctl --socket PATH COMMAND      (see skein-sim ctl --help)\n"
-    "\n"
-    "Holds a simulated world: hosts with load, power and heat, and guests that live on them and\n"
-    "move between them. Agents whose configuration says hypervisor = \"sim:PATH\" watch it and "
-    "act\n"
-    "on it; the guests outlive them. Runs in the foreground; no privilege is needed.\n"
-    "\n"
-    "  --hosts N           make N ordinary hosts, hv1 ...\n"
-    "  --vms M             with M guests (default: 10 a host)\n"
-    "  --seed S            the same seed gives the same fleet (default: 1)\n"
-    "  --snapshot FILE     start from a skein.snapshot/1 instead; what it does not say of load,\n"
-    "                      power and heat gets ordinary values\n"
-    "  --daily             guests of the snapshot follow the day around what they use in it\n"
-    "  --trace DIR         guests use their processors as the files of DIR say, in the order of\n"
-    "                      their names: one number a line, percent, every 5 minutes\n"
-    "  --socket PATH       where to listen; only this user may connect\n"
-    "  --speed X           seconds of the world in a real one (default: 1)\n"
-    "  --at TIME           the world's clock at its start (default: the snapshot's time, else "
-    "now)\n"
-    "  --room CELSIUS      cold air (default: 22)\n"
-    "  --heat-seconds S    time constant of the processors' temperature (default: 60)\n"
-    "\n"
+    "       skein-sim ctl --socket PATH COMMAND      (see skein-sim ctl --help)\n\n"
+    "Simulate hosts (with load, power draw and temperature) and VMs that migrate between them.\n"
+    "Agents configured with hypervisor = \"sim:PATH\" use the simulator as their hypervisor.\n"
+    "The VMs keep running when an agent stops. The simulator runs in the foreground and needs\n"
+    "no privileges.\n\n"
+    "  --hosts N           create N hosts, named hv1 ...\n"
+    "  --vms M             create M VMs (default: 10 per host)\n"
+    "  --seed S            random seed; the same seed gives the same fleet (default: 1)\n"
+    "  --snapshot FILE     start from a cluster snapshot (skein.snapshot/1) instead; missing "
+    "load,\n"
+    "                      power and temperature data get default values\n"
+    "  --daily             vary each VM's load in a daily cycle around its value in the snapshot\n"
+    "  --trace DIR         take the VMs' CPU usage from the files in DIR, in order of file name:\n"
+    "                      one percentage per line, one line per 5 minutes\n"
+    "  --socket PATH       listen on this socket; only the current user may connect\n"
+    "  --speed X           simulated seconds per real second (default: 1)\n"
+    "  --at TIME           simulated start time (default: the snapshot's time, or now)\n"
+    "  --room CELSIUS      room temperature (default: 22)\n"
+    "  --heat-seconds S    time constant of the CPU temperature (default: 60)\n\n"
     "Examples:\n"
     "  skein-sim --hosts 20 --vms 200 --socket /tmp/world\n"
     "  skein-sim --snapshot dc1.json --at 2026-11-22T01:30:00Z --speed 60 --socket /tmp/world\n";
@@ -135,16 +132,17 @@ static int parse(int argc, char **argv, struct options *o, struct err *err)
             return 1;
         }
         if (c == '?')
-            return err_set(err, ERR_INVALID, "\"%s\" is not understood", argv[optind - 1]);
+            return err_set(err, ERR_INVALID, "invalid option or missing value: \"%s\"",
+                           argv[optind - 1]);
         if ((rc = read_option(c, o, err)) < 0)
             return rc;
     }
     if (optind < argc)
-        return err_set(err, ERR_INVALID, "\"%s\" is not expected", argv[optind]);
+        return err_set(err, ERR_INVALID, "unexpected argument \"%s\"", argv[optind]);
     if (o->socket == NULL)
         return err_set(err, ERR_INVALID, "--socket is missing");
     if ((o->hosts > 0) == (o->snapshot != NULL))
-        return err_set(err, ERR_INVALID, "either --hosts or --snapshot is wanted");
+        return err_set(err, ERR_INVALID, "specify either --hosts or --snapshot");
     if (o->vms < 0)
         o->vms = GUESTS_A_HOST * o->hosts;
     return 0;

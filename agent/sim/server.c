@@ -280,7 +280,7 @@ static int take_request(struct conn *c, const uint8_t *bytes, size_t len, struct
         return -(int)err->code;
     if (c->server->n_pending >= PENDING_MAX) {
         skein__sim_request__free_unpacked((Skein__SimRequest *)m, NULL);
-        return err_set(err, ERR_LIMIT, "too many requests wait");
+        return err_set(err, ERR_LIMIT, "too many requests are waiting");
     }
     serve(c, (Skein__SimRequest *)m);
     return 0;
@@ -318,7 +318,7 @@ static void arrived(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
     let_time_pass(s);
     if (n > 0 && take_requests(c, &err) < 0) {
-        log_warn("a client is sent away: %s", err.msg);
+        log_warn("disconnected a client: %s", err.msg);
         conn_close(c);
     }
     turn(s);
@@ -361,7 +361,7 @@ static void stop(struct server *s)
 
 static void on_signal(uv_signal_t *handle, int number)
 {
-    log_info("told to stop (signal %d)", number);
+    log_info("stopping on signal %d", number);
     stop(handle->data);
 }
 
@@ -372,7 +372,8 @@ static int claim_socket(const char *path, struct err *err)
     int fd = frame_connect(path, &nobody);
     if (fd >= 0) {
         close(fd);
-        return err_set(err, ERR_EXISTS, "%s: another world listens there", path);
+        return err_set(err, ERR_EXISTS, "%s: another simulator is already listening on this socket",
+                       path);
     }
     if (nobody.code == ERR_INVALID) {
         *err = nobody;
@@ -381,7 +382,7 @@ static int claim_socket(const char *path, struct err *err)
     if (lstat(path, &st) < 0)
         return 0;
     if (!S_ISSOCK(st.st_mode))
-        return err_set(err, ERR_EXISTS, "%s is there and is not a socket", path);
+        return err_set(err, ERR_EXISTS, "%s exists and is not a socket", path);
     return unlink(path) == 0 ? 0 : err_set(err, ERR_IO, "%s: %m", path);
 }
 
@@ -430,7 +431,7 @@ int server_run(struct world *world, const struct server_conf *conf, struct err *
     init_handles(&s);
     int rc = listen_at(&s, conf->socket, err);
     if (rc == 0) {
-        log_info("%zu hosts and %zu guests at %s, %g times as fast as real time",
+        log_info("simulating %zu hosts and %zu guests at %s, %g times as fast as real time",
                  world_hosts(world), world_guests(world), conf->socket, s.speed);
         turn(&s);
     } else {

@@ -30,7 +30,7 @@ static int read_numbers(FILE *f, const char *path, struct numbers *ret, struct e
         char *end;
         long v = strtol(line, &end, 10);
         if (end == line || (*end != '\n' && *end != '\r' && *end != '\0') || v < 0 || v > 100)
-            return err_set(err, ERR_INVALID, "%s:%zu: a whole number from 0 to 100 is wanted", path,
+            return err_set(err, ERR_INVALID, "%s:%zu: expected a whole number from 0 to 100", path,
                            number);
         if (ret->n == NUMBERS_MAX)
             return err_set(err, ERR_LIMIT, "%s: more than %d lines", path, NUMBERS_MAX);
@@ -61,7 +61,7 @@ int trace_load(const char *directory, struct world *w, struct err *err)
     if (n < 0)
         return err_set(err, ERR_IO, "%s: %m", directory);
     if (n == 0)
-        rc = err_set(err, ERR_INVALID, "%s: no trace is there", directory);
+        rc = err_set(err, ERR_INVALID, "%s: the directory contains no trace files", directory);
     for (size_t i = 0; rc == 0 && i < world_guests(w); i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, files[i % (size_t)n]->d_name);
         rc = load_one(path, w, i, err);

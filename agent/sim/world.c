@@ -197,7 +197,7 @@ int world_find_host(const struct world *w, const char *name, size_t *ret, struct
         else
             hi = mid;
     }
-    return err_set(err, ERR_NOT_FOUND, "this world has no host \"%s\"", name);
+    return err_set(err, ERR_NOT_FOUND, "the simulator has no host \"%s\"", name);
 }
 
 size_t world_hosts(const struct world *w)
@@ -307,15 +307,15 @@ void world_free(struct world *w)
 static const char *broken_host(const struct host *h)
 {
     if (!isfinite(h->cpu) || !isfinite(h->inlet) || !isfinite(h->watts) || !isfinite(h->used))
-        return "load or heat is not a number";
+        return "a host's load, temperature or power is not a finite number";
     if (h->used > h->cores + 1e-6)
-        return "more cores are used than there are";
+        return "a host uses more cores than it has";
     for (size_t i = 0; i < h->n_domains; i++) {
         const struct domain *d = h->domains[i];
         if (!host_runs(h) && domain_active(d))
-            return "a guest runs on a host that does not";
+            return "a VM is running on a host that is off";
         if (d->state == SKEIN__VM_STATE__VM_INCOMING && d->job == NULL)
-            return "a guest arrives and nobody sends it";
+            return "a VM is incoming without a migration job";
     }
     return NULL;
 }
@@ -326,8 +326,8 @@ static const char *broken_guest(const struct api_client *g)
     for (const struct domain *d = g->domains; d != NULL; d = d->next)
         running += d->state == SKEIN__VM_STATE__VM_RUNNING;
     if (running > 1)
-        return "a guest runs twice";
-    return g->domains == NULL && !g->given_up ? "a guest is nowhere" : NULL;
+        return "a VM is running on two hosts";
+    return g->domains == NULL && !g->given_up ? "a VM is not defined on any host" : NULL;
 }
 
 const char *world_broken(const struct world *w)

@@ -90,15 +90,17 @@ static int begin(struct world *w, struct domain *d, size_t disk, const struct hv
     const Skein__Pool *pool = find_pool(d->host, move->how.pool);
     double mib = disk_mib(d->host, g, disk);
     if (d->state != SKEIN__VM_STATE__VM_RUNNING || d->job != NULL || disk_is_copied(w, d))
-        return err_set(err, ERR_CONFLICT, "VM \"%s\" does not run, or another job runs on it",
+        return err_set(err, ERR_CONFLICT, "VM \"%s\" is not running, or has another job running",
                        g->detail->name);
     if (pool == NULL)
-        return err_set(err, ERR_INCOMPATIBLE, "pool \"%s\" is not active here", move->how.pool);
+        return err_set(err, ERR_INCOMPATIBLE, "pool \"%s\" is not active on this host",
+                       move->how.pool);
     if (strcmp(g->detail->storage[disk], pool->name) == 0)
-        return err_set(err, ERR_EXISTS, "the disk is in pool %s already", pool->name);
+        return err_set(err, ERR_EXISTS, "the disk is already in pool %s", pool->name);
     if (d->host->disk_full || (pool->has_free_mib && (double)pool->free_mib < mib))
         return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
-                             "the disk needs %.0f MiB, pool %s has less", mib, pool->name);
+                             "the disk needs %.0f MiB, pool %s does not have that much free space",
+                             mib, pool->name);
     g->copy.began = w->now;
     g->copy.mib = mib;
     g->copy.host = d->host;
@@ -136,7 +138,7 @@ int world_disk(struct world *w, size_t host, enum hv_kind kind, const struct hv_
     struct hv_disk seen;
     size_t disk;
     if (d == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s is not here", move->uuid);
+        return err_set(err, ERR_NOT_FOUND, "VM %s is not on this host", move->uuid);
     if (find_disk(d->guest, move->how.disks, &disk, err) < 0)
         return -(int)err->code;
     look(w, d, disk, move, &seen);
@@ -145,7 +147,7 @@ int world_disk(struct world *w, size_t host, enum hv_kind kind, const struct hv_
     else if (kind == HV_DISK_COPY)
         return begin(w, d, disk, move, err);
     else if (kind == HV_DISK_PIVOT && seen.place != HV_DISK_WHOLE)
-        return err_set(err, ERR_CONFLICT, "the copy is not whole");
+        return err_set(err, ERR_CONFLICT, "the disk copy is not complete");
     else if (kind == HV_DISK_PIVOT)
         pivot(w, d, disk, move->how.pool);
     else if (kind == HV_DISK_ABORT &&

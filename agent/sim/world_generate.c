@@ -161,8 +161,8 @@ static int add_guest(struct world *w, size_t number, struct err *err)
         }
     }
     if (tried == w->n_hosts)
-        return err_set(err, ERR_CAPACITY, "%zu hosts have no room for more than %zu guests",
-                       w->n_hosts, number);
+        return err_set(err, ERR_CAPACITY, "%zu hosts have capacity for only %zu VMs", w->n_hosts,
+                       number);
     uuid_from_random((const uint8_t *)halves, uuid);
     snprintf(name, sizeof name, "%s%zu", shape->tier, number + 1);
     struct api_client *g = make_guest(w, w->hosts[at], uuid, name, SKEIN__VM_STATE__VM_RUNNING);
@@ -179,7 +179,7 @@ int world_generate(const struct world_conf *conf, size_t hosts, size_t guests, s
 {
     int rc = 0, digits = 1;
     if (hosts == 0 || hosts > WORLD_HOSTS_MAX || guests > WORLD_GUESTS_MAX)
-        return err_set(err, ERR_LIMIT, "1 to %d hosts and at most %d guests are possible",
+        return err_set(err, ERR_LIMIT, "the simulator supports 1 to %d hosts and at most %d VMs",
                        WORLD_HOSTS_MAX, WORLD_GUESTS_MAX);
     for (size_t n = hosts; n >= 10; n /= 10)
         digits++;

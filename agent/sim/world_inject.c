@@ -24,12 +24,12 @@ static int find_guest(const struct world *w, const char *name, struct api_client
         if (strcmp(g->detail->name, name) != 0)
             continue;
         if (found != NULL)
-            return err_set(err, ERR_INVALID, "several VMs are called \"%s\": say which by UUID",
+            return err_set(err, ERR_INVALID, "several VMs are named \"%s\"; specify the VM by UUID",
                            name);
         found = g;
     }
     if (found == NULL)
-        return err_set(err, ERR_NOT_FOUND, "this world has no VM \"%s\"", name);
+        return err_set(err, ERR_NOT_FOUND, "the simulator has no VM \"%s\"", name);
     *ret = found;
     return 0;
 }
@@ -74,7 +74,7 @@ static int load(struct world *w, struct api_client *g, const Skein__SimInject *i
 static int power_on(struct world *w, struct host *h, struct err *err)
 {
     if (h->power == POWER_ON || h->power == POWER_BOOTING)
-        return err_set(err, ERR_CONFLICT, "%s is on already", h->name);
+        return err_set(err, ERR_CONFLICT, "%s is already on", h->name);
     h->power = POWER_BOOTING;
     h->silent = false;
     h->hung = false;
@@ -87,7 +87,7 @@ static int power(struct world *w, struct host *h, const Skein__SimInject *i, str
     if (i->on)
         return power_on(w, h, err);
     if (i->standby && host_memory_taken(h) > 0)
-        return err_set(err, ERR_CONFLICT, "guests run on %s", h->name);
+        return err_set(err, ERR_CONFLICT, "VMs are still running on %s", h->name);
     h->silent = i->silent;
     host_stop(w, h, i->standby ? POWER_STANDBY : POWER_OFF);
     load_reckon(w);
@@ -142,7 +142,7 @@ int world_inject(struct world *w, const Skein__SimInject *i, struct err *err)
                     i->kind == SKEIN__SIM_INJECT_KIND__INJECT_FATE;
     if (!i->has_kind || (unsigned)i->kind > SKEIN__SIM_INJECT_KIND__INJECT_LINK ||
         (unsigned)i->fate > SKEIN__SIM_FATE__FATE_PAUSED)
-        return err_set(err, ERR_UNSUPPORTED, "this world does not know that command");
+        return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this command");
     if (of_guest && (rc = find_guest(w, target, &g, err)) < 0)
         return rc;
     if (i->kind == SKEIN__SIM_INJECT_KIND__INJECT_LOAD)

@@ -268,8 +268,9 @@ static int copy_host(struct world *w, const struct model_host *from, struct err 
 {
     if (!known(from->cores) || !known(from->total_mib) || from->implausible != NULL)
         return err_set(err, ERR_INVALID, "host \"%s\": %s", from->name,
-                       from->implausible != NULL ? from->implausible
-                                                 : "a world needs its cores and its memory");
+                       from->implausible != NULL
+                           ? from->implausible
+                           : "the simulator needs the host's core count and memory size");
     struct host *h = make_host(w, from->name);
     h->cores = real(from->cores);
     h->memory_mib = (double)from->total_mib;
@@ -369,11 +370,12 @@ static int copy_guest(struct world *w, const struct model *m, const struct model
 {
     size_t host;
     if (from->uuid == NULL || !uuid_is_valid(from->uuid) || from->host == MODEL_NONE)
-        return err_set(err, ERR_INVALID, "VM \"%s\": a world needs its UUID and its host",
+        return err_set(err, ERR_INVALID, "VM \"%s\": the simulator needs the VM's UUID and host",
                        vm_label(from));
     if (!known(from->vcpus) || from->vcpus <= 0 || from->vcpus > 4096 || !known(from->memory_mib) ||
         from->memory_mib <= 0)
-        return err_set(err, ERR_INVALID, "VM \"%s\": a world needs its vcpus and its memory_mib",
+        return err_set(err, ERR_INVALID,
+                       "VM \"%s\": the simulator needs the VM's vcpus and memory_mib",
                        vm_label(from));
     if (world_find_host(w, m->hosts[from->host].name, &host, err) < 0)
         return -(int)err->code;
@@ -390,10 +392,10 @@ int world_from_model(const struct world_conf *conf, const struct model *m, struc
 {
     int rc = 0;
     if (m->n_hosts == 0)
-        return err_set(err, ERR_INVALID, "a world needs a host");
+        return err_set(err, ERR_INVALID, "the simulator needs at least one host");
     if (m->n_hosts > WORLD_HOSTS_MAX || m->n_vms > WORLD_GUESTS_MAX)
-        return err_set(err, ERR_LIMIT, "at most %d hosts and %d VMs", WORLD_HOSTS_MAX,
-                       WORLD_GUESTS_MAX);
+        return err_set(err, ERR_LIMIT, "the simulator supports at most %d hosts and %d VMs",
+                       WORLD_HOSTS_MAX, WORLD_GUESTS_MAX);
     struct world *w = make_world(conf);
     for (int i = 0; rc == 0 && i < m->n_hosts; i++) /* sorted by name, as ours are */
         rc = copy_host(w, &m->hosts[i], err);

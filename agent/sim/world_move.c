@@ -48,7 +48,7 @@ static int check_begin(const struct world *w, size_t host, const struct hv_move 
     const struct domain *there = domain_find(to, move->uuid);
     *ret = domain_find(w->hosts[host], move->uuid);
     if (there != NULL && domain_active(there))
-        return err_set(err, ERR_EXISTS, "%s: VM \"%s\" is active there already", to->name,
+        return err_set(err, ERR_EXISTS, "%s: VM \"%s\" is already active on that host", to->name,
                        (*ret)->guest->detail->name);
     if (domain_active(*ret) && host_memory_available(to) < (*ret)->guest->memory_mib)
         return err_set(err, ERR_HYPERVISOR,
@@ -83,9 +83,10 @@ static int migration_recover(struct world *w, size_t host, const struct hv_move 
     const struct domain *d = domain_find(w->hosts[host], move->uuid);
     struct migration *m = d != NULL ? d->job : NULL;
     if (m == NULL || m->source != d || m->phase != PHASE_BROKEN)
-        return err_set(err, ERR_CONFLICT, "no post-copy of VM %s waits for a recovery", move->uuid);
+        return err_set(err, ERR_CONFLICT, "VM %s has no broken post-copy migration to recover",
+                       move->uuid);
     if (m->target == NULL || !host_runs(m->to) || m->to->unlinked || w->hosts[host]->unlinked)
-        return err_set(err, ERR_UNAVAILABLE, "%s does not answer %s", m->to->name,
+        return err_set(err, ERR_UNAVAILABLE, "%s is unreachable from %s", m->to->name,
                        w->hosts[host]->name);
     m->id = w->next_migration++;
     m->phase = PHASE_POSTCOPY;
@@ -212,7 +213,7 @@ void migration_fail(struct world *w, struct migration *m, enum err_code code, co
 /* Its source has lost power: nothing tells anybody, and the guest is gone with it. */
 static void lose_source(struct world *w, struct migration *m)
 {
-    report(w, m, ERR_UNAVAILABLE, "the source's hypervisor is gone");
+    report(w, m, ERR_UNAVAILABLE, "the connection to the source's hypervisor was lost");
     m->source->job = NULL; /* host_stop() stops it */
     if ((m->phase == PHASE_POSTCOPY || m->phase == PHASE_BROKEN) && m->target != NULL)
         m->target->persistent = m->move.persistent;
@@ -252,7 +253,7 @@ static void finish(struct world *w, struct migration *m)
         undo(w, m);
         forget(w, m);
     } else if (m->fate == SKEIN__SIM_FATE__FATE_PAUSED && m->live) {
-        report(w, m, ERR_HYPERVISOR, "the connection broke at the end");
+        report(w, m, ERR_HYPERVISOR, "the connection broke at the end of the migration");
         m->source->job = m->target->job = NULL;
         domain_set(w, m->source, SKEIN__VM_STATE__VM_PAUSED, "post-migration");
         domain_set(w, m->target, SKEIN__VM_STATE__VM_PAUSED, "migrating");
@@ -417,7 +418,7 @@ static bool settle(struct world *w, struct migration *m)
     } else if (m->phase == PHASE_POSTCOPY && m->remaining_mib <= LEAST_MIB) {
         return finish(w, m), true;
     } else if (m->phase == PHASE_COPY && strikes(m)) {
-        return migration_fail(w, m, ERR_HYPERVISOR, "QEMU ended unexpectedly"), true;
+        return migration_fail(w, m, ERR_HYPERVISOR, "QEMU exited unexpectedly"), true;
     } else if (m->phase == PHASE_COPY && m->remaining_mib <= LEAST_MIB) {
         round_end(w, m);
     } else if (m->phase == PHASE_SWITCH && w->now >= m->until) {
@@ -530,7 +531,7 @@ int world_progress(const struct world *w, size_t host, const char *uuid, struct 
     const struct migration *m = leaving(w, host, uuid);
     *ret = (struct hv_progress){0};
     if (domain_find(w->hosts[host], uuid) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s is not here", uuid);
+        return err_set(err, ERR_NOT_FOUND, "VM %s is not on this host", uuid);
     if (m == NULL)
         return 0;
     ret->running = m->phase != PHASE_BROKEN;
@@ -550,9 +551,9 @@ int world_postcopy(struct world *w, size_t host, const char *uuid, struct err *e
 {
     struct migration *m = leaving(w, host, uuid);
     if (m == NULL || m->phase != PHASE_COPY)
-        return err_set(err, ERR_CONFLICT, "no migration of VM %s copies memory", uuid);
+        return err_set(err, ERR_CONFLICT, "VM %s has no migration in the pre-copy phase", uuid);
     if (!migrate_is_postcopy(m->move.how.mode))
-        return err_set(err, ERR_CONFLICT, "the migration of VM %s was begun without post-copy",
+        return err_set(err, ERR_CONFLICT, "the migration of VM %s was started without post-copy",
                        uuid);
     m->remaining_mib = MIN(m->remaining_mib + dirtied(m), m->guest->used_mib);
     m->phase = PHASE_POSTCOPY;
@@ -566,9 +567,10 @@ int world_stop(struct world *w, size_t host, const char *uuid, const char *reaso
 {
     struct domain *d = domain_find(w->hosts[host], uuid);
     if (d == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s is not here", uuid);
+        return err_set(err, ERR_NOT_FOUND, "VM %s is not on this host", uuid);
     if (d->state != SKEIN__VM_STATE__VM_RUNNING || d->job != NULL || !d->persistent)
-        return err_set(err, ERR_CONFLICT, "VM %s does not run here, or a migration of it does",
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is not running on this host, is transient, or is being migrated",
                        uuid);
     domain_set(w, d, SKEIN__VM_STATE__VM_STOPPED, reason);
     moves_rates(w);
@@ -579,11 +581,12 @@ int world_abort(struct world *w, size_t host, const char *uuid, struct err *err)
 {
     struct migration *m = leaving(w, host, uuid);
     if (domain_find(w->hosts[host], uuid) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s is not here", uuid);
+        return err_set(err, ERR_NOT_FOUND, "VM %s is not on this host", uuid);
     if (m == NULL)
-        return err_set(err, ERR_CONFLICT, "no migration of VM %s runs", uuid);
+        return err_set(err, ERR_CONFLICT, "VM %s is not being migrated", uuid);
     if (m->phase == PHASE_SWITCH || m->phase == PHASE_POSTCOPY || m->phase == PHASE_BROKEN)
-        return err_set(err, ERR_CONFLICT, "the migration of VM %s has all but ended", uuid);
+        return err_set(err, ERR_CONFLICT,
+                       "the migration of VM %s is too far advanced to be aborted", uuid);
     migration_fail(w, m, ERR_CANCELLED, "aborted");
     moves_rates(w);
     return 0;

@@ -151,18 +151,19 @@ static int check_leaving(const struct world *w, const struct domain *d, const st
     const Skein__VmDetail *vm = d->guest->detail;
     bool runs = d->state == SKEIN__VM_STATE__VM_RUNNING;
     if (d->job != NULL || disk_is_copied(w, d))
-        return err_set(err, ERR_CONFLICT, "VM \"%s\": another job runs on it", vm->name);
+        return err_set(err, ERR_CONFLICT, "VM \"%s\" has another job running", vm->name);
     if (!runs && !(d->state == SKEIN__VM_STATE__VM_STOPPED && d->persistent))
         return err_set(err, ERR_CONFLICT, "VM \"%s\" is not running (%s)", vm->name, d->reason);
     for (size_t i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
-            return err_set(err, ERR_INCOMPATIBLE,
-                           "VM \"%s\" holds a device that cannot be migrated", vm->name);
+            return err_set(err, ERR_INCOMPATIBLE, "VM \"%s\" has a device that cannot be migrated",
+                           vm->name);
     if (vm->n_blockers > 0)
         return err_set(err, ERR_INCOMPATIBLE, "VM \"%s\" cannot be migrated: %s", vm->name,
                        vm->blockers[0]);
     if (vm->local_disk_mib > 0 && move->how.storage == MIGRATE_STORAGE_NONE)
-        return err_set(err, ERR_INCOMPATIBLE, "a disk of VM \"%s\" is on this host only", vm->name);
+        return err_set(err, ERR_INCOMPATIBLE, "a disk of VM \"%s\" is local to this host",
+                       vm->name);
     return 0;
 }
 
@@ -174,14 +175,14 @@ int world_precheck(const struct world *w, size_t host, const struct hv_move *mov
     if (world_find_host(w, move->to, &at, err) < 0)
         return -(int)err->code;
     if (at == host)
-        return err_set(err, ERR_INVALID, "VM %s is on %s already", move->uuid, h->name);
+        return err_set(err, ERR_INVALID, "VM %s is already on %s", move->uuid, h->name);
     if (d == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s is not on %s", move->uuid, h->name);
     if (check_leaving(w, d, move, err) < 0)
         return -(int)err->code;
     const struct host *to = w->hosts[at];
     if (!host_runs(to) || to->unlinked || h->unlinked)
-        return err_set(err, ERR_UNAVAILABLE, "%s does not answer %s", to->name, h->name);
+        return err_set(err, ERR_UNAVAILABLE, "%s is unreachable from %s", to->name, h->name);
     return 0;
 }
 
@@ -193,10 +194,11 @@ static int admit_processor(const struct host *h, const Skein__VmDetail *vm, stru
     bool named = vm->cpu_model != NULL && strcmp(vm->cpu_model, "host-passthrough") != 0 &&
                  strcmp(vm->cpu_model, "host-model") != 0;
     if (vm->machine != NULL && !hv_has(c->machines, c->n_machines, vm->machine))
-        return err_set(err, ERR_INCOMPATIBLE, "machine type %s is not known here", vm->machine);
+        return err_set(err, ERR_INCOMPATIBLE, "machine type %s is not supported on this host",
+                       vm->machine);
     if (named && !hv_has(c->usable_models, c->n_usable_models, vm->cpu_model) &&
         (c->cpu_model == NULL || strcmp(c->cpu_model, vm->cpu_model) != 0))
-        return err_set(err, ERR_INCOMPATIBLE, "this host's processor cannot run CPU model %s",
+        return err_set(err, ERR_INCOMPATIBLE, "this host's CPU cannot run CPU model %s",
                        vm->cpu_model);
     return 0;
 }
@@ -221,13 +223,14 @@ int world_admit(const struct world *w, size_t host, const struct hv_move *move,
     const struct host *h = w->hosts[host];
     const char *name = vm->name != NULL ? vm->name : move->vm;
     if (!vm->has_memory_mib)
-        return err_set(err, ERR_INVALID, "how much memory VM \"%s\" needs is not known", name);
+        return err_set(err, ERR_INVALID, "the memory size of VM \"%s\" is unknown", name);
     if (admit_identity(h, move, name, err) < 0 || admit_processor(h, vm, err) < 0 ||
         hv_admit_places(h->capability, vm, err) < 0)
         return -(int)err->code;
     double free_mib = host_memory_available(h);
     if (free_mib < (double)vm->memory_mib)
-        return err_set(err, ERR_CAPACITY, "VM \"%s\" needs %llu MiB, %.0f MiB are available", name,
+        return err_set(err, ERR_CAPACITY,
+                       "VM \"%s\" needs %llu MiB, but only %.0f MiB are available", name,
                        (unsigned long long)vm->memory_mib, free_mib);
     if (h->disk_full)
         return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE, "the disk of %s is full", h->name);
@@ -242,7 +245,8 @@ int world_tidy(struct world *w, size_t host, const char *uuid, struct err *err)
     if (d == NULL) /* tidy already */
         return 0;
     if (domain_active(d) || d->job != NULL)
-        return err_set(err, ERR_CONFLICT, "VM %s is active here (%s): its definition stays", uuid,
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is active on this host (%s), so its definition is kept", uuid,
                        d->reason);
     domain_give_up(w, d);
     return 0;

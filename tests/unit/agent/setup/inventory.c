@@ -47,10 +47,12 @@ static void plain_lists(void **state _unused_)
     READS("qemu+ssh://anna@hv1/system\nssh://hv2:2222\nqemu+tls://hv3/system", NULL,
           "anna@hv1 hv2:2222 qemu+tls://hv3/system");
     READS("hv1 # K\xf6ln\n", NULL, "hv1");
-    READS("hv1\nk\xf6ln\n", NULL, "INVALID: hosts, line 2: this is not UTF-8; save it as that");
-    READS("", NULL, "NOT_FOUND: hosts names no host");
-    READS("hv1;reboot\n", NULL, "INVALID: hosts: \"hv1;reboot\" is no host");
-    READS("-oProxyCommand=reboot\n", NULL, "INVALID: hosts: \"-oProxyCommand=reboot\" is no host");
+    READS("hv1\nk\xf6ln\n", NULL,
+          "INVALID: hosts, line 2: the text is not UTF-8; save the file as UTF-8");
+    READS("", NULL, "NOT_FOUND: hosts contains no hosts");
+    READS("hv1;reboot\n", NULL, "INVALID: hosts: \"hv1;reboot\" is not a valid host");
+    READS("-oProxyCommand=reboot\n", NULL,
+          "INVALID: hosts: \"-oProxyCommand=reboot\" is not a valid host");
 }
 
 static const char ini[] = "bastion ansible_host=192.0.2.1\n"
@@ -75,13 +77,15 @@ static void ansible_ini(void **state _unused_)
           "admin@hv01.example.com (-o ProxyJump=bastion ) "
           "root@hv02.example.com:2222 (-o ProxyJump=bastion )");
     READS(ini, "hv",
-          "NOT_FOUND: hosts: no host is in \"hv\"; its groups: hypervisors, web, dc1, all");
+          "NOT_FOUND: hosts: no host matches \"hv\"; the inventory's groups are: hypervisors, web, "
+          "dc1, all");
     READS("[hv:hosts]\nhv[a:c]\n", NULL, "hva hvb hvc");
     READS("[hv:host]\n", NULL,
-          "INVALID: hosts, line 1: a group has hosts, children and vars, not \"host\"");
+          "INVALID: hosts, line 1: a group section must be hosts, children or vars, not \"host\"");
     READS("hv1 ansible_host='{{ ip }}'", NULL,
-          "UNSUPPORTED: hosts: ansible_host of hv1 is a template, which only a playbook fills in: "
-          "use Skein's role for Ansible, or write the value out");
+          "UNSUPPORTED: hosts: variable ansible_host of hv1 is a template, which only a playbook "
+          "can expand; "
+          "use Skein's Ansible role, or replace the template with its value");
 }
 
 static void a_long_line_is_read_whole(void **state _unused_)
@@ -108,8 +112,9 @@ static void the_nearest_variable_counts(void **state _unused_)
           NULL, "near@hv1");
     READS("[hv]\nhv[1:2]\n[new]\nhv2\n[new:vars]\nansible_port=2222\n", "hv", "hv1 hv2:2222");
     READS("[a:children]\nb\n[b:children]\na\n[a]\nhv1\n", NULL,
-          "INVALID: hosts: groups hold each other in a circle, at a");
-    READS("h[0:999][0:999][0:999]\n", "none", "LIMIT: hosts: more than 50000 names");
+          "INVALID: hosts: the inventory's groups contain each other in a cycle, which includes a");
+    READS("h[0:999][0:999][0:999]\n", "none",
+          "LIMIT: hosts: the inventory has more than 50000 names");
 }
 
 static void ansible_yaml(void **state _unused_)
@@ -132,7 +137,8 @@ static void ansible_yaml(void **state _unused_)
     READS("hv: {hosts: {hv1: &usual {ansible_user: anna}, hv2: {<<: *usual, ansible_port: 2}}}",
           NULL, "anna@hv1 anna@hv2:2");
     READS("hypervisors:\n  host: hv1\n", NULL,
-          "INVALID: hosts: group hypervisors has \"host\"; hosts, children and vars are known");
+          "INVALID: hosts: group hypervisors has the unknown key \"host\"; expected hosts, "
+          "children or vars");
     READS("---\nall:\n  hosts: [hv1\n", NULL,
           "INVALID: hosts, line 4: did not find expected ',' or ']'");
 }

@@ -50,14 +50,14 @@ static void mistakes_are_named(void **state)
         const char *line, *part;
     } bad[] = {
         {"haet hv1 80", "did you mean \"heat\""},
-        {"heat hv1", "heat wants two words"},
+        {"heat hv1", "heat requires two arguments"},
         {"heat hv1 hot", "heat: \"hot\" is not a number"},
         {"heat hv1 nan", "not a number"},
-        {"heat hv1 80 --silent", "heat: \"--silent\" is not expected"},
-        {"power hv1 on --silent", "is not expected"},
-        {"power hv1 asleep", "none of on, off, standby"},
-        {"fate web1 doom", "none of none, fail"},
-        {"hang hv1 maybe", "none of off, on"},
+        {"heat hv1 80 --silent", "heat: unexpected argument \"--silent\""},
+        {"power hv1 on --silent", "unexpected argument"},
+        {"power hv1 asleep", "one of on, off, standby"},
+        {"fate web1 doom", "one of none, fail"},
+        {"hang hv1 maybe", "one of off, on"},
     };
 
     (void)state;

@@ -100,7 +100,7 @@ static void test_does_not_converge_unless_throttled(void **state)
     assert_true(ended(w, id, 1, &e));
     assert_int_equal(e.err.code, ERR_CANCELLED);
     assert_true(runs_at(w, 1, C) && !look(w, 2, C).present);
-    assert_err(world_abort(w, 1, C, &err), &err, ERR_CONFLICT, "no migration");
+    assert_err(world_abort(w, 1, C, &err), &err, ERR_CONFLICT, "is not being migrated");
 
     struct hv_move m = move_to(C, "h3");
     m.how.auto_converge = true;
@@ -128,7 +128,7 @@ static uint64_t begin_postcopy(struct world *w)
     assert_string_equal(look(w, 1, C).reason, HV_REASON_POSTCOPY);
     assert_int_equal(look(w, 1, C).state, SKEIN__VM_STATE__VM_PAUSED);
     assert_true(runs_at(w, 2, C));
-    assert_err(world_abort(w, 1, C, &err), &err, ERR_CONFLICT, "all but ended");
+    assert_err(world_abort(w, 1, C, &err), &err, ERR_CONFLICT, "too far advanced");
     assert_null(world_broken(w));
     return id;
 }
@@ -167,7 +167,7 @@ static void test_postcopy_breaks_and_is_recovered(void **state)
     struct hv_move m = move_to(C, "h3");
     m.how.mode = MIGRATE_POSTCOPY;
     m.recover = true;
-    assert_err(world_migrate(w, 1, &m, &id, &err), &err, ERR_UNAVAILABLE, "does not answer");
+    assert_err(world_migrate(w, 1, &m, &id, &err), &err, ERR_UNAVAILABLE, "is unreachable");
     inject(w, INJECT(LINK, "h3", .on = 1));
     assert_ok(world_migrate(w, 1, &m, &id, &err), &err);
     assert_true(ended(w, id, 60000, &e));
@@ -323,7 +323,7 @@ static void test_hang_link_and_full_disk(void **state)
     assert_non_null(strstr(e.err.msg, "no space"));
     inject(w, INJECT(LINK, "h1", .on = 0));
     struct hv_move m = move_to(B, "h2");
-    assert_err(world_precheck(w, 0, &m, &err), &err, ERR_UNAVAILABLE, "does not answer");
+    assert_err(world_precheck(w, 0, &m, &err), &err, ERR_UNAVAILABLE, "is unreachable");
     inject(w, INJECT(LINK, "h1", .on = 1));
     id = migrate(w, 0, B, "h3");
     inject(w, INJECT(LINK, "h1", .on = 0));

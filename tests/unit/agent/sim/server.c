@@ -256,7 +256,7 @@ static void stopped(void **state)
     assert_string_equal(r.seen.reason, "saved");
     assert_true(r.seen.persistent);
     r = call(f, 0, HV_SHUTDOWN, vm->uuid, "");
-    assert_err(-(int)r.err.code, &r.err, ERR_CONFLICT, "does not run here");
+    assert_err(-(int)r.err.code, &r.err, ERR_CONFLICT, "is not running on this host");
     skein__vm_detail__free_unpacked(vm, NULL);
 }
 
@@ -387,7 +387,7 @@ static void one_world_a_socket(void **state)
     struct world *w = NULL;
     struct err err = {0};
     assert_ok(world_generate(&conf, 1, 1, &w, &err), &err);
-    assert_err(server_run(w, &server, &err), &err, ERR_EXISTS, "another world");
+    assert_err(server_run(w, &server, &err), &err, ERR_EXISTS, "another simulator");
     server.socket = f->directory;
     assert_err(server_run(w, &server, &err), &err, ERR_EXISTS, "not a socket");
     world_free(w);

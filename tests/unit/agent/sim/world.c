@@ -67,11 +67,11 @@ static void test_unknowns_are_refused(void **state)
     static const struct {
         const char *hosts, *vms, *part;
     } cases[] = {
-        {"{\"name\":\"h1\",\"memory\":{\"total_mib\":1024}}", "", "its cores"},
-        {"{\"name\":\"h1\",\"cpu\":{\"cores\":2}}", "", "its memory"},
+        {"{\"name\":\"h1\",\"memory\":{\"total_mib\":1024}}", "", "core count"},
+        {"{\"name\":\"h1\",\"cpu\":{\"cores\":2}}", "", "memory size"},
         {HOST("h1"), "{\"name\":\"x\",\"host\":\"h1\",\"vcpus\":1,\"memory_mib\":64}", "UUID"},
         {HOST("h1"), "{\"name\":\"x\",\"uuid\":\"" A "\",\"host\":\"h1\",\"vcpus\":1}", "memory"},
-        {"", "", "needs a host"},
+        {"", "", "at least one host"},
     };
 
     (void)state;
@@ -123,7 +123,7 @@ static void test_generated_worlds_repeat(void **state)
     assert_memory_equal(sa, sb, na);
     world_free(a);
     world_free(b);
-    assert_err(world_generate(&conf, 1, 100000, &a, &err), &err, ERR_CAPACITY, "no room");
+    assert_err(world_generate(&conf, 1, 100000, &a, &err), &err, ERR_CAPACITY, "capacity for only");
     assert_err(world_generate(&conf, 0, 1, &a, &err), &err, ERR_LIMIT, "hosts");
 }
 
