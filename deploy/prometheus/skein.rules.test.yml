@@ -21,7 +21,7 @@ tests:
           - exp_labels: {severity: critical, code: SKEIN_HOST_SILENT, about: hv3}
             exp_annotations:
               summary: SKEIN_HOST_SILENT hv3
-              description: skein status says so; what to do stands in skein-agent(8), Health.
+              description: Skein reports this health error. Run skein status for the details and the remedy.
       - eval_time: 2m
         alertname: SkeinAgentDown # not yet
         exp_alerts: []
@@ -30,33 +30,33 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: skein, instance: hv3}
             exp_annotations:
-              summary: the agent on hv3 does not answer
-              description: Its guests are not affected. No VM moves to or from that host until it is back.
+              summary: the agent on hv3 is not responding
+              description: VMs on the host are not affected. Skein migrates no VM to or from the host until the agent is back.
       - eval_time: 5m
         alertname: SkeinCertificateEnds
         exp_alerts:
           - exp_labels: {severity: critical, instance: hv1}
             exp_annotations:
-              summary: the certificate on hv1 ends in 4d 0h 0m 0s
-              description: "issuer.from is not set there, or no issuer answers: skein cert rotate."
+              summary: the certificate on hv1 expires in 4d 0h 0m 0s
+              description: "The certificate was not renewed: issuer.from is not set on the host, or no issuer is reachable. Fix the cause, then run skein cert rotate."
           - exp_labels: {severity: critical, instance: hv2, use: qemu} # no VM moves from or to it then
             exp_annotations:
-              summary: the qemu certificate on hv2 ends in 1d 0h 0m 0s
-              description: "issuer.from is not set there, or no issuer answers: skein cert rotate."
+              summary: the qemu certificate on hv2 expires in 1d 0h 0m 0s
+              description: "The certificate was not renewed: issuer.from is not set on the host, or no issuer is reachable. Fix the cause, then run skein cert rotate."
       - eval_time: 5m
         alertname: SkeinAuthorityEnds # once for the cluster
         exp_alerts:
           - exp_labels: {severity: warning, of: people}
             exp_annotations:
-              summary: the certificate of the root of people ends in 10d 0h 0m 0s
-              description: "Replace it: skein cert rotate-root for a root, skein cert issuer for an issuer."
+              summary: the certificate of the root CA for people expires in 10d 0h 0m 0s
+              description: "Replace the certificate: use skein cert rotate-root for a root CA, or skein cert issuer for an issuer."
       - eval_time: 6m
         alertname: SkeinMovesFail
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: 8 moves failed within an hour
-              description: skein report says why, with a remedy for each.
+              summary: 8 migrations failed within an hour
+              description: Run skein report for the cause and the remedy of each failure.
       - eval_time: 80m
         alertname: SkeinMovesFail # they have aged
         exp_alerts: []
@@ -69,8 +69,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, plan: 1c0b, class: thermal}
             exp_annotations:
-              summary: plan 1c0b (thermal) waits for approval
-              description: "skein plan show 1c0b, then: skein plan approve 1c0b"
+              summary: plan 1c0b (thermal) is waiting for approval
+              description: "Review with skein plan show 1c0b, then run: skein plan approve 1c0b"
       - eval_time: 44m
         alertname: SkeinPlanExpires # not yet
         exp_alerts: []
@@ -79,5 +79,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, plan: 1c0b, class: thermal}
             exp_annotations:
-              summary: plan 1c0b (thermal) is not approved yet, and about to expire
-              description: "skein plan show 1c0b, then: skein plan approve 1c0b"
+              summary: plan 1c0b (thermal) is not approved yet and expires soon
+              description: "Review with skein plan show 1c0b, then run: skein plan approve 1c0b"

@@ -10,7 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.code }} {{ $labels.about }}"
-          description: "skein status says so; what to do stands in skein-agent(8), Health."
+          description: "Skein reports this health error. Run skein status for the details and the remedy."
 
       - alert: SkeinHealthWarning
         expr: max by (code, about) (skein_health_alert{severity="warning"}) == 1
@@ -18,7 +18,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.code }} {{ $labels.about }}"
-          description: "skein status has said so for a quarter of an hour."
+          description: "Skein has reported this health warning for 15 minutes. Run skein status for the details and the remedy."
 
       # Hosts without a temperature sensor.
       - alert: SkeinHealthNote
@@ -27,73 +27,73 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.code }} {{ $labels.about }}"
-          description: "skein status names them, and says what to do."
+          description: "Run skein status for the affected hosts and the remedy."
 
       - alert: SkeinPlanWaits
         expr: max by (plan, class) (skein_plan_remaining_seconds)
         for: 1m
         labels: {severity: info}
         annotations:
-          summary: "plan {{ $labels.plan }} ({{ $labels.class }}) waits for approval"
-          description: "skein plan show {{ $labels.plan }}, then: skein plan approve {{ $labels.plan }}"
+          summary: "plan {{ $labels.plan }} ({{ $labels.class }}) is waiting for approval"
+          description: "Review with skein plan show {{ $labels.plan }}, then run: skein plan approve {{ $labels.plan }}"
 
       - alert: SkeinPlanExpires
         expr: max by (plan, class) (skein_plan_remaining_seconds) < 15 * 60
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "plan {{ $labels.plan }} ({{ $labels.class }}) is not approved yet, and about to expire"
-          description: "skein plan show {{ $labels.plan }}, then: skein plan approve {{ $labels.plan }}"
+          summary: "plan {{ $labels.plan }} ({{ $labels.class }}) is not approved yet and expires soon"
+          description: "Review with skein plan show {{ $labels.plan }}, then run: skein plan approve {{ $labels.plan }}"
 
       - alert: SkeinAgentDown
         expr: up{job="skein"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "the agent on {{ $labels.instance }} does not answer"
-          description: "Its guests are not affected. No VM moves to or from that host until it is back."
+          summary: "the agent on {{ $labels.instance }} is not responding"
+          description: "VMs on the host are not affected. Skein migrates no VM to or from the host until the agent is back."
 
       - alert: SkeinElections
         expr: changes(max(skein_raft_term)[1h:1m]) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} elections within an hour"
-          description: "Voters lose each other: a slow disk, a loaded host or a bad link; raft.election_timeout_ms may be too short for them."
+          summary: "{{ $value }} leader elections within an hour"
+          description: "The voters keep losing contact. Check for a slow disk, an overloaded host or a bad network link, or raise raft.election_timeout_ms."
 
       - alert: SkeinMovesFail
         expr: sum(increase(skein_records_total{event="move.failed"}[1h])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} moves failed within an hour"
-          description: "skein report says why, with a remedy for each."
+          summary: "{{ $value | humanize }} migrations failed within an hour"
+          description: "Run skein report for the cause and the remedy of each failure."
 
       # Agents renew at two thirds of a certificate's life: what comes this far is not renewed.
       - alert: SkeinCertificateEnds
         expr: skein_certificate_remaining_seconds < 5 * 86400 or skein_hypervisor_certificate_remaining_seconds < 5 * 86400
         labels: {severity: critical}
         annotations:
-          summary: "the {{ with $labels.use }}{{ . }} {{ end }}certificate on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: "issuer.from is not set there, or no issuer answers: skein cert rotate."
+          summary: "the {{ with $labels.use }}{{ . }} {{ end }}certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "The certificate was not renewed: issuer.from is not set on the host, or no issuer is reachable. Fix the cause, then run skein cert rotate."
 
       # Nothing replaces these by itself.
       - alert: SkeinAuthorityEnds
         expr: min by (of) (skein_authority_remaining_seconds) < 60 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of the {{ if ne $labels.of \"issuer\" }}root of {{ end }}{{ $labels.of }} ends in {{ $value | humanizeDuration }}"
-          description: "Replace it: skein cert rotate-root for a root, skein cert issuer for an issuer."
+          summary: "the certificate of the {{ if ne $labels.of \"issuer\" }}root CA for {{ end }}{{ $labels.of }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace the certificate: use skein cert rotate-root for a root CA, or skein cert issuer for an issuer."
 
       - alert: SkeinRevocationsOld
         expr: skein_crl_remaining_seconds < 2 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "the list of revocations is out of date in {{ $value | humanizeDuration }}"
-          description: "Make a new one (skein cert revoke) and give it to one host."
+          summary: "the certificate revocation list expires in {{ $value | humanizeDuration }}"
+          description: "Create a new revocation list (skein cert revoke) and install it on one host, which distributes it to the others."
 
       - alert: SkeinFilesRunOut
         expr: process_open_fds{job="skein"} / process_max_fds{job="skein"} > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the agent on {{ $labels.instance }} has four fifths of its file descriptors open"
-          description: "Raise LimitNOFILE, and look at who connects to it."
+          summary: "the agent on {{ $labels.instance }} uses more than 80 % of its open file limit"
+          description: "Raise LimitNOFILE, and check which clients connect to the agent."
