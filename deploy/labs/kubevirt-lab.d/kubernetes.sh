@@ -19,7 +19,7 @@ cmd_install() {
     conda=$(type -P micromamba || type -P conda) ||
         impossible "install micromamba or conda, or put kube-apiserver 1.30, kubectl and etcd on PATH"
     mkdir -p "$(dirname "$KUBERNETES")" 2>/dev/null && [ -w "$(dirname "$KUBERNETES")" ] ||
-        impossible "$KUBERNETES cannot be made: run this as root, or name another folder with SKEIN_KUBERNETES"
+        impossible "cannot create $KUBERNETES: run this as root, or choose another directory with SKEIN_KUBERNETES"
     (
         flock 9
         is_installed ||
@@ -72,7 +72,7 @@ until_true() {
     local end=$((SECONDS + 180))
     until "${@:2}" >"$STATE/log/last" 2>&1; do
         [ ! -s "$STATE/api/server" ] || recorded "$STATE/api/server" >/dev/null ||
-            die "the API server has ended: $(tail -n 1 "$STATE/log/api")"
+            die "the API server exited: $(tail -n 1 "$STATE/log/api")"
         ((SECONDS < end)) || die "$1: $(tail -n 1 "$STATE/log/last")"
         sleep 0.5
     done
@@ -81,7 +81,7 @@ until_true() {
 api_start() {
     local at=$STATE/api address
     address=$(cat "$at/address")
-    ! recorded "$at/server" >/dev/null || die "the API server runs already"
+    ! recorded "$at/server" >/dev/null || die "the API server is already running"
     rm -f "$at/server"
     start_in_background "$at/server" "$STATE/log/api" env -C "$at" no_proxy='*' NO_PROXY='*' kube-apiserver \
         --etcd-servers unix://etcd:1 --bind-address "${address%:*}" --advertise-address "${address%:*}" \
@@ -94,7 +94,7 @@ api_start() {
 }
 
 cmd_api() {
-    [[ $* =~ ^(start|stop)$ ]] || usage "api wants start or stop"
+    [[ $* =~ ^(start|stop)$ ]] || usage "api expects start or stop"
     need_up
     if [ "$1" = start ]; then api_start; else stop "$STATE/api/server"; fi
 }
@@ -120,7 +120,7 @@ token_write() {
 }
 
 cmd_token() {
-    [[ $* =~ ^(valid|expired)$ ]] || usage "token wants valid or expired"
+    [[ $* =~ ^(valid|expired)$ ]] || usage "token expects valid or expired"
     need_up
     token_write "$1"
 }

@@ -9,7 +9,7 @@ node_add() {
 
 cmd_vm() {
     local said
-    [[ $# =~ ^[34]$ && $3 =~ ^[0-9]+(\.[0-9]+)?$ ]] || usage "vm wants a name, a node and a number of cores"
+    [[ $# =~ ^[34]$ && $3 =~ ^[0-9]+(\.[0-9]+)?$ ]] || usage "vm expects a name, a node and a number of cores"
     need_host "$2"
     said=$(api POST /apis/kubevirt.io/v1/namespaces/default/virtualmachineinstances "$(jq -n --arg name "$1" \
         --arg node "$2" --arg cores "$3" --argjson more "${4:-null}" '{
@@ -21,7 +21,7 @@ cmd_vm() {
 
 cmd_fate() {
     [[ $# = 2 && $1 =~ ^[a-z0-9][a-z0-9.-]*$ && $2 =~ ^(none|stuck|fail|pending|unschedulable|twice|astray|lie)$ ]] ||
-        usage "fate wants a VM and a fate"
+        usage "fate expects a VM and a fate"
     need_up
     echo "$2" >"$STATE/fates/.fresh"
     mv "$STATE/fates/.fresh" "$STATE/fates/$1"
@@ -29,14 +29,14 @@ cmd_fate() {
 
 cmd_heat() {
     local value
-    [ $# = 2 ] && value=$(heat_thousandths "$2") || usage "heat wants a node and degrees Celsius"
+    [ $# = 2 ] && value=$(heat_thousandths "$2") || usage "heat expects a node and degrees Celsius"
     need_host "$1"
     heat_write "$1" cpu "$value"
 }
 
 cmd_release() {
     local without=""
-    [[ $* =~ ^1\.[56]$ ]] || usage "release wants 1.5 or 1.6"
+    [[ $* =~ ^1\.[56]$ ]] || usage "release expects 1.5 or 1.6"
     need_up
     [ "$1" = 1.6 ] || without=/addedNodeSelector/d
     sed "$without" "$HERE/kubevirt-lab.d/kinds.yaml" | admin_kubectl apply --validate=false -f - >>"$STATE/log/objects"

@@ -22,7 +22,7 @@ END
 # In a mount namespace where its node's sensors are the machine's.
 agent_begin() {
     local own=$STATE/hosts/$1
-    ! recorded "$own/agent" >/dev/null || die "the agent of $1 runs already"
+    ! recorded "$own/agent" >/dev/null || die "the agent of $1 is already running"
     rm -f "$own/agent.sock" "$own/agent" # of one that was killed
     # shellcheck disable=SC2016 # of the inner shell
     start_in_background "$own/agent" "$own/agent.log" unshare --map-root-user --mount sh -ec '
@@ -35,17 +35,17 @@ agent_begin() {
 check_tools() {
     local tool
     for tool in curl flock jq openssl python3 setsid unshare; do
-        command -v "$tool" >/dev/null || impossible "$tool is missing (deploy/install-packages brings it)"
+        command -v "$tool" >/dev/null || impossible "$tool is missing (deploy/install-packages installs it)"
     done
     [ -n "$agents" ] || return 0
     unshare --map-root-user --mount true 2>/dev/null || impossible "user namespaces are not allowed"
-    [ -x "$(programs)/skein-agent" ] || die "there is no $(programs)/skein-agent: build it, or set SKEIN_BUILD"
+    [ -x "$(programs)/skein-agent" ] || die "$(programs)/skein-agent does not exist: build it, or set SKEIN_BUILD"
 }
 
 up_kubernetes() {
     local node
     exec 8</tmp # as deploy/sim does, lest two choose the same addresses
-    flock -w 120 8 || die "another cluster does not get beyond its first agent"
+    flock -w 120 8 || die "another cluster is stuck starting its first agent"
     choose_net >"$STATE/net"
     etcd_start
     cp --remove-destination "$STATE/api/etcd" "$(net_record "$(cat "$STATE/net")")"
@@ -72,17 +72,17 @@ cmd_up() {
         --nodes) nodes=$2 ;;
         --policies) policies=$(quoted_list "$2") ;;
         --holders) holders=$2 ;;
-        *) usage "up does not know '$1'" ;;
+        *) usage "up: unknown argument '$1'" ;;
         esac
         shift 2
     done
-    is_number "$nodes" && ((nodes >= 2 && nodes <= 100)) || usage "--nodes wants a number from 2 to 100, not '$nodes'"
-    [[ $holders =~ ^hv[0-9]+(,hv[0-9]+)*$ ]] || usage "--holders wants nodes with commas between them, not '$holders'"
+    is_number "$nodes" && ((nodes >= 2 && nodes <= 100)) || usage "--nodes expects a number from 2 to 100, not '$nodes'"
+    [[ $holders =~ ^hv[0-9]+(,hv[0-9]+)*$ ]] || usage "--holders expects nodes separated by commas, not '$holders'"
     check_tools
     cmd_install
     make_root
     take_lock "$ROOT"
-    ! is_up || die "cluster '$NAME' is up already"
+    ! is_up || die "cluster '$NAME' is already up"
     end_lab # what one that was cut short has left
     mkdir -m 700 "$STATE"
     trap 'end_lab; exit 1' EXIT
@@ -112,7 +112,7 @@ end_lab() {
 }
 
 cmd_down() {
-    [ $# -eq 0 ] || usage "down takes nothing"
+    [ $# -eq 0 ] || usage "down takes no arguments"
     [ -d "$STATE" ] || return 0
     make_root
     take_lock "$ROOT"

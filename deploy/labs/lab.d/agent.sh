@@ -36,7 +36,7 @@ END
 agent_start() {
     local host=$1 own=$STATE/hosts/$1
     need_power "$host"
-    ! host_process "$host" agent >/dev/null || die "the agent of $host runs already"
+    ! host_process "$host" agent >/dev/null || die "the agent of $host is already running"
     agent_conf "$host" >"$own/etc/skein/agent.conf"
     touch "$own/agent.wanted"
     # shellcheck disable=SC2016
@@ -61,7 +61,7 @@ agent_stop() {
     pid=$(host_process "$1" agent) || return 0
     # shellcheck disable=SC2016
     in_host "$1" sh -c 'kill "$1"; for i in $(seq 500); do [ -d "/proc/$1" ] || exit 0; sleep 0.02; done; exit 1' - "$pid" ||
-        die "the agent of $1 does not end"
+        die "the agent of $1 did not stop"
 }
 
 # Where the programs are: as last said with --build, or by the environment.
@@ -72,7 +72,7 @@ build_folder() {
 # agent_settings BUILD EXTRA: kept for later starts; empty means as before.
 agent_settings() {
     if [ -n "$1" ]; then
-        [ -d "$1/bin" ] || die "there is no folder $1/bin"
+        [ -d "$1/bin" ] || die "directory $1/bin does not exist"
         readlink -f "$1" >"$STATE/build"
     fi
     [ -z "$2" ] || cp "$2" "$STATE/agent.extra"
@@ -94,14 +94,14 @@ each() {
 
 cmd_agent() {
     local what=${1-} build="" extra="" some=()
-    [[ $what =~ ^(start|stop)$ ]] || usage "agent wants start or stop"
+    [[ $what =~ ^(start|stop)$ ]] || usage "agent expects start or stop"
     shift
     while [ $# -gt 0 ]; do
         case $1 in
         --build | --agent-config) need $# "$1" ;;&
         --build) build=$2 && shift 2 ;;
         --agent-config) extra=$2 && shift 2 ;;
-        -*) usage "agent does not know '$1'" ;;
+        -*) usage "agent: unknown argument '$1'" ;;
         *) some+=("$1") && shift ;;
         esac
     done

@@ -19,7 +19,7 @@ STATE=
 MAX_HOSTS=99
 
 set_lab() {
-    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a lab's name is of a-z, 0-9, '_', '.' and '-', not '$1'"
+    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a lab name may contain only a-z, 0-9, '_', '.' and '-', not '$1'"
     LAB=$1
     STATE=$LAB_ROOT/$LAB
 }

@@ -22,7 +22,7 @@ sees() {
     on "$@" 2>&1 | tee "$STATE/seen" || :
 }
 
-saw() { grep -q -- "$1" "$STATE/seen" || die "the drill went otherwise than it should: \"$1\" was not said"; }
+saw() { grep -q -- "$1" "$STATE/seen" || die "the drill failed: the output does not contain \"$1\""; }
 
 # does HOST COMMAND...: the same for a remedy, which must succeed.
 does() {
@@ -37,7 +37,7 @@ by_hand() { echo "- $(clock) $*" >>"$STATE/by-hand"; }
 awaits() {
     local end=$((SECONDS + DRILL_PATIENCE))
     until "${@:2}" >"$STATE/awaited" 2>&1; do
-        ((SECONDS < end)) || die "in vain, the drill waited for $1: $(tail -n 1 "$STATE/awaited")"
+        ((SECONDS < end)) || die "the drill timed out waiting for $1: $(tail -n 1 "$STATE/awaited")"
         sleep 0.5
     done
 }
@@ -50,7 +50,7 @@ beat() { self guest counter db1 -o json | jq -r ".$1"; }
 # moves sees|does OPTION...: db1 is asked to hv2, and somebody else approves; sets plan.
 moves() {
     "$1" hv1 skein migrate --key operator.key "${@:2}" db1 hv2
-    plan=$(grep -Ex '[0-9a-f]{12}' "$STATE/seen") || die "the drill went otherwise than it should: no plan was made"
+    plan=$(grep -Ex '[0-9a-f]{12}' "$STATE/seen") || die "the drill failed: no plan was created"
     "$1" hv1 skein plan approve --key approver.key --yes "$plan" | sed -n '1p; $p'
 }
 
@@ -63,50 +63,50 @@ ends_as() {
 # drill_guest OPTION...: of `guest add`
 drill_guest() {
     self guest add db1 --host hv1 "$@"
-    awaits "the planner to know db1" says '.partial == false and any(.vms[]; .state == "running")' vms
-    awaits "three hosts" says '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 3' hosts
+    awaits "the leader to see db1" says '.partial == false and any(.vms[]; .state == "running")' vms
+    awaits "three hosts to be up" says '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 3' hosts
 }
 
 drill_timeout() {
-    step "The migration link of hv1 carries 2 MiB a second; db1 writes 10, and has 20 s to move"
+    step "The migration link of hv1 is limited to 2 MiB/s; db1 dirties 10 MiB/s and has a deadline of 20 s"
     drill_guest --memory 96 --dirty 10 --wset 70
     self link hv1 16mbit --net migration
     moves sees --deadline 20s
-    step "What is seen"
+    step "Symptoms"
     ends_as FAILED
     saw "deadline"
     failed=$plan
-    found="The operator, at $(clock): the plan ended as FAILED, and \`skein report\` named the deadline."
-    step "What to do: compare the link with what the guest writes, mend the link, and ask again"
+    found="The operator noticed at $(clock): the plan ended as FAILED, and \`skein report\` showed that the deadline was missed."
+    step "What to do: compare the link's bandwidth with the VM's dirty rate, fix the link, and request the migration again"
     does hv1 tc qdisc show dev eth1
     saw "rate 16Mbit"
-    by_hand "the limit was taken off the link"
+    by_hand "the bandwidth limit was removed from the link"
     self link hv1 up --net migration
     moves does
     ends_as SUCCEEDED
-    cause="A limit of 16 Mbit/s had been left on the migration link of hv1. db1 had 70 MiB in use and wrote 10 a second, so the move could not end in 20 s."
-    hindered="The planner reckoned with the link's stated speed, so it predicted a short move and did not refuse the deadline."
-    change="The network's owner looks for such limits on all hosts; the VM's owner measures db1 by \`skein tune\`. Both before the next maintenance."
+    cause="A limit of 16 Mbit/s had been left on the migration link of hv1. db1 had 70 MiB in use and dirtied 10 MiB/s, so the migration could not finish in 20 s."
+    hindered="The planner used the link's nominal speed, so it predicted a short migration and accepted the deadline."
+    change="Before the next maintenance, the network's owner checks all hosts for such limits, and the VM's owner measures db1 with \`skein tune\`."
 }
 
 drill_host-dies() {
     local died
-    step "hv2 loses its power while it receives db1"
+    step "hv2 loses power while it is receiving db1"
     drill_guest --memory 96 --dirty 1 --wset 80
     moves sees --bandwidth 4
-    awaits "db1 to be on its way" says 'any(.progress[]; .transferred_mib > 0)' plan show "$plan"
+    awaits "the migration of db1 to start" says 'any(.progress[]; .transferred_mib > 0)' plan show "$plan"
     self kill hv2 power --silent
     died=$(clock)
     echo "$died hv2 is off"
-    step "What is seen"
-    awaits "hv2 to be missed" says '.hosts[] | select(.name == "hv2") | .state == "offline"' hosts
-    found="hv2 lost its power at $died; \`skein hosts\` showed it as offline at $(clock)."
-    awaits "the move to be given up" says '.moves[0].state | test("^(FAILED|NEEDS_OPERATOR)$")' report "$plan"
+    step "Symptoms"
+    awaits "hv2 to be reported offline" says '.hosts[] | select(.name == "hv2") | .state == "offline"' hosts
+    found="hv2 lost power at $died; \`skein hosts\` showed it as offline at $(clock)."
+    awaits "the migration to fail" says '.moves[0].state | test("^(FAILED|NEEDS_OPERATOR)$")' report "$plan"
     failed=$plan
     sees hv1 skein status
     saw hv2
     sees hv1 skein report "$plan"
-    step "What to do: see that db1 runs on hv1, start no copy of it, and bring hv2 back"
+    step "What to do: check that db1 is running on hv1, do not start a second copy, and power hv2 on"
     does hv1 virsh domstate db1
     saw running
     by_hand "hv2 was switched on"
@@ -115,9 +115,9 @@ drill_host-dies() {
     awaits "the end of plan $plan" plan_ended "$plan"
     moves does
     ends_as SUCCEEDED
-    cause="hv2 lost its power during pre-copy. The guest had not been switched over, so hv1 still had all of it."
-    hindered="A host without power closes no connection: hv1 had to wait until the silence was long enough."
-    change="The hardware's owner finds why hv2 lost its power; until then it is cordoned (\`skein cordon hv2\`)."
+    cause="hv2 lost power during pre-copy. The switchover had not happened, so the VM kept running on hv1."
+    hindered="A host that loses power does not close its connections, so hv1 had to wait for a timeout."
+    change="The hardware's owner finds out why hv2 lost power. Until then, hv2 is cordoned (\`skein cordon hv2\`)."
 }
 
 # QEMU's certificate for incoming migrations: the same key and authority, and a date in the past.
@@ -131,27 +131,27 @@ expire_certificate() {
 }
 
 drill_certificate() {
-    step "The certificate by which QEMU of hv2 receives VMs has expired"
+    step "The certificate that QEMU on hv2 uses for incoming migrations has expired"
     drill_guest --memory 64 --dirty 1 --wset 8
     expire_certificate hv2
     moves sees
-    step "What is seen"
+    step "Symptoms"
     ends_as FAILED
     failed=$plan
     sees hv1 skein status
     sees hv2 skein doctor
     saw CERTIFICATE_OLD
-    found="The operator, at $(clock): the plan ended as FAILED, and \`skein doctor\` on hv2 named the file."
-    step "What to do: issue the host's files again where the authority's folder is, and put QEMU's in place"
+    found="The operator noticed at $(clock): the plan ended as FAILED, and \`skein doctor\` on hv2 named the expired file."
+    step "What to do: reissue the host's certificates from the identity directory, and install QEMU's certificates on hv2"
     does hv3 skein cert issue --directory ../pki --host hv2 --dns hv2 --ip "$(mesh_ip hv2)" --ip "$(migration_ip hv2)" --out ../hv2
     does hv2 cp -r ../hv2/qemu /etc/pki/
     sees hv2 skein doctor
-    ! grep -q CERTIFICATE_OLD "$STATE/seen" || die "the drill went otherwise than it should: the certificate is still old"
+    ! grep -q CERTIFICATE_OLD "$STATE/seen" || die "the drill failed: the certificate is still reported as expired"
     moves does
     ends_as SUCCEEDED
     cause="/etc/pki/qemu/server-cert.pem of hv2 had expired. Its certificates were issued by hand, and nothing renewed them."
-    hindered="The agents' own certificates were valid, so hv2 was listed as up, and its VMs would have run on undisturbed."
-    change="An admin sets up an issuer (\`issuer.from\`), so that agents renew their hosts' certificates, this week."
+    hindered="The agents' own certificates were valid, so hv2 was listed as up. VMs already on hv2 would not have been affected."
+    change="This week, an admin sets up a certificate issuer (\`issuer.from\`), so that the agents renew their hosts' certificates."
 }
 
 # The form of `skein support-bundle`, from standard input, with an answer below each question.
@@ -172,20 +172,20 @@ drill_end() {
     step "Afterwards"
     self guest list
     [ "$(self guest list -o json | jq -r 'map("\(.host) \(.state)") | join(",")')" = "hv2 running" ] ||
-        die "db1 is not on hv2 alone"
-    (($(beat starts) == 1 && $(beat overlaps) == 0)) || die "db1 was started again, or ran twice: $(self guest counter db1)"
+        die "db1 is not running on hv2 only"
+    (($(beat starts) == 1 && $(beat overlaps) == 0)) || die "db1 was restarted, or ran on two hosts: $(self guest counter db1)"
     for host in hv1 hv2; do
         on "$host" skein support-bundle --to ../bundle "$failed" >>"$STATE/log/bundle" 2>&1
         cp "$STATE/hosts/$host/var/log/skein/agent.log" "$to/$host-agent.txt" # there is no journal here
     done
     on hv1 tar -C ../bundle -c . | tar -C "$to" -x --no-overwrite-dir # what hosts write there stays in the lab
     on hv1 cat ../bundle/post-mortem.md | drill_form >"$to/post-mortem.md"
-    echo "The drill went as it should. The form, filled in: $to/post-mortem.md"
+    echo "The drill succeeded. The completed post-mortem is in $to/post-mortem.md"
 }
 
 cmd_drill() {
     local name=${1-} to="" keep="" build=() plan failed found cause hindered change
-    [[ $name != *" "* && " ${DRILLS[*]} " == *" $name "* ]] || usage "drill wants one of: ${DRILLS[*]}"
+    [[ $name != *" "* && " ${DRILLS[*]} " == *" $name "* ]] || usage "drill expects one of: ${DRILLS[*]}"
     shift
     while [ $# -gt 0 ]; do
         case $1 in
@@ -193,19 +193,19 @@ cmd_drill() {
         --to) to=$2 && shift 2 ;;
         --build) build=(--build "$2") && shift 2 ;;
         --keep) keep=1 && shift ;;
-        *) usage "drill does not know '$1'" ;;
+        *) usage "drill: unknown argument '$1'" ;;
         esac
     done
     [ "$LAB" != lab ] || set_lab "drill-$name" # beside the one that people work in
-    ! lab_init >/dev/null || die "lab '$LAB' is up, and a drill makes its own; try: lab --lab $LAB down"
-    command -v certtool >/dev/null || impossible "missing: certtool (deploy/install-packages --profile lab brings it)"
+    ! lab_init >/dev/null || die "lab '$LAB' is already up, but a drill creates its own lab; try: lab --lab $LAB down"
+    command -v certtool >/dev/null || impossible "missing: certtool (deploy/install-packages --profile lab installs it)"
     to=${to:-drill-$name}
     mkdir -p "$to"
-    step "A lab of three hosts: $LAB"
+    step "Creating a lab of three hosts: $LAB"
     [ -n "$keep" ] || trap 'self down' EXIT
     trap 'exit 1' INT TERM
     self up --hosts 3 --agents "${build[@]}"
     "drill_$name"
     drill_end "$to"
-    [ -z "$keep" ] || echo "The lab is still up; end it by: lab --lab $LAB down"
+    [ -z "$keep" ] || echo "The lab is still up. To remove it, run: lab --lab $LAB down"
 }

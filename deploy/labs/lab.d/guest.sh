@@ -110,13 +110,13 @@ guest_serve() {
     # shellcheck disable=SC2016
     in_lab bash -c 'for ((i = 0; i < 250; i++)); do
         { : </dev/tcp/10.77.0.254/$1; } 2>/dev/null && exit; sleep 0.02; done; exit 1' - "$port" ||
-        die "qemu-nbd does not answer; see $STATE/log/nbd"
+        die "qemu-nbd is not responding; see $STATE/log/nbd"
     echo "$port"
 }
 
 guest_add() {
     local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" cmdline own how
-    [[ $name =~ $GUEST_NAME ]] || usage "guest add wants a name of letters, digits, . _ -"
+    [[ $name =~ $GUEST_NAME ]] || usage "guest add expects a name of letters, digits, . _ -"
     shift
     while [ $# -gt 0 ]; do
         case $1 in
@@ -126,24 +126,24 @@ guest_add() {
             continue
             ;;
         --host | --memory | --dirty | --wset | --vcpus | --disk | --address | --tag | --meta) need $# "$1" ;;
-        *) usage "guest add does not know '$1'" ;;
+        *) usage "guest add: unknown argument '$1'" ;;
         esac
         case $1 in
         --host) host=$2 ;;
         --disk) disk=$2 ;;
         --address)
-            [[ $2 =~ ^10\.79\.0\.[0-9]{1,3}$ ]] || usage "--address is one of 10.79.0.0/24, not '$2'"
+            [[ $2 =~ ^10\.79\.0\.[0-9]{1,3}$ ]] || usage "--address must be in 10.79.0.0/24, not '$2'"
             address=$2
             ;;
         --tag)
-            [[ $2 == ?*=* ]] || usage "--tag wants KEY=VALUE, not '$2'"
+            [[ $2 == ?*=* ]] || usage "--tag expects KEY=VALUE, not '$2'"
             metas+=("tag:$2")
             ;;
         --meta)
-            [[ $2 =~ ^[a-z_]+= ]] || usage "--meta wants KEY=VALUE, not '$2'"
+            [[ $2 =~ ^[a-z_]+= ]] || usage "--meta expects KEY=VALUE, not '$2'"
             metas+=("$2")
             ;;
-        *) is_number "$2" || usage "$1 wants a number, not '$2'" ;;&
+        *) is_number "$2" || usage "$1 expects a number, not '$2'" ;;&
         --memory) memory=$2 ;;
         --dirty) dirty=$2 ;;
         --wset) wset=$2 ;;
@@ -151,13 +151,13 @@ guest_add() {
         esac
         shift 2
     done
-    [ -n "$host" ] || usage "guest add wants --host"
-    [ -n "$memory" ] || usage "guest add wants --memory"
-    [[ $disk =~ ^(shared|network|none)$ ]] || usage "--disk is shared, network or none, not '$disk'"
+    [ -n "$host" ] || usage "guest add expects --host"
+    [ -n "$memory" ] || usage "guest add expects --memory"
+    [[ $disk =~ ^(shared|network|none)$ ]] || usage "--disk must be shared, network or none, not '$disk'"
     ((${wset:-0} + GUEST_OWN_MIB <= memory)) || usage "--wset leaves less than $GUEST_OWN_MIB MiB of --memory"
     need_power "$host"
     own=$STATE/guests/$name
-    mkdir "$own" 2>/dev/null || die "there is a guest '$name' already"
+    mkdir "$own" 2>/dev/null || die "guest '$name' already exists"
     case $disk in
     shared) truncate -s 16M "$STATE/shared/$name.raw" ;;
     network)
@@ -174,7 +174,7 @@ guest_add() {
     if ! virsh_in "$host" $how <"$own/xml" >/dev/null || { [ -z "$transient" ] && ! virsh_in "$host" start "$name" >/dev/null; }; then
         [ -n "$transient" ] || virsh_in "$host" undefine "$name" >/dev/null 2>&1 || :
         guest_forget "$name"
-        die "$host does not take guest '$name'"
+        die "$host could not start guest '$name'"
     fi
 }
 
@@ -187,7 +187,7 @@ guest_forget() {
 
 guest_remove() {
     local host
-    [ $# -eq 1 ] || usage "guest remove wants a name"
+    [ $# -eq 1 ] || usage "guest remove expects a name"
     need_guest "$1"
     for host in $(hosts); do
         if host_init "$host" >/dev/null; then
@@ -225,9 +225,9 @@ guest_list() {
 
 guest_counter() {
     local counter starts gap last overlaps now
-    [ $# -ge 1 ] || usage "guest counter wants a name"
+    [ $# -ge 1 ] || usage "guest counter expects a name"
     need_guest "$1"
-    { read -r counter starts gap last overlaps <"$STATE/pulse/$1"; } 2>/dev/null || die "no heartbeat of '$1' yet"
+    { read -r counter starts gap last overlaps <"$STATE/pulse/$1"; } 2>/dev/null || die "guest '$1' has not sent a heartbeat yet"
     read -r now _ </proc/uptime
     now=$((${now/./} * 10))
     ((last > 0)) && now=$((now > last ? now - last : 0)) || now=null
@@ -245,6 +245,6 @@ cmd_guest() {
     [ $# -eq 0 ] || shift
     case $what in
     add | list | counter | remove) "guest_$what" "$@" ;;
-    *) usage "guest wants add, list, counter or remove" ;;
+    *) usage "guest expects add, list, counter or remove" ;;
     esac
 }

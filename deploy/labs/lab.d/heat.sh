@@ -10,17 +10,17 @@ heat_model() {
     shift
     while [ $# -gt 0 ]; do
         need $# "$1"
-        heat_thousandths "$2" >/dev/null || usage "$1 wants a number, not '$2'"
+        heat_thousandths "$2" >/dev/null || usage "$1 expects a number, not '$2'"
         case $1 in
         --inlet) inlet=$2 ;;
         --per-guest) guest=$2 ;;
         --per-core) core=$2 ;;
         --tau) tau=$2 ;;
-        *) usage "heat --model does not know '$1'" ;;
+        *) usage "heat --model: unknown argument '$1'" ;;
         esac
         shift 2
     done
-    [[ $want =~ ^(on|off)$ ]] || usage "heat --model is on or off, not '$want'"
+    [[ $want =~ ^(on|off)$ ]] || usage "heat --model must be on or off, not '$want'"
     need_lab
     stop "$STATE/heat"
     [ "$want" = on ] || return 0
@@ -55,7 +55,7 @@ heat_sensor() {
 
 cmd_heat() {
     local host what sensor sensors=""
-    [ $# -ge 2 ] || usage "heat wants HOST and a temperature, or --model on|off"
+    [ $# -ge 2 ] || usage "heat expects HOST and a temperature, or --model on|off"
     if [ "$1" = --model ]; then
         shift
         heat_model "$@"
@@ -67,7 +67,7 @@ cmd_heat() {
         case $1 in
         --inlet) sensors+=" inlet" ;;
         --cpu) sensors+=" cpu" ;;
-        *) usage "heat does not know '$1'" ;;
+        *) usage "heat: unknown argument '$1'" ;;
         esac
         shift
     done
@@ -76,7 +76,7 @@ cmd_heat() {
     garbage | gone | auto) sensors=${sensors:-cpu inlet} ;;
     +* | x*)
         heat_thousandths "${what:1}" >/dev/null || usage "'$what' is not an offset or a factor"
-        heat_model_runs || die "'$what' needs the model: lab heat --model on"
+        heat_model_runs || die "'$what' requires the thermal model: lab heat --model on"
         ;;
     *) heat_thousandths "$what" >/dev/null || usage "'$what' is not a temperature" ;;
     esac

@@ -94,11 +94,11 @@ END
 host_wait() {
     local host
     for host in "$@"; do
-        host_init "$host" >/dev/null || die "host $host went out: $(tail -n 1 "$STATE/hosts/$host/boot.log")"
+        host_init "$host" >/dev/null || die "host $host exited: $(tail -n 1 "$STATE/hosts/$host/boot.log")"
         # shellcheck disable=SC2016 # for the shell inside
         in_host "$host" bash -c 'for ((i = 0; i < 750; i++)); do
             { : </dev/tcp/$1/16514; } 2>/dev/null && exit; sleep 0.02; done; exit 1' - "$(mesh_ip "$host")" ||
-            die "libvirtd of $host does not answer; see: lab logs $host libvirtd"
+            die "libvirtd of $host is not responding; see: lab logs $host libvirtd"
     done
 }
 
@@ -111,7 +111,7 @@ host_process() {
 
 libvirtd_start() {
     need_power "$1"
-    ! host_process "$1" libvirtd >/dev/null || die "libvirtd of $1 runs already"
+    ! host_process "$1" libvirtd >/dev/null || die "libvirtd of $1 is already running"
     in_host "$1" sh -c 'setsid libvirtd -l -p /run/libvirtd.pid </dev/null >>/var/log/libvirt/libvirtd.out 2>&1 9>&- &'
     host_wait "$1"
 }
@@ -120,7 +120,7 @@ libvirtd_start() {
 process_kill() {
     local pid
     need_power "$1"
-    pid=$(host_process "$1" "$2") || die "$2 of $1 does not run"
+    pid=$(host_process "$1" "$2") || die "$2 is not running on $1"
     # shellcheck disable=SC2016
     in_host "$1" sh -c 'kill -9 "$1"; while [ -d "/proc/$1" ]; do sleep 0.02; done' - "$pid"
 }
@@ -130,13 +130,13 @@ power_off() {
     need_power "$1"
     init=$(host_init "$1")
     kill -9 "$init"
-    wait_gone "$init" || die "host $1 does not end"
+    wait_gone "$init" || die "host $1 did not stop"
     rm -f "$STATE/hosts/$1"/{init,inner,pidns,asleep}
 }
 
 power_on() {
     need_host "$1"
-    ! host_init "$1" >/dev/null || die "host $1 is on already"
+    ! host_init "$1" >/dev/null || die "host $1 is already on"
     in_lab_net ip link del "mesh-$1" 2>/dev/null || : # a power cut is faster than the end of a network
     in_lab_net ip link del "mig-$1" 2>/dev/null || :
     in_lab_net ip link del "lan-$1" 2>/dev/null || :
@@ -152,7 +152,7 @@ is_asleep() {
 # What agents do by power.command.
 cmd_power() {
     local i wanted=false
-    [[ "${*:2}" =~ ^(standby|wake)$ ]] || usage "power wants HOST, and standby or wake"
+    [[ "${*:2}" =~ ^(standby|wake)$ ]] || usage "power expects HOST, and standby or wake"
     need_power "$1"
     [ "$2" = wake ] || wanted=true
     echo "$2 $1" >"$STATE/power/orders"
@@ -160,13 +160,13 @@ cmd_power() {
         [ "$(yes_no is_asleep "$1")" != "$wanted" ] || return 0
         sleep 0.02
     done
-    die "host $1 does not obey; see $STATE/log/power"
+    die "host $1 did not change its power state; see $STATE/log/power"
 }
 
 cmd_kill() {
-    (($# == 2 || $# == 3)) || usage "kill wants HOST and agent, libvirtd or power"
-    [[ $2 =~ ^(agent|libvirtd|power)$ ]] || usage "kill knows agent, libvirtd and power, not '$2'"
-    [ "${3---silent}" = --silent ] || usage "kill does not know '$3'"
+    (($# == 2 || $# == 3)) || usage "kill expects HOST and agent, libvirtd or power"
+    [[ $2 =~ ^(agent|libvirtd|power)$ ]] || usage "kill expects agent, libvirtd or power, not '$2'"
+    [ "${3---silent}" = --silent ] || usage "kill: unknown argument '$3'"
     need_power "$1"
     [ $# -eq 2 ] || link_set "$1" down mesh migration
     if [ "$2" = power ]; then
@@ -177,19 +177,19 @@ cmd_kill() {
 }
 
 cmd_start() {
-    [ $# -eq 2 ] || usage "start wants HOST and agent, libvirtd or power"
+    [ $# -eq 2 ] || usage "start expects HOST and agent, libvirtd or power"
     need_host "$1"
     case $2 in
     agent) agent_start "$1" ;;
     libvirtd) libvirtd_start "$1" ;;
     power) power_on "$1" ;;
-    *) usage "start knows agent, libvirtd and power, not '$2'" ;;
+    *) usage "start expects agent, libvirtd or power, not '$2'" ;;
     esac
 }
 
 cmd_exec() {
     local init
-    [ $# -ge 2 ] || usage "exec wants HOST and a command"
+    [ $# -ge 2 ] || usage "exec expects HOST and a command"
     need_power "$1"
     init=$(host_init "$1")
     shift
@@ -197,12 +197,12 @@ cmd_exec() {
 }
 
 cmd_logs() {
-    [ $# -ge 1 ] || usage "logs wants HOST"
+    [ $# -ge 1 ] || usage "logs expects HOST"
     need_host "$1"
     case ${2:-agent} in
     agent) cat "$STATE/hosts/$1/var/log/skein/agent.log" ;;
     libvirtd) cat "$STATE/hosts/$1"/var/log/libvirt/libvirtd.{out,log} ;;
-    *) usage "logs knows agent and libvirtd, not '$2'" ;;
+    *) usage "logs expects agent or libvirtd, not '$2'" ;;
     esac
 }
 
@@ -272,18 +272,18 @@ link_unlimit() {
 
 cmd_link() {
     local host what nets=(mesh migration)
-    [ $# -ge 2 ] || usage "link wants HOST and down, up or a rate"
+    [ $# -ge 2 ] || usage "link expects HOST and down, up or a rate"
     host=$1 what=$2
     shift 2
     while [ $# -gt 0 ]; do
         case $1 in
         --net)
             need $# --net
-            [ "$2" = mesh ] || [ "$2" = migration ] || usage "--net is mesh or migration, not '$2'"
+            [ "$2" = mesh ] || [ "$2" = migration ] || usage "--net must be mesh or migration, not '$2'"
             nets=("$2")
             shift 2
             ;;
-        *) usage "link does not know '$1'" ;;
+        *) usage "link: unknown argument '$1'" ;;
         esac
     done
     case $what in
@@ -295,7 +295,7 @@ cmd_link() {
         link_set "$host" up "${nets[@]}"
         ;;
     *)
-        bits "$what" >/dev/null || usage "link wants down, up, deaf, mute or a rate such as 40mbit, not '$what'"
+        bits "$what" >/dev/null || usage "link expects down, up, deaf, mute or a rate such as 40mbit, not '$what'"
         need_power "$host"
         link_rate "$host" "$what" "${nets[@]}"
         ;;

@@ -9,7 +9,7 @@ skein() {
 # People first: a host is given the roster of its day.
 lab_pki_roots() {
     local person
-    [ -x "$(build_folder)/bin/skein" ] || die "there is no $(build_folder)/bin/skein: build it, or name another folder with --build"
+    [ -x "$(build_folder)/bin/skein" ] || die "$(build_folder)/bin/skein does not exist: build it, or choose another directory with --build"
     skein init --cluster "$LAB" --directory "$STATE/pki"
     mkdir "$STATE/people"
     cp "$STATE"/pki/people/admin.{pem,key} "$STATE/people/"

@@ -7,8 +7,8 @@ check_machine() {
     for tool in bindfs column gcc hostname ip jq libvirtd nsenter qemu-nbd qemu-system-x86_64 tc unshare uuidgen virsh virt-pki-query-dn; do
         command -v "$tool" >/dev/null || missing+=" $tool"
     done
-    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile lab brings them)"
-    [ -c /dev/fuse ] || impossible "there is no /dev/fuse"
+    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile lab installs them)"
+    [ -c /dev/fuse ] || impossible "/dev/fuse does not exist"
     # shellcheck disable=SC2016
     why=$(unshare --mount --uts --ipc --net --pid --fork --mount-proc bash -c '
         try() { "$@" >/dev/null 2>&1 || { echo "$why"; exit; }; }
@@ -50,7 +50,7 @@ start_lab() {
         sleep 0.02
     done
     if [ ! -e "$STATE/ready" ] || ! init=$(only_child "$top"); then
-        die "the lab does not come up: $(tail -n 1 "$STATE/log/lab")"
+        die "the lab did not start: $(tail -n 1 "$STATE/log/lab")"
     fi
     record "$STATE/init" "$init"
 }
@@ -65,7 +65,7 @@ cmd_up() {
             continue
             ;;
         --hosts | --build | --agent-config | --agent-disk) need $# "$1" ;;
-        *) usage "up does not know '$1'" ;;
+        *) usage "up: unknown argument '$1'" ;;
         esac
         case $1 in
         --hosts) count=$2 ;;
@@ -75,14 +75,14 @@ cmd_up() {
         esac
         shift 2
     done
-    [ -z "$disk" ] || is_number "$disk" || usage "--agent-disk wants a number of MiB"
+    [ -z "$disk" ] || is_number "$disk" || usage "--agent-disk expects a number of MiB"
     if ! is_number "$count" || ((count < 1 || count > MAX_HOSTS)); then
-        usage "up wants --hosts 1 to $MAX_HOSTS"
+        usage "up expects --hosts 1 to $MAX_HOSTS"
     fi
     [ -z "$extra" ] || [ -r "$extra" ] || die "cannot read $extra"
     check_machine
     take_lock "$LAB_ROOT"
-    ! lab_init >/dev/null || die "lab '$LAB' is up already, with $(host_count) hosts"
+    ! lab_init >/dev/null || die "lab '$LAB' is already up, with $(host_count) hosts"
     end_lab # what a lab that was cut short has left
     mkdir -m 700 "$STATE"
     trap up_failed EXIT
@@ -125,14 +125,14 @@ end_lab() {
         below=$(cat "/proc/$pid/task/$pid/children" 2>/dev/null) || : # they end with it
         kill -9 "$pid"
         for pid in $pid $below; do
-            wait_gone "$pid" || die "process $pid of the lab does not end"
+            wait_gone "$pid" || die "process $pid of the lab did not stop"
         done
     done
     rm -rf --one-file-system "$STATE"
 }
 
 cmd_down() {
-    [ $# -eq 0 ] || usage "down takes nothing"
+    [ $# -eq 0 ] || usage "down takes no arguments"
     [ -d "$STATE" ] || return 0
     take_lock "$LAB_ROOT"
     end_lab

@@ -9,9 +9,9 @@ check_computer() {
     for tool in apt-get bindfs debootstrap gcc ip nsenter unshare; do
         command -v "$tool" >/dev/null || missing+=" $tool"
     done
-    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile lab brings them)"
-    [ -c /dev/fuse ] || impossible "there is no /dev/fuse"
-    group_root >/dev/null || impossible "control groups of version 2 are not mounted"
+    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile lab installs them)"
+    [ -c /dev/fuse ] || impossible "/dev/fuse does not exist"
+    group_root >/dev/null || impossible "cgroup v2 is not mounted"
 }
 
 root_of() { # SUITE
@@ -42,10 +42,10 @@ root_prepare() {
     (
         flock 8
         [ ! -e "$root.ready" ] || exit 0
-        root_make "$1" "$root" || die "the root was not made"
+        root_make "$1" "$root" || die "cannot create the root file system"
         if ! root_fill "$root" >"$root.log" 2>&1; then
             tail -n 5 "$root.log" >&2
-            die "the root was not made; see $root.log"
+            die "cannot create the root file system; see $root.log"
         fi
         touch "$root.ready"
     ) 8>"$root.lock"

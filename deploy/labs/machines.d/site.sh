@@ -62,7 +62,7 @@ site_up() {
         sleep 0.02
     done
     if [ ! -e "$STATE/ready" ] || ! i=$(only_child "$top"); then
-        die "the site does not come up: $(tail -n 1 "$STATE/site.log")"
+        die "the site did not start: $(tail -n 1 "$STATE/site.log")"
     fi
     record "$STATE/init" "$i"
 }
@@ -131,14 +131,14 @@ machine_start() {
 machine_wait() {
     local i own=$STATE/hosts/$1
     for ((i = 0; i < 600; i++)); do
-        [ ! -e "$own/socket" ] || recorded "$own/socket" >/dev/null || die "$1 does not start: $(tail -n 1 "$own/log")"
+        [ ! -e "$own/socket" ] || recorded "$own/socket" >/dev/null || die "$1 did not start: $(tail -n 1 "$own/log")"
         case $( (enter -n "$1" systemctl is-system-running) 2>/dev/null) in
         running) return 0 ;;
         degraded) break ;;
         esac
         sleep 0.1
     done
-    echo "machines: not all is well on $1: $(enter -n "$1" systemctl --failed --no-legend 2>&1 | sed -n 1,3p)" >&2
+    echo "machines: some systemd units failed on $1: $(enter -n "$1" systemctl --failed --no-legend 2>&1 | sed -n 1,3p)" >&2
 }
 
 # enter -n|"" NAME CMD...: "" keeps this computer's network.

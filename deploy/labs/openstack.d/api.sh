@@ -19,7 +19,7 @@ log_in() {
 # call_with TOKEN SERVICE METHOD PATH [JSON]: sets `answer` and `code`.
 call_with() {
     answer=$(http -H @<(echo "X-Auth-Token: $1") -H 'OpenStack-API-Version: compute 2.87, placement 1.36' -X "$3" \
-        ${5:+--data-raw "$5"} --write-out '%{http_code}' "$(url "$2")$4") || die "$2 does not answer"
+        ${5:+--data-raw "$5"} --write-out '%{http_code}' "$(url "$2")$4") || die "$2 is not responding"
     code=${answer: -3}
     answer=${answer%???}
 }
@@ -29,7 +29,7 @@ call() {
     local answer code=401
     [ ! -s "$STATE/token" ] || call_with "$(<"$STATE/token")" "$@"
     if [ "$code" = 401 ]; then
-        log_in admin >"$STATE/token.$BASHPID" || die "Keystone gives no token"
+        log_in admin >"$STATE/token.$BASHPID" || die "Keystone returned no token"
         mv "$STATE/token.$BASHPID" "$STATE/token"
         call_with "$(<"$STATE/token")" "$@"
     fi
@@ -40,11 +40,11 @@ call() {
 cmd_api() {
     local to=compute
     if [ "${1-}" = --to ]; then
-        [[ ${2-} =~ ^(compute|placement|identity)$ ]] || usage "--to is compute, placement or identity"
+        [[ ${2-} =~ ^(compute|placement|identity)$ ]] || usage "--to must be compute, placement or identity"
         to=$2
         shift 2
     fi
-    (($# == 2 || $# == 3)) && [[ $1 =~ ^(GET|POST|PUT|PATCH|DELETE)$ && $2 == /* ]] || usage "api wants METHOD /PATH [JSON]"
+    (($# == 2 || $# == 3)) && [[ $1 =~ ^(GET|POST|PUT|PATCH|DELETE)$ && $2 == /* ]] || usage "api expects METHOD /PATH [JSON]"
     call "$to" "$@"
 }
 
@@ -56,7 +56,7 @@ credential_make() {
     role=$(call identity GET '/roles?name=admin' | jq -r '.roles[0].id')
     call identity PUT "/projects/$project/users/$user/roles/$role"
     call_with "$(log_in skein)" identity POST "/users/$user/application_credentials" '{"application_credential": {"name": "skein"}}'
-    [ "$code" = 201 ] || die "Keystone makes no application credential: $code $answer"
+    [ "$code" = 201 ] || die "Keystone did not create the application credential: $code $answer"
     read -r id secret < <(jq -r '.application_credential | "\(.id) \(.secret)"' <<<"$answer")
     echo "$user" >"$STATE/user"
     cat >"$STATE/clouds.yaml" <<END
@@ -83,7 +83,7 @@ END
 }
 
 need_token_life() {
-    is_number "$1" && (($1 >= 5)) || usage "a token's life is 5 seconds or more, not '$1'"
+    is_number "$1" && (($1 >= 5)) || usage "a token's lifetime must be at least 5 seconds, not '$1'"
 }
 
 cmd_tokens() {
@@ -98,6 +98,6 @@ cmd_tokens() {
         service_stop keystone
         service_start keystone
         ;;
-    *) usage "tokens wants revoke, or life SECONDS" ;;
+    *) usage "tokens expects revoke, or life SECONDS" ;;
     esac
 }

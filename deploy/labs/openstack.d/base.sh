@@ -15,7 +15,7 @@ PATIENCE_S=240 # for a start, on a machine that is busy
 declare -A PORT=([identity]=5000 [compute]=8774 [placement]=8778 [standins]=9292 [queue]=5672)
 
 set_name() {
-    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a cloud's name is of a-z, 0-9, '_', '.' and '-', not '$1'"
+    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a cloud name may contain only a-z, 0-9, '_', '.' and '-', not '$1'"
     NAME=$1
     STATE=$ROOT/$NAME
 }
@@ -64,5 +64,5 @@ sql() {
 # json_wanted [-o json]
 json_wanted() {
     [ $# -gt 0 ] || return 1
-    [ "$*" = "-o json" ] || usage "only -o json is known here, not '$*'"
+    [ "$*" = "-o json" ] || usage "the only option is -o json, not '$*'"
 }

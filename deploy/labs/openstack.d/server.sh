@@ -39,24 +39,24 @@ server_wait() {
 
 server_add() {
     local name=${1-} host="" memory=2048 vcpus=1 group="" line="" flavor image id
-    [[ $name =~ ^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$ ]] || usage "server add wants a name of letters, digits, . _ -"
+    [[ $name =~ ^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$ ]] || usage "server add expects a name of letters, digits, . _ -"
     ! on_lab || memory=64
     shift
     while [ $# -gt 0 ]; do
-        [[ $1 =~ ^--(host|group|memory|vcpus|dirty|wset)$ ]] || usage "server add does not know '$1'"
+        [[ $1 =~ ^--(host|group|memory|vcpus|dirty|wset)$ ]] || usage "server add: unknown argument '$1'"
         need $# "$1"
         case $1 in
         --host) host=$2 ;;
         --group) group=$2 ;;
-        *) is_number "$2" || usage "$1 wants a number, not '$2'" ;;&
+        *) is_number "$2" || usage "$1 expects a number, not '$2'" ;;&
         --memory) memory=$2 ;;
         --vcpus) vcpus=$2 ;;
         --dirty | --wset) line+=" ${1#--}=$2" ;;
         esac
         shift 2
     done
-    is_host "$host" || usage "server add wants --host and one of: $(hosts | xargs)"
-    [ -z "$line" ] || on_lab || usage "--dirty and --wset are for the servers of a lab"
+    is_host "$host" || usage "server add expects --host and one of: $(hosts | xargs)"
+    [ -z "$line" ] || on_lab || usage "--dirty and --wset work only in a cloud that was started with --lab"
     flavor=$(call compute POST /flavors "{\"flavor\": {\"name\": \"$name-$$\", \"ram\": $memory, \"vcpus\": $vcpus, \"disk\": 1}}" | jq -r .flavor.id)
     image=$(image_for "name=$name$line")
     id=$(call compute POST /servers "$(jq -n --arg name "$name" --arg host "$host" --arg flavor "$flavor" --arg image "$image" --arg group "$group" '
@@ -78,14 +78,14 @@ server_list() {
 }
 
 cmd_server() {
-    [[ ${1-} =~ ^(add|list)$ ]] || usage "server wants add or list"
+    [[ ${1-} =~ ^(add|list)$ ]] || usage "server expects add or list"
     "server_$1" "${@:2}"
 }
 
 # Servers have the names that Nova gives to domains, and use half of their processors.
 cmd_snapshot() {
     local servers
-    [ $# -eq 0 ] || usage "snapshot takes nothing"
+    [ $# -eq 0 ] || usage "snapshot takes no arguments"
     servers=$(servers_json)
     call compute GET /os-hypervisors/detail | jq --argjson servers "$servers" '{schema: "skein.snapshot/1", taken_at: (now | todate),
         hosts: [.hypervisors[] | {name: .service.host, state: "up", cpu: {cores: .vcpus}, memory: {total_mib: .memory_mb}}] | sort_by(.name),
@@ -94,7 +94,7 @@ cmd_snapshot() {
 }
 
 cmd_attach() {
-    [ $# -eq 1 ] && [ -S "$1" ] || usage "attach wants the socket of a skein-sim"
-    ! on_lab || die "the hypervisors of cloud '$NAME' are real"
+    [ $# -eq 1 ] && [ -S "$1" ] || usage "attach expects the socket of a skein-sim"
+    ! on_lab || die "cloud '$NAME' uses real hypervisors; attach works only with fake ones"
     ln -sfn "$(readlink -f "$1")" "$STATE/world.sock"
 }

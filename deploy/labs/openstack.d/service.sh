@@ -27,7 +27,7 @@ service_command() {
 
 service_begin() {
     local service=$1 words way
-    ! recorded "$STATE/run/$service" >/dev/null || die "$service runs already"
+    ! recorded "$STATE/run/$service" >/dev/null || die "$service is already running"
     service_command "$service"
     if is_host "$service"; then way_to "$service"; else way_to; fi
     rm -f "$STATE/ready/$service"
@@ -91,13 +91,13 @@ service_stop() {
         kill -9 "$pid" 2>/dev/null || : # ended just now
     done
     for pid in $all; do
-        wait_gone "$pid" || die "process $pid does not end"
+        wait_gone "$pid" || die "process $pid did not stop"
     done
 }
 
 need_services() {
     local service
-    [ $# -gt 0 ] || usage "which service?"
+    [ $# -gt 0 ] || usage "a service is required"
     for service in "$@"; do
         [[ $service =~ ^(api|keystone|placement|conductor|scheduler)$ ]] || is_host "$service" ||
             usage "'$service' is not api, keystone, placement, conductor, scheduler or a host"
@@ -115,6 +115,6 @@ cmd_stop() {
 }
 
 cmd_log() {
-    [ $# -eq 1 ] && [[ $1 != */* ]] && [ -f "$STATE/log/$1" ] || usage "log wants one of: $(cd "$STATE/log" && echo *)"
+    [ $# -eq 1 ] && [[ $1 != */* ]] && [ -f "$STATE/log/$1" ] || usage "log expects one of: $(cd "$STATE/log" && echo *)"
     cat "$STATE/log/$1"
 }

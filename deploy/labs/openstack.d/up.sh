@@ -6,7 +6,7 @@ MAX_HOSTS=20
 # In a folder that others can write to, another's link or folder of that name must not be taken for ours.
 lock_cloud() {
     mkdir -p "$ROOT"
-    [ -O "$ROOT" ] && [ ! -L "$ROOT" ] || die "$ROOT is not yours: name another folder with SKEIN_OPENSTACK_ROOT"
+    [ -O "$ROOT" ] && [ ! -L "$ROOT" ] || die "$ROOT is owned by another user: choose another directory with SKEIN_OPENSTACK_ROOT"
     take_lock "$STATE"
     chmod 700 "$STATE"
 }
@@ -15,7 +15,7 @@ lock_cloud() {
 choose_address() {
     local n file
     exec 8<"$CACHE"
-    flock -w 900 8 || die "another cloud holds $CACHE"
+    flock -w 900 8 || die "another cloud has locked $CACHE"
     for ((n = 1; n < 255; n++)); do
         file=$CACHE/addresses/$n
         ! recorded "$file" >/dev/null || continue
@@ -31,7 +31,7 @@ choose_address() {
 # Migrates the databases, once on a machine.
 seed_make() {
     local nova=(nova-manage --config-file /mnt/etc/nova.conf) keystone=(keystone-manage --config-file /mnt/etc/keystone.conf)
-    echo "openstack: the databases are made in $CACHE/seed (once)" >&2
+    echo "openstack: creating the databases in $CACHE/seed (first run only)" >&2
     mkdir "$STATE/database"
     mkdir -m 700 "$STATE/keys"
     tr -d '\n-' </proc/sys/kernel/random/uuid >"$STATE/password"
@@ -48,7 +48,7 @@ seed_make() {
             inside "${nova[@]}" cell_v2 map_cell0 --database_connection "$(database_url nova_cell0)" &&
             inside "${nova[@]}" cell_v2 create_cell --name cell1 --transport-url '{scheme}://{username}:{password}@{hostname}:{port}/' &&
             inside "${nova[@]}" db sync
-    } >"$STATE/log/seed" 2>&1 || die "the databases were not made:"$'\n'"$(tail -n 15 "$STATE/log/seed")"
+    } >"$STATE/log/seed" 2>&1 || die "cannot create the databases:"$'\n'"$(tail -n 15 "$STATE/log/seed")"
     sql SHUTDOWN
     while recorded "$STATE/run/database" >/dev/null; do sleep 0.1; done
     rm -rf "$CACHE/seed.new"
@@ -59,7 +59,7 @@ seed_make() {
 
 seed_copy() {
     exec 8<"$CACHE"
-    flock -w 900 8 || die "another cloud holds $CACHE"
+    flock -w 900 8 || die "another cloud has locked $CACHE"
     [ -d "$CACHE/seed" ] || seed_make
     exec 8<&-
     cp -a "$CACHE/seed/." "$STATE/"
@@ -107,7 +107,7 @@ start_services() {
 cmd_up() {
     local count="" lab="" life=3600
     while [ $# -gt 0 ]; do
-        [[ $1 =~ ^--(hosts|lab|token-life)$ ]] || usage "up does not know '$1'"
+        [[ $1 =~ ^--(hosts|lab|token-life)$ ]] || usage "up: unknown argument '$1'"
         need $# "$1"
         case $1 in
         --hosts) count=$2 ;;
@@ -117,13 +117,13 @@ cmd_up() {
         shift 2
     done
     if [ -n "$lab" ]; then
-        [ -z "$count" ] || usage "a lab has its own number of hosts"
+        [ -z "$count" ] || usage "--hosts cannot be combined with --lab"
     elif ! is_number "$count" || ((count < 1 || count > MAX_HOSTS)); then
-        usage "up wants --hosts 1 to $MAX_HOSTS, or --lab NAME"
+        usage "up expects --hosts 1 to $MAX_HOSTS, or --lab NAME"
     fi
-    [ -e "$CACHE/unpacked" ] || impossible "OpenStack is missing (deploy/install-packages --profile openstack brings it)"
+    [ -e "$CACHE/unpacked" ] || impossible "OpenStack is missing (deploy/install-packages --profile openstack installs it)"
     lock_cloud
-    ! recorded "$STATE/run/database" >/dev/null || die "cloud '$NAME' is up already"
+    ! recorded "$STATE/run/database" >/dev/null || die "cloud '$NAME' is already up"
     clear_cloud # what one that was cut short has left
     trap up_failed EXIT
     trap 'exit 130' INT TERM HUP
@@ -166,7 +166,7 @@ end_cloud() {
 }
 
 cmd_down() {
-    [ $# -eq 0 ] || usage "down takes nothing"
+    [ $# -eq 0 ] || usage "down takes no arguments"
     [ -d "$STATE" ] || return 0
     lock_cloud
     end_cloud

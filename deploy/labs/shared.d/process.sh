@@ -18,7 +18,7 @@ impossible() {
 
 # need COUNT OPTION: of COUNT arguments left, the option that is the first has a value.
 need() {
-    [ "$1" -gt 1 ] || usage "$2 wants a value"
+    [ "$1" -gt 1 ] || usage "$2 expects a value"
 }
 
 is_number() {
@@ -83,7 +83,7 @@ stop() {
     local pid
     if pid=$(recorded "$1"); then
         kill -9 "$pid"
-        wait_gone "$pid" || die "process $pid does not end"
+        wait_gone "$pid" || die "process $pid did not stop"
     fi
     rm -f "$1"
 }
@@ -94,7 +94,7 @@ take_lock() {
     while :; do
         mkdir -p "$1"
         exec 9<"$1"
-        flock -w 120 9 || die "another command holds $1"
+        flock -w 120 9 || die "another command has locked $1"
         [ /proc/self/fd/9 -ef "$1" ] && return
     done
 }

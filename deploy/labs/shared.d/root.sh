@@ -27,9 +27,9 @@ root_make() {
     [ ! -e "$folder.done" ] || return 0
     [ -n "$(root_sources "$release")" ] || apt-get update >/dev/null # apt has no lists yet
     mirror=$(root_sources "$release" | awk -v release="$release" '$2 == release && mirror == "" { mirror = $1 } END { print mirror }')
-    [ -n "$mirror" ] || { echo "apt has no Debian among its sources" >&2 && return 1; }
-    command -v debootstrap >/dev/null || { echo "debootstrap is missing: deploy/install-packages brings it" >&2 && return 1; }
-    echo "a root with Debian $release is made in $folder (once)"
+    [ -n "$mirror" ] || { echo "apt's sources contain no Debian repository" >&2 && return 1; }
+    command -v debootstrap >/dev/null || { echo "debootstrap is missing: deploy/install-packages installs it" >&2 && return 1; }
+    echo "creating a Debian $release root file system in $folder (first run only)"
     rm -rf --one-file-system "$folder"
     mkdir -p "$folder"
     debootstrap --variant=minbase --include=ca-certificates "$release" "$folder" "$mirror" >"$folder.log" || { tail -3 "$folder.log" >&2 && return 1; }

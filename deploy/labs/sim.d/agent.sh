@@ -73,7 +73,7 @@ make_keys() {
 
 agent_begin() {
     local own=$STATE/hosts/$1
-    ! recorded "$own/agent" >/dev/null || die "the agent of $1 runs already"
+    ! recorded "$own/agent" >/dev/null || die "the agent of $1 is already running"
     rm -f "$own/agent.sock" "$own/agent" # of one that was killed
     start_in_background "$own/agent" "$own/agent.log" "$(programs "$1")/skein-agent" -c "$own/agent.conf"
 }
@@ -103,7 +103,7 @@ agents_end() {
         told+=("$pid")
     done
     for pid in "${told[@]}"; do
-        wait_gone "$pid" || die "process $pid does not end"
+        wait_gone "$pid" || die "process $pid did not stop"
     done
 }
 
@@ -123,7 +123,7 @@ cmd_sleep() {
 cmd_power() {
     local host=${1-} what=${2-} pid
     [[ "${*:2}" =~ ^(on|off|off\ --silent|standby|wake)$ ]] ||
-        usage "power wants a host, and: on, off, off --silent, standby or wake"
+        usage "power expects a host, and: on, off, off --silent, standby or wake"
     need_host "$host"
     if [[ $what =~ ^(standby|wake)$ ]]; then
         cmd_sleep "$host" "$what"
@@ -143,13 +143,13 @@ cmd_power() {
 
 cmd_agent() {
     local what=${1-} some=() host build=""
-    [[ $what =~ ^(start|stop|kill)$ ]] || usage "agent wants start, stop or kill"
+    [[ $what =~ ^(start|stop|kill)$ ]] || usage "agent expects start, stop or kill"
     shift
     if [ "${1-}" = --build ]; then
         [ "$what" = start ] || usage "--build is for agent start"
         need $# --build
         build=$(readlink -m "$2/bin")
-        [ -x "$build/skein-agent" ] || die "there is no $build/skein-agent"
+        [ -x "$build/skein-agent" ] || die "$build/skein-agent does not exist"
         shift 2
     fi
     some=("$@")

@@ -21,7 +21,7 @@ default_root() {
 }
 
 set_name() {
-    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a cluster's name is of a-z, 0-9, '_', '.' and '-', not '$1'"
+    [[ $1 =~ ^[a-z0-9][a-z0-9_.-]{0,40}$ ]] || usage "a cluster name may contain only a-z, 0-9, '_', '.' and '-', not '$1'"
     NAME=$1
     ROOT=$(readlink -m "${SKEIN_SIM_ROOT:-$(default_root)}")
     STATE=$ROOT/$NAME
@@ -30,7 +30,7 @@ set_name() {
 # In a folder that others can write to, another's link or folder of that name must not be taken for ours.
 make_root() {
     mkdir -p "$ROOT"
-    [ -O "$ROOT" ] && [ ! -L "$ROOT" ] || die "$ROOT is not yours: name another folder with SKEIN_SIM_ROOT"
+    [ -O "$ROOT" ] && [ ! -L "$ROOT" ] || die "$ROOT is owned by another user: choose another directory with SKEIN_SIM_ROOT"
     chmod go-rwx "$ROOT"
 }
 
@@ -54,7 +54,7 @@ hosts() {
 need_host() {
     need_up
     [[ $1 =~ ^[A-Za-z0-9][A-Za-z0-9_.-]*$ ]] && [ -d "$STATE/hosts/$1" ] ||
-        die "cluster '$NAME' has no host '$1': they are called like $(hosts | sed -n 1p)"
+        die "cluster '$NAME' has no host '$1'; host names look like $(hosts | sed -n 1p)"
 }
 
 # mesh_ip NUMBER: of the host that is the NUMBERth, from 1.
@@ -103,7 +103,7 @@ cmd_ctl() {
 }
 
 cmd_skein() {
-    [ $# -gt 0 ] || usage "skein wants a host and a command"
+    [ $# -gt 0 ] || usage "skein expects a host and a command"
     need_host "$1"
     local host=$1
     shift
@@ -115,7 +115,7 @@ cmd_root() {
 }
 
 cmd_log() {
-    [ $# -eq 1 ] || usage "log wants a host, or: world"
+    [ $# -eq 1 ] || usage "log expects a host name or 'world'"
     if [ "$1" = world ]; then
         need_up
         tail -n 50 "$STATE/log/world"

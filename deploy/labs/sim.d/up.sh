@@ -4,7 +4,7 @@
 # quoted_list A,B: "A", "B"
 quoted_list() {
     local item text=""
-    [[ $1 =~ ^[a-z0-9_]*(,[a-z0-9_]+)*$ ]] || usage "--policies wants names with commas between them, not '$1'"
+    [[ $1 =~ ^[a-z0-9_]*(,[a-z0-9_]+)*$ ]] || usage "--policies expects names separated by commas, not '$1'"
     for item in ${1//,/ }; do
         [ -r "$REPO/policies/$item.lua" ] || die "there is no policy '$item' in $REPO/policies"
         text+="${text:+, }\"$item\""
@@ -17,9 +17,9 @@ check_programs() {
     for tool in awk column flock jq setsid; do
         command -v "$tool" >/dev/null || missing+=" $tool"
     done
-    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile sim brings them)"
+    [ -z "$missing" ] || impossible "missing:$missing (deploy/install-packages --profile sim installs them)"
     for tool in skein skein-agent skein-sim; do
-        [ -x "$(programs)/$tool" ] || die "there is no $(programs)/$tool: build it, or name another folder with --build"
+        [ -x "$(programs)/$tool" ] || die "$(programs)/$tool does not exist: build it, or choose another directory with --build"
     done
 }
 
@@ -49,12 +49,12 @@ choose_net() {
             return
         fi
     done
-    die "no part of 127.0.0.0/8 is free"
+    die "no subnet of 127.0.0.0/8 is free"
 }
 
 start_world() {
     start_in_background "$STATE/world" "$STATE/log/world" "$(programs)/skein-sim" --socket "$STATE/world.sock" "$@"
-    wait_for_socket "$STATE/world.sock" "$STATE/world" || die "the world did not start: $(tail -n 1 "$STATE/log/world")"
+    wait_for_socket "$STATE/world.sock" "$STATE/world" || die "the simulator did not start: $(tail -n 1 "$STATE/log/world")"
     ask_world status -o json >"$STATE/hosts.json"
     jq -r '.hosts[].name' "$STATE/hosts.json" >"$STATE/names"
 }
@@ -69,10 +69,10 @@ read_up() {
             continue
             ;;
         --hosts | --guests | --seed | --snapshot | --speed | --at | --world | --policies | --evaluate | --voters | --replace-after | --agent-config | --build) need $# "$1" ;;
-        *) usage "up does not know '$1'" ;;
+        *) usage "up: unknown argument '$1'" ;;
         esac
         case $1 in
-        --hosts | --guests | --evaluate | --voters | --replace-after) is_number "$2" || usage "$1 wants a number, not '$2'" ;;&
+        --hosts | --guests | --evaluate | --voters | --replace-after) is_number "$2" || usage "$1 expects a number, not '$2'" ;;&
         --hosts) hosts=$2 && world+=("--hosts=$2") ;;
         --guests) world+=("--vms=$2") ;;
         --seed | --speed | --at | --snapshot) world+=("$1=$2") ;;&
@@ -93,10 +93,10 @@ cmd_up() {
     local world=() hosts="" agents=1 policies="" evaluate=2 extra="" build="" https="" voters="" replace=""
     read_up "$@"
     [ -z "$extra" ] || [ -r "$extra" ] || die "cannot read $extra"
-    [ -z "$build" ] || [ -d "$build/bin" ] || die "there is no folder $build/bin"
+    [ -z "$build" ] || [ -d "$build/bin" ] || die "directory $build/bin does not exist"
     make_root
     take_lock "$ROOT"
-    ! is_up || die "cluster '$NAME' is up already"
+    ! is_up || die "cluster '$NAME' is already up"
     end_cluster # what one that was cut short has left
     mkdir -m 700 "$STATE"
     trap up_failed EXIT
@@ -120,12 +120,12 @@ up_agents() {
     mapfile -t all < <(hosts)
     longest=$STATE/hosts/${all[-1]}/agent.sock
     ((${#longest} <= SOCKET_PATH_MAX)) ||
-        die "$longest is too long for a socket's path: name a shorter folder with SKEIN_SIM_ROOT"
+        die "$longest is too long for a socket's path: choose a shorter directory with SKEIN_SIM_ROOT"
     (cd "$STATE/hosts" && mkdir "${all[@]}")
     make_keys
     # Two that begin at the same moment would choose the same addresses: one waits until the other's first agent listens.
     exec 8</tmp
-    flock -w 120 8 || die "another cluster does not get beyond its first agent"
+    flock -w 120 8 || die "another cluster is stuck starting its first agent"
     choose_net >"$STATE/net"
     cp --remove-destination "$STATE/world" "$(net_record "$(cat "$STATE/net")")"
     agent_configs
@@ -152,7 +152,7 @@ end_cluster() {
         all+=("$pid")
     done
     for pid in "${all[@]}"; do
-        wait_gone "$pid" || die "process $pid does not end"
+        wait_gone "$pid" || die "process $pid did not stop"
     done
     file=$(net_record "$(cat "$STATE/net" 2>/dev/null)")
     ! cmp -s "$STATE/world" "$file" || rm -f "$file"
@@ -160,7 +160,7 @@ end_cluster() {
 }
 
 cmd_down() {
-    [ $# -eq 0 ] || usage "down takes nothing"
+    [ $# -eq 0 ] || usage "down takes no arguments"
     [ -d "$STATE" ] || { rmdir "$ROOT" 2>/dev/null || : && return; }
     make_root
     take_lock "$ROOT"
@@ -180,7 +180,7 @@ cmd_status() {
     case "$*" in
     "-o json") cat <<<"$json" && return ;;
     "") ;;
-    *) usage "only -o json is known here, not '$*'" ;;
+    *) usage "the only option is -o json, not '$*'" ;;
     esac
     jq -r '(["HOST", "POWER", "AGENT", "GUESTS", "CORES", "CPU", "WATT", "TROUBLE"] | @tsv),
         (.hosts[] | [.name, .power, (.agent | if . then "on" else "off" end), .running,

@@ -68,12 +68,12 @@ check "status when nothing is up" prints "is not up" lab status
 check "exec when nothing is up" exits 1 lab exec hv1 true
 check "unknown commands are wrong usage" exits 2 lab frobnicate
 check "a number of hosts is wanted" exits 2 lab up --hosts many
-check "without FUSE it is not possible" prints "no /dev/fuse" exits 3 unshare --mount sh -c \
+check "without FUSE it is not possible" prints "/dev/fuse does not exist" exits 3 unshare --mount sh -c \
     "mount -t tmpfs none /dev && '$REPO/deploy/lab' up --hosts 1 2>&1"
 
 # --- up --------------------------------------------------------------------------------------------------------
 check "three hosts in ten seconds" seconds_at_most 10 lab up --hosts 3
-check "up twice is refused" prints "up already" exits 1 lab up --hosts 3
+check "up twice is refused" prints "already up" exits 1 lab up --hosts 3
 check "all three are on" prints "3" bash -c "'$REPO/deploy/lab' status -o json | jq '[.hosts[] | select(.power and .libvirtd)] | length'"
 check "exec passes the status through" exits 42 lab exec hv2 sh -c "exit 42"
 check "a host has its own name" prints hv2 lab exec hv2 hostname
