@@ -148,7 +148,7 @@ static void evaluated(void *arg, uint64_t token, const struct err *err,
 
 void agent_store_failed(void *arg, const struct err *err)
 {
-    agent_fail(arg, err, "the state directory");
+    agent_fail(arg, err, "cannot write to the state directory");
 }
 
 /* ---- the audit beyond this disk ---- */
@@ -222,7 +222,7 @@ static int journal_each(void *arg, const char *key, const void *value, size_t le
     Skein__JournalRecord *record = NULL;
     struct err err = {0};
     if (codec_journal(value, len, &record, &err) < 0) {
-        log_err(&err, "journal %s", key);
+        log_err(&err, "cannot read journal entry %s", key);
         return -ERR_INVALID;
     }
     ARRAY_RESERVE(journal->items, journal->cap, journal->n + 1);
@@ -235,7 +235,7 @@ static int open_node(struct agent *a, struct err *err)
     struct journal journal = {0};
     uint64_t seed;
     if (getrandom(&seed, sizeof seed, 0) != (ssize_t)sizeof seed)
-        return err_set(err, ERR_IO, "no random numbers: %m");
+        return err_set(err, ERR_IO, "cannot get random numbers: %m");
     int rc = store_journal_load(a->store, journal_each, &journal, err);
     if (rc >= 0)
         rc = node_new(a->node_conf, seed, (const Skein__JournalRecord *const *)journal.items,
@@ -367,11 +367,12 @@ static void on_signal(uv_signal_t *handle, int number)
     }
     if (number == SIGUSR1 || number == SIGUSR2) {
         a->node_conf->shuts_down = number == SIGUSR1;
-        log_info("this host %s", number == SIGUSR1 ? "shuts down" : "does not shut down");
+        log_info("this host %s",
+                 number == SIGUSR1 ? "is shutting down" : "is no longer shutting down");
         agent_step(a, &(struct event){.kind = EVENT_CHANGED});
         return;
     }
-    log_info("told to stop");
+    log_info("received a signal to stop");
     leave(a);
 }
 
@@ -388,7 +389,9 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = trust_open(a->config->tls_directory, clock_wall(), &a->trust, err)) < 0)
         return rc;
     if (strcmp(trust_cluster(a->trust)->name, a->config->cluster) != 0)
-        return err_set(err, ERR_INVALID, "%s is of cluster \"%s\", the configuration says \"%s\"",
+        return err_set(err, ERR_INVALID,
+                       "the certificates in %s belong to cluster \"%s\", but the configuration "
+                       "names cluster \"%s\"",
                        a->config->tls_directory, trust_cluster(a->trust)->name, a->config->cluster);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)

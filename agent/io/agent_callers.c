@@ -119,7 +119,8 @@ static int start_http(struct agent *a, struct err *err)
     };
     int rc = 0;
     if (agent_open_issuer(a, err) < 0) {
-        log_err(err, "no certificates are issued here: the hosts' door stays closed");
+        log_err(err, "cannot start the certificate issuer, so hosts cannot join or renew "
+                     "certificates through this host");
         conf.hosts_listen = "";
     }
     if (conf.listen[0] != '\0')

@@ -93,7 +93,7 @@ int console_admit(struct console *c, const char *cookie, msec wall, char ret_nam
         memcpy(ret_name, s->person, NAME_SIZE);
         return 0;
     }
-    return err_set(err, ERR_UNAUTHENTICATED, "the session is over: sign in again");
+    return err_set(err, ERR_UNAUTHENTICATED, "the session has ended; sign in again");
 }
 
 static json_t *domains(const struct roster *roster)
@@ -133,7 +133,7 @@ static void say_session(struct console *c, struct http *http, uint64_t token, co
 static int judge(struct console *c, const json_t *assertion, msec wall, char ret_name[NAME_SIZE],
                  struct err *err)
 {
-    int rc = err_set(err, ERR_UNAUTHENTICATED, "the page is too old: load it again");
+    int rc = err_set(err, ERR_UNAUTHENTICATED, "the page is out of date; reload the page");
     for (size_t i = 0; i < c->n_challenges; i++) {
         struct challenge *one = &c->challenges[i];
         if (one->until <= wall)
@@ -182,7 +182,7 @@ void console_call(struct console *c, struct http *http, uint64_t token, const ch
     } else if (strcmp(call->path, SESSION) == 0 && strcmp(call->method, "POST") == 0) {
         begin_session(c, http, token, wall, call);
     } else {
-        err_set(&err, ERR_UNSUPPORTED, "%s does not go with %s", call->method, call->path);
+        err_set(&err, ERR_UNSUPPORTED, "method %s is not allowed for %s", call->method, call->path);
         http_json_err(http, token, &err, 405);
     }
 }

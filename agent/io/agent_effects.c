@@ -30,7 +30,7 @@ static void do_dial(void *arg, const struct effect *e)
     if (e->kind == EFFECT_UNDIAL)
         mesh_undial(a->mesh, e->key);
     else if (e->kind == EFFECT_CLOSE)
-        mesh_disconnect(a->mesh, e->key, "not needed any more");
+        mesh_disconnect(a->mesh, e->key, "the connection is no longer needed");
     else if (mesh_dial(a->mesh, e->key, &err) < 0)
         log_err(&err, "mesh");
 }
@@ -75,7 +75,7 @@ static void do_propose(void *arg, struct effect *e)
     struct proposal *p = xcalloc(1, sizeof *p);
     *p = (struct proposal){a, e->token};
     if (a->council == NULL)
-        err_set(&err, ERR_NOT_LEADER, "%s does not vote yet", a->config->host);
+        err_set(&err, ERR_NOT_LEADER, "%s is not a voter yet", a->config->host);
     else if (voter_groups_propose(a->council, e->data, e->len, proposed, p, &err) >= 0)
         return;
     struct refusal *r = xcalloc(1, sizeof *r);

@@ -112,12 +112,13 @@ void agent_host_asks(void *arg, uint64_t token, void *session, const char *netwo
     const char *bytes = (const char *)call->body.data;
     bool join = strcmp(call->path, "/v1/join") == 0;
     if (!join && strcmp(call->path, "/v1/renew") != 0)
-        err_set(&err, ERR_NOT_FOUND, "there is no %s at this door", call->path);
+        err_set(&err, ERR_NOT_FOUND, "%s does not exist on the certificate issuer's port",
+                call->path);
     else if (strcmp(call->method, "POST") != 0)
-        err_set(&err, ERR_UNSUPPORTED, "%s does not go with %s; try POST", call->method,
+        err_set(&err, ERR_UNSUPPORTED, "method %s is not allowed for %s; use POST", call->method,
                 call->path);
     else if (a->stopping)
-        err_set(&err, ERR_UNAVAILABLE, "the agent stops");
+        err_set(&err, ERR_UNAVAILABLE, "the agent is stopping");
     else if (join) {
         issuer_join(a->issuer, agent_now(), token, network, bytes, call->body.len);
         return;

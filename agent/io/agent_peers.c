@@ -52,8 +52,8 @@ static void peer_refused(void *arg, const char *address, const struct err *err)
     a->refused++;
     if (a->refused_at != 0 && now - a->refused_at < REFUSED_EVERY_MS)
         return;
-    log_warn("no link with %s: %s: %s (%u since the last such line)", address, err_name(err->code),
-             err->msg, a->refused);
+    log_warn("no link with %s: %s: %s (%u failures since the last report)", address,
+             err_name(err->code), err->msg, a->refused);
     a->refused_at = now;
     a->refused = 0;
 }
@@ -65,7 +65,8 @@ static void drop_frame(struct agent *a, const char *host, const char *why)
     a->dropped++;
     if (a->dropped_at != 0 && now - a->dropped_at < REFUSED_EVERY_MS)
         return;
-    log_warn("frame of %s dropped: %s (%u since the last such line)", host, why, a->dropped);
+    log_warn("dropped a frame from %s: %s (%u dropped since the last report)", host, why,
+             a->dropped);
     a->dropped_at = now;
     a->dropped = 0;
 }
@@ -87,13 +88,13 @@ static void keep_snapshot(struct agent *a, const char *host, const Skein__Snapsh
     hash_domain(SNAPSHOT_SCHEMA, text, (size_t)len, hash);
     hash_hex(hash, digest);
     if (strcmp(digest, copy->digest) != 0) {
-        drop_frame(a, host, "a snapshot that is not what its digest says");
+        drop_frame(a, host, "the cluster snapshot does not match its digest");
         return;
     }
     struct store_batch *batch = store_batch_new();
     store_snapshot_put(batch, digest, clock_wall(), text, (size_t)len);
     if (store_submit(a->store, batch, NULL, NULL, &err) < 0)
-        log_err(&err, "snapshot of %s is not kept", host);
+        log_err(&err, "cannot store the cluster snapshot from %s", host);
 }
 
 static void raft_received(struct agent *a, const char *host, const ProtobufCBinaryData *bytes)
@@ -123,7 +124,7 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
     if (codec_frame(bytes, len, &frame, &err) < 0)
         drop_frame(a, host, err.msg);
     else if (!may_say(a, host, frame->kind_case))
-        drop_frame(a, host, "it is not what it begins with");
+        drop_frame(a, host, "the frame's type is inconsistent, or only the leader may send it");
     else if (frame->kind_case == SKEIN__FRAME__KIND_RAFT)
         raft_received(a, host, &frame->raft);
     else if (frame->kind_case == SKEIN__FRAME__KIND_SNAPSHOT)

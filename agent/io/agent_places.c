@@ -74,7 +74,7 @@ bool places_call(struct agent_places *p, uint64_t token, const Skein__ApiCall *c
     while (a < p->asked + ASKED_MAX && a->token != 0)
         a++;
     if (a == p->asked + ASKED_MAX) {
-        err_set(&err, ERR_CAPACITY, "too many ask for places at once; ask again in a moment");
+        err_set(&err, ERR_CAPACITY, "too many concurrent placement queries; try again in a moment");
         http_json_err(p->http, token, &err, 503);
         return true;
     }

@@ -74,7 +74,8 @@ bool agent_roll_examined(struct agent *a, const struct hv_result *result)
         if (l->findings.n < HV_FINDINGS_MAX)
             l->findings.items[l->findings.n++] = result->findings->items[i];
     if (result->err.code != ERR_OK) { /* neither is it known to be empty, nor well */
-        err_set(&l->words, ERR_HYPERVISOR, "its hypervisor does not answer: %s", result->err.msg);
+        err_set(&l->words, ERR_HYPERVISOR, "the host's hypervisor is not responding: %s",
+                result->err.msg);
         answer(a, l);
         free(l);
     } else if (background_start(&conf, l, &a->roll.thread, &err) < 0) {

@@ -42,13 +42,14 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
     if (err->code == ERR_OK)
         r->conf.held(r->conf.arg);
     if (err->code != ERR_OK && strcmp(err->msg, r->complaint) != 0)
-        log_warn("revocations are not held by the hypervisor yet: %s", err->msg);
+        log_warn("libvirt and QEMU have not loaded the new revocation list yet: %s", err->msg);
     snprintf(r->complaint, sizeof r->complaint, "%s", err->code != ERR_OK ? err->msg : "");
     if (revoked == NULL)
         return;
     unsigned aborted = jobs_abort_moves(r->conf.jobs, goes_to_revoked, (void *)(uintptr_t)revoked);
-    log_info("the hypervisor holds the revocations: %u sessions ended, %u moves aborted", ended,
-             aborted);
+    log_info("libvirt and QEMU loaded the new revocation list: closed %u sessions, aborted %u "
+             "migrations",
+             ended, aborted);
     r->conf.hypervisor_told(r->conf.arg, ended);
 }
 
@@ -128,7 +129,8 @@ static void refuse(struct agent_roots *r, const char *from, const struct err *er
     if (strcmp(err->msg, r->refusal) == 0 || !pace_take(&r->refusals, (msec)uv_now(r->conf.loop)))
         return;
     snprintf(r->refusal, sizeof r->refusal, "%s", err->msg);
-    log_warn("roots of %s are not followed: %s: %s", from, err_name(err->code), err->msg);
+    log_warn("rejected the root CA and roster update from %s: %s: %s", from, err_name(err->code),
+             err->msg);
     r->conf.refused(r->conf.arg, from, err);
 }
 
@@ -143,8 +145,10 @@ static int follow(struct agent_roots *r, const char *from, const struct trust_ro
     if (rc < 0 || !changed)
         return rc;
     struct err why = {0};
-    log_info("follows roots of %s: roster version %llu, revocations %llu", from,
-             (unsigned long long)own(r)->roster_version, (unsigned long long)own(r)->revocations);
+    log_info("applied the root CA and roster update from %s: roster version %llu, revocation list "
+             "number %llu",
+             from, (unsigned long long)own(r)->roster_version,
+             (unsigned long long)own(r)->revocations);
     if (reload_users(r, &why) < 0)
         log_err(&why, "roots");
     r->conf.followed(r->conf.arg);
@@ -154,7 +158,7 @@ static int follow(struct agent_roots *r, const char *from, const struct trust_ro
 
 int agent_roots_offer(struct agent_roots *r, const struct trust_roots *offered, struct err *err)
 {
-    return follow(r, "who brings them", offered, err);
+    return follow(r, "an API client", offered, err);
 }
 
 void agent_roots_agreed(struct agent_roots *r, const struct trust_roots *agreed)

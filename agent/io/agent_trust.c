@@ -40,7 +40,7 @@ static int use_files(struct agent *a, struct err *err)
 {
     struct err why = {0};
     if (a->issuer != NULL && issuer_reload(a->issuer, clock_wall(), &why) < 0)
-        log_err(&why, "what was issued with stays in use");
+        log_err(&why, "cannot reload the issuer's files; the previous ones stay in use");
     renewer_look(a->renewer);
     agent_watch_certificates(a);
     return agent_renew_http(a, err);
@@ -59,7 +59,8 @@ static void roots_followed(void *arg)
                  (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations);
     performer_take(a->performer, step.now.wall, &effects);
     if (use_files(arg, &err) < 0)
-        log_err(&err, "the API's doors show what they showed");
+        log_err(&err,
+                "cannot load the new certificates; the API keeps presenting the previous ones");
 }
 
 static bool is_superseded(void *arg)
@@ -111,10 +112,10 @@ void agent_read_again(struct agent *a)
 {
     struct err err = {0};
     if (agent_roots_reload(a->roots, &err) < 0 || use_files(a, &err) < 0) {
-        log_err(&err, "the old certificates and roster stay in use");
+        log_err(&err, "reload failed; the old certificates and roster stay in use");
         return;
     }
-    log_info("certificates, revocations and roster are read again");
+    log_info("reloaded the certificates, the revocation list and the roster");
     agent_roots_tell(a->roots, NULL);
 }
 
@@ -124,7 +125,8 @@ static void renewed(void *arg, const struct err *err)
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
     if (err->code != ERR_OK) {
-        log_warn("certificates are not renewed yet: %s: %s", err_name(err->code), err->msg);
+        log_warn("cannot renew this host's certificates yet: %s: %s", err_name(err->code),
+                 err->msg);
         return;
     }
     effect_audit(&step, "certificates.renewed", "{}");
@@ -156,7 +158,8 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
         return rc;
     if (json_unpack(doc, "{s:s, s:s, s:s, s:s !}", "machines", &roots.machines, "people",
                     &roots.people, "crl", &roots.crl, "roster", &roots.roster) < 0)
-        return err_set(err, ERR_INVALID, "wants machines, people, crl and roster alone, as texts");
+        return err_set(err, ERR_INVALID,
+                       "expected only the string fields machines, people, crl and roster");
     return agent_roots_offer(a->roots, &roots, err);
 }
 

@@ -37,7 +37,8 @@ static bool applied(void *arg, uint64_t index, uint64_t term, const void *bytes,
     _cleanup_(skein_entry_freep) Skein__Entry *entry = NULL;
     struct err err = {0};
     if (codec_entry(bytes, len, &entry, &err) < 0) {
-        log_err(&err, "entry %llu", (unsigned long long)index); /* the same on every voter */
+        log_err(&err, "cannot decode log entry %llu",
+                (unsigned long long)index); /* the same on every voter */
         return false;
     }
     agent_step(
@@ -56,9 +57,9 @@ static void role_changed(void *arg, uint64_t term, bool is_leader, const char *l
     struct agent *a = arg;
     const char *name = is_leader ? a->config->host : leader != NULL ? leader : "";
     log_info("term %llu: %s", (unsigned long long)term,
-             is_leader         ? "this host plans"
+             is_leader         ? "this host is the leader"
              : name[0] != '\0' ? name
-                               : "no planner is known");
+                               : "no leader is known");
     agent_step(a, &(struct event){.kind = EVENT_ROLE, .term = term, .leader = name});
 }
 
@@ -84,7 +85,7 @@ static int state_replace(void *arg, uint64_t index, const void *bytes, size_t le
 
 static void consensus_failed(void *arg, const struct err *err)
 {
-    agent_fail(arg, err, "agreement with the other voters");
+    agent_fail(arg, err, "consensus with the other voters failed");
 }
 
 /* At the start, too: where the voters may be replaced, the node is told who they are. */
@@ -100,10 +101,10 @@ static void group_changed(void *arg, const struct voter_groups *council)
     node_conf_voters(conf, council);
     if (same)
         return; /* but more vouch for it */
-    log_info("group %llu of voters: this host %s", (unsigned long long)group->number,
-             voter_groups_votes(council)    ? "votes"
-             : voter_groups_is_new(council) ? "asks the others whether they begin too"
-                                            : "does not vote");
+    log_info("voter group %llu: this host %s", (unsigned long long)group->number,
+             voter_groups_votes(council)    ? "is a voter"
+             : voter_groups_is_new(council) ? "is waiting for the other initial voters"
+                                            : "is not a voter");
     agent_audit_voters(a->audit, conf->voters, conf->n_voters);
     agent_step(a, &(struct event){.kind = EVENT_VOTERS});
 }

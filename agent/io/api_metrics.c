@@ -52,11 +52,11 @@ static void certificates(struct buf *b, const struct mesh *mesh, msec wall)
     msec certificate, crl;
     mesh_validity(mesh, &certificate, &crl);
     metrics_single(b, "skein_certificate_remaining_seconds", "gauge",
-                   "Life that is left to this agent's certificate.",
+                   "Time until this agent's certificate expires.",
                    (double)(certificate - wall) / 1e3);
     if (crl != QUANTITY_UNKNOWN)
         metrics_single(b, "skein_crl_remaining_seconds", "gauge",
-                       "Time until the list of revocations should have been replaced.",
+                       "Time until the certificate revocation list expires.",
                        (double)(crl - wall) / 1e3);
 }
 
@@ -83,7 +83,7 @@ void api_metrics_hypervisor(struct buf *b, const char *libvirt, const char *pki,
     _cleanup_(freep) char *own = xasprintf("%s/libvirt", pki);
     libvirt_migration_pki(libvirt, pki, migration, sizeof migration);
     metrics_family(b, name, "gauge",
-                   "Life that is left to the certificates by which this host's VMs move.");
+                   "Time until the certificates that this host uses for migrations expire.");
     if (remaining(own, "servercert.pem", "clientcert.pem", wall, &seconds))
         metrics_sample(b, name, "use=\"libvirt\"", seconds);
     if (remaining(migration, "server-cert.pem", "client-cert.pem", wall, &seconds))
@@ -106,7 +106,7 @@ void api_metrics_authorities(struct buf *b, const struct config *config, msec wa
     _cleanup_(freep) char *people = xasprintf("%s/people.pem", config->tls_directory);
     metrics_family(
         b, name, "gauge",
-        "Life that is left to the cluster's newest roots, and to this host as an issuer.");
+        "Time until the cluster's newest root CAs and this host's issuer certificate expire.");
     authority(b, name, machines, "of=\"machines\"", wall);
     authority(b, name, people, "of=\"people\"", wall);
     if (config->issuer_listen[0] != '\0')
@@ -121,7 +121,8 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     if (strcmp(call->path, "/metrics") != 0 || strcmp(call->method, "GET") != 0)
         return false;
     _cleanup_(freep) char *of_node = node_metrics(node, now);
-    metrics_family(&text, "skein_build_info", "gauge", "1; the version is a label.");
+    metrics_family(&text, "skein_build_info", "gauge",
+                   "Always 1; the version label gives the agent's version.");
     metrics_sample(&text, "skein_build_info", "version=\"" SKEIN_VERSION "\"", 1);
     buf_adds(&text, of_node);
     certificates(&text, mesh, now.wall);

@@ -16,28 +16,24 @@
 #include "proto/base/util.h"
 
 static const char help[] =
-    "skein-agent - the peer of the Skein mesh on this host\n"
-    "\n"
+    "skein-agent - run the Skein agent on this host\n\n"
     "usage: skein-agent -c FILE [-n | --try-notices] [-d]\n"
     "       skein-agent -c FILE --recover ...   see: skein recover --help\n"
-    "       skein-agent [-c FILE] --sensors     see: skein sensors --help\n"
-    "\n"
-    "  -c FILE        configuration (default /etc/skein/agent.conf)\n"
-    "  -n             check the configuration and what it names, then exit\n"
-    "  --try-notices  send a trial notice to each receiver of notices.to, then exit\n"
-    "  -d             log what the cores trace, too\n"
+    "       skein-agent [-c FILE] --sensors     see: skein sensors --help\n\n"
+    "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
+    "  -n             check the configuration and the files that it names, then exit\n"
+    "  --try-notices  send a test notification to each receiver in notices.to, then exit\n"
+    "  -d             log debug messages too\n"
     "  -V, --version  print the version and exit\n"
-    "  -h, --help     print this and exit\n"
-    "\n"
-    "Runs in the foreground and logs to stderr (to the journal under systemd). SIGHUP reads\n"
-    "certificates, revocations and the roster again; SIGTERM ends it: guests and running\n"
-    "migrations are not touched, and are found again by the next start.\n"
-    "\n"
+    "  -h, --help     print this help and exit\n\n"
+    "The agent runs in the foreground and logs to stderr (to the journal under systemd).\n"
+    "SIGHUP reloads the certificates, the revocation list and the roster.\n"
+    "SIGTERM stops the agent. VMs and running migrations are not affected, and the agent\n"
+    "resumes monitoring them when it starts again.\n\n"
     "examples:\n"
     "  skein-agent -n -c /etc/skein/agent.conf\n"
-    "  skein-agent -c /etc/skein/agent.conf\n"
-    "\n"
-    "exit status: 0 done, 1 failed (one line says why), 2 wrong usage\n";
+    "  skein-agent -c /etc/skein/agent.conf\n\n"
+    "exit status: 0 success, 1 failure (the cause is printed), 2 usage error\n";
 
 #define DEFAULT_CONFIG "/etc/skein/agent.conf"
 
@@ -162,7 +158,7 @@ static int run(struct args *a)
     if (rc < 0)
         fprintf(stderr, "error: %s: %s\n", err_name(err.code), err.msg);
     else if (a->check)
-        printf("%s: the configuration is good\n", a->path);
+        printf("%s: the configuration is valid\n", a->path);
     config_free(config);
     return rc < 0 ? 1 : 0;
 }
@@ -188,7 +184,8 @@ int main(int argc, char **argv)
             return status;
     }
     if (optind < argc) {
-        fprintf(stderr, "error: \"%s\" is not expected; try: skein-agent --help\n", argv[optind]);
+        fprintf(stderr, "error: unexpected argument \"%s\"; try: skein-agent --help\n",
+                argv[optind]);
         return 2;
     }
     if (!args.recovers && !args.sensors && !args.notices && !args.check)

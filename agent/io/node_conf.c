@@ -136,8 +136,8 @@ static char *numeric(const char *address)
     if (list != NULL)
         freeaddrinfo(list);
     if (rc != 0)
-        log_warn("migration address %s: %s: the firewalls of others let in what comes from this "
-                 "host's mesh address alone",
+        log_warn("cannot resolve migration address %s: %s; other hosts' firewalls will accept "
+                 "migrations only from this host's mesh address",
                  address, gai_strerror(rc));
     return xstrdup(text);
 }

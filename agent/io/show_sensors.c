@@ -71,6 +71,6 @@ int show_sensors(const struct config *config, FILE *to, struct err *err)
     sensor_list_done(&list);
     sensors_close(sensors);
     if (doc == NULL || json_dumpf(doc, to, JSON_COMPACT) < 0 || fputc('\n', to) < 0)
-        return err_set(err, ERR_INTERNAL, "the sensors' document cannot be written");
+        return err_set(err, ERR_INTERNAL, "cannot write the sensor report");
     return 0;
 }

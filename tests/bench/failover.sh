@@ -41,9 +41,9 @@ PROGRAM=failover
 # shellcheck source=deploy/labs/shared.d/process.sh
 . "$repo/deploy/labs/shared.d/process.sh"
 
-# Each "this host plans" of all agents' logs: "MS HOST TERM", in their order.
+# Each "this host is the leader" of all agents' logs: "MS HOST TERM", in their order.
 reigns() {
-    grep -H "this host plans" "$hosts"/*/agent.log |
+    grep -H "this host is the leader" "$hosts"/*/agent.log |
         sed -E 's|.*/([^/]+)/agent.log:([^ ]+) .* term ([0-9]+):.*|\2 \1 \3|' >"$SKEIN_SIM_ROOT/reigns" || true
     paste -d ' ' <(cut -d ' ' -f 1 "$SKEIN_SIM_ROOT/reigns" | date -f - +%s%3N) \
         <(cut -d ' ' -f 2,3 "$SKEIN_SIM_ROOT/reigns") | sort -n

@@ -45,7 +45,7 @@ await run({
     await looks(page, 'register')
     await go(page, '#/')
     await page.click('text=Sign in with a passkey')
-    await shows(page, '#said', 'does not name this passkey')
+    await shows(page, '#said', 'this passkey is not in the roster')
     say(await page.evaluate(async () => (await fetch('/v1/status')).status) === 401, 'until admins sign it, it lets nobody read')
     await looks(page, 'sign-in')
   },

@@ -297,7 +297,8 @@ static void record_found(void *arg, const struct err *err, const struct store_au
     struct waiting *w = arg;
     struct err none;
     if (err == NULL && n == 0) {
-        err_set(&none, ERR_NOT_FOUND, "there is no record %llu", (unsigned long long)w->seq);
+        err_set(&none, ERR_NOT_FOUND, "audit record %llu does not exist",
+                (unsigned long long)w->seq);
         err = &none;
     }
     if (err != NULL) {
@@ -317,7 +318,7 @@ static int begin_doc(struct waiting *w, const char *schema, const char *checkpoi
     const struct cluster *cluster = w->audit->conf.cluster;
     json_t *doc = NULL;
     if (!read_checkpoint(checkpoint, strlen(checkpoint), &head))
-        return err_set(err, ERR_INTERNAL, "the checkpoint is not sound");
+        return err_set(err, ERR_INTERNAL, "the audit checkpoint is malformed");
     int rc = canon_parse(checkpoint, strlen(checkpoint), "checkpoint", &doc, err);
     if (rc < 0)
         return rc;
@@ -371,7 +372,8 @@ static void with_proof(struct api_audit *a, struct moment now, uint64_t token, c
     w->proof = proof;
     w->seq = query_number(query, key, 0);
     if (w->seq == 0 || w->seq > MERKLE_SIZE_MAX) {
-        err_set(&err, ERR_INVALID, "\"%s\" is missing: a number from 1 on", key);
+        err_set(&err, ERR_INVALID, "parameter \"%s\" is missing: expected a number of at least 1",
+                key);
         http_json_err(a->conf.http, token, &err, 500);
         wait_free(w);
         return;

@@ -55,7 +55,7 @@ static void load_latest(struct notary *n, msec wall)
         return;
     if (checkpoint_verify(text, len, n->machines, n->conf.cluster, wall, &c, NULL, NULL, &err) <
         0) {
-        log_err(&err, "the audit's last checkpoint");
+        log_err(&err, "cannot load the audit log's last checkpoint");
         free(text);
         return;
     }
@@ -91,7 +91,7 @@ void notary_free(struct notary *n)
     struct err err;
     if (n == NULL)
         return;
-    err_set(&err, ERR_UNAVAILABLE, "the agent stops");
+    err_set(&err, ERR_UNAVAILABLE, "the agent is stopping");
     serve(n->waiters, n->n_waiters, &err, NULL);
     serve(n->served, n->n_served, &err, NULL);
     identity_free(n->identity);
@@ -196,7 +196,7 @@ static void proved(void *arg, const struct err *err, const struct merkle_proof *
     if (a->voter >= n->conf.n_voters)
         return; /* others vote now */
     if (err != NULL)
-        log_err(err, "no proof for %s", n->conf.voters[a->voter]);
+        log_err(err, "cannot create the audit consistency proof for %s", n->conf.voters[a->voter]);
     else if (n->active && n->head.size == a->size && n->voters[a->voter].known == a->known)
         send_ask(n, a->voter, proof);
 }
@@ -216,7 +216,7 @@ static void ask(struct notary *n, size_t voter)
     *a = (struct asking){n, voter, v->known, n->head.size};
     if (store_audit_proof(n->conf.store, STORE_PROOF_CONSISTENCY, v->known, n->head.size, proved, a,
                           &err) < 0) {
-        log_err(&err, "no proof for %s", n->conf.voters[voter]);
+        log_err(&err, "cannot create the audit consistency proof for %s", n->conf.voters[voter]);
         free(a);
     }
 }
@@ -229,7 +229,7 @@ static void keep(struct notary *n)
     struct err err = {0};
     store_kv_put(batch, KEY_CHECKPOINT, n->text, strlen(n->text));
     if (store_submit(n->conf.store, batch, NULL, NULL, &err) < 0)
-        log_err(&err, "the checkpoint is not kept");
+        log_err(&err, "cannot store the audit checkpoint");
 }
 
 static void commit(struct notary *n)
@@ -270,7 +270,7 @@ static void begin(struct notary *n, struct moment now)
     snprintf(n->head.host, sizeof n->head.host, "%s", n->conf.host);
     store_audit_head(n->conf.store, &n->head.size, n->head.root);
     if (checkpoint_sign(&n->head, n->conf.cluster, n->identity, &n->bare, &err) < 0) {
-        log_err(&err, "the audit's head is not signed");
+        log_err(&err, "cannot sign the audit checkpoint");
         serve(n->waiters, n->n_waiters, &err, NULL);
         n->n_waiters = 0;
         return;
@@ -356,7 +356,7 @@ static void refused(struct notary *n, size_t voter, const Skein__CosignAnswer *a
     struct notary_voter *v = &n->voters[voter];
     enum err_code code = err_from_name(answer->code);
     _cleanup_(freep) char *text =
-        xasprintf("%s does not cosign this log: %s", n->conf.voters[voter],
+        xasprintf("%s refuses to cosign this host's audit log: %s", n->conf.voters[voter],
                   answer->message != NULL ? answer->message : answer->code);
     if (code == ERR_STALE && answer->has_known_size && answer->known_size <= n->head.size) {
         v->known = answer->known_size;
@@ -386,7 +386,7 @@ static void answered(struct notary *n, struct moment now, const char *from,
     if (checkpoint_cosigned(n->text, strlen(n->text), (const char *)answer->cosignature.data,
                             answer->cosignature.len, n->machines, n->conf.cluster, now.wall, &text,
                             &err) < 0) {
-        log_err(&err, "what %s cosigned", from);
+        log_err(&err, "cannot use the audit cosignature from %s", from);
         return;
     }
     free(n->text);

@@ -80,7 +80,7 @@ static int read_proof(const Skein__CosignAsk *ask, struct merkle_proof *ret, str
     ret->n = 0;
     for (size_t i = 0; i < ask->n_proof; i++) {
         if (i == MERKLE_PROOF_MAX || ask->proof[i].len != HASH_SIZE)
-            return err_set(err, ERR_INVALID, "the proof is malformed");
+            return err_set(err, ERR_INVALID, "the consistency proof is malformed");
         memcpy(ret->hashes[ret->n++], ask->proof[i].data, HASH_SIZE);
     }
     return 0;
@@ -94,15 +94,17 @@ static int judge(const struct checkpoint *c, const Skein__CosignAsk *ask, const 
     if (rc < 0)
         return rc;
     if (c->size < seen->size)
-        return err_set(err, ERR_CONFLICT, "%s shows %llu records of its log, %llu were there",
-                       c->host, (unsigned long long)c->size, (unsigned long long)seen->size);
+        return err_set(err, ERR_CONFLICT,
+                       "the audit log of %s has shrunk to %llu records from %llu", c->host,
+                       (unsigned long long)c->size, (unsigned long long)seen->size);
     if (ask->from_size != seen->size)
-        return err_set(err, ERR_STALE, "a proof from %llu records on is wanted",
+        return err_set(err, ERR_STALE, "expected a consistency proof that starts at %llu records",
                        (unsigned long long)seen->size);
     if (!merkle_continues(seen->size, seen->root, c->size, c->root, &proof))
-        return err_set(err, ERR_CONFLICT,
-                       "the log of %s does not go on from the %llu records that were seen", c->host,
-                       (unsigned long long)seen->size);
+        return err_set(
+            err, ERR_CONFLICT,
+            "the audit log of %s is not a continuation of the %llu records that were seen earlier",
+            c->host, (unsigned long long)seen->size);
     return 0;
 }
 
@@ -137,7 +139,7 @@ static void stored(void *arg, const struct err *err)
     if (err == NULL)
         cosign(c, &own);
     if (own.code != ERR_OK)
-        log_err(&own, "nothing cosigned for %s", c->host);
+        log_err(&own, "cannot cosign the audit checkpoint of %s", c->host);
     free(c->checkpoint);
     free(c);
 }
@@ -178,13 +180,14 @@ void witness_ask(struct notary *n, struct moment now, const char *from, const Sk
     struct checkpoint c = {0};
     struct seen *seen = NULL;
     if (!votes(n))
-        err_set(&err, ERR_DENIED, "%s does not vote", n->conf.host);
+        err_set(&err, ERR_DENIED, "%s is not a voter", n->conf.host);
     else if (checkpoint_verify((const char *)ask->checkpoint.data, ask->checkpoint.len, n->machines,
                                n->conf.cluster, now.wall, &c, NULL, NULL, &err) == 0 &&
              strcmp(c.host, from) != 0)
-        err_set(&err, ERR_DENIED, "a checkpoint of %s", c.host);
+        err_set(&err, ERR_DENIED, "the checkpoint belongs to another host (%s)", c.host);
     else if (err.code == ERR_OK && (seen = seen_of(&n->witness, from)) == NULL)
-        err_set(&err, ERR_LIMIT, "%d logs are witnessed already", HOSTS_MAX);
+        err_set(&err, ERR_LIMIT, "this voter already witnesses the maximum of %d audit logs",
+                HOSTS_MAX);
     else if (err.code == ERR_OK && judge(&c, ask, seen, &err) == 0) {
         remember(n, now, seen, &c, ask);
         return;

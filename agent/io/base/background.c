@@ -62,7 +62,7 @@ int background_start(const struct background_conf *conf, void *work, struct back
     }
     e->refs = 1;
     background_unref(e);
-    return err_set(err, ERR_CAPACITY, "no thread: %s", strerror(rc));
+    return err_set(err, ERR_CAPACITY, "cannot start a thread: %s", strerror(rc));
 }
 
 void *background_result(struct background *e)

@@ -113,7 +113,7 @@ int command_run(const char *const *argv, const char *input, msec patience, char 
     int ends[2], status = 0;
     pid_t pid;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-        return err_set(err, ERR_IO, "%s: no socket: %m", argv[0]);
+        return err_set(err, ERR_IO, "%s: cannot create a socket: %m", argv[0]);
     int rc = spawn(argv, ends[1], &pid, err);
     close(ends[1]);
     struct talk t = {.fd = ends[0],
@@ -122,7 +122,7 @@ int command_run(const char *const *argv, const char *input, msec patience, char 
                      .said = said,
                      .size = said != NULL ? size : 0};
     if (rc == 0 && !attend(&t, pid, patience, &status))
-        rc = err_set(err, ERR_TIMEOUT, "%s did not end within %lld ms", argv[0],
+        rc = err_set(err, ERR_TIMEOUT, "%s did not finish within %lld ms", argv[0],
                      (long long)patience);
     if (t.size > 0)
         said[t.len] = '\0';
@@ -130,7 +130,7 @@ int command_run(const char *const *argv, const char *input, msec patience, char 
     if (rc < 0)
         return rc;
     if (!WIFEXITED(status))
-        return err_set(err, ERR_IO, "%s was ended by signal %d", argv[0], WTERMSIG(status));
+        return err_set(err, ERR_IO, "%s was killed by signal %d", argv[0], WTERMSIG(status));
     *ret_status = WEXITSTATUS(status);
     return 0;
 }
@@ -141,6 +141,7 @@ int command_check_owner(const char *path, struct err *err)
     if (stat(path, &st) < 0)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", path);
     if ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & 022) != 0)
-        return err_set(err, ERR_DENIED, "%s may be written by others than root", path);
+        return err_set(err, ERR_DENIED,
+                       "%s is writable by users other than root; fix its owner and mode", path);
     return (st.st_mode & S_IXUSR) != 0 ? 0 : err_set(err, ERR_DENIED, "%s is not executable", path);
 }

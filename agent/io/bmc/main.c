@@ -288,7 +288,7 @@ static int read_password(struct bmc *b, const char *path)
     FILE *f = fopen(path, "re");
     bool good = f != NULL && fgets(b->password, sizeof b->password, f) != NULL;
     if (!good)
-        fprintf(stderr, "skein-bmc: %s has no password that can be read\n", path);
+        fprintf(stderr, "skein-bmc: cannot read a password from %s\n", path);
     if (f != NULL)
         fclose(f);
     b->password[strcspn(b->password, "\r\n")] = '\0';

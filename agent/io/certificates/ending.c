@@ -17,10 +17,10 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end)
         bool used;
         const char *whose, *directory, *file;
     } all[] = {
-        {true, "its agent's", config->tls_directory, "/host.pem"},
-        {true, "the machines' root", config->tls_directory, "/machines.pem"},
-        {true, "the people's root", config->tls_directory, "/people.pem"},
-        {config->issuer_listen[0] != '\0', "its issuer's", config->issuer_cert, ""},
+        {true, "the agent's", config->tls_directory, "/host.pem"},
+        {true, "the host root CA's", config->tls_directory, "/machines.pem"},
+        {true, "the user root CA's", config->tls_directory, "/people.pem"},
+        {config->issuer_listen[0] != '\0', "the issuer's", config->issuer_cert, ""},
         {libvirt, "libvirt's", LIBVIRT_PKI_DIRECTORY, "/libvirt/servercert.pem"},
         {libvirt, "libvirt's", LIBVIRT_PKI_DIRECTORY, "/libvirt/clientcert.pem"},
         {libvirt, "QEMU's", qemu, "/server-cert.pem"},

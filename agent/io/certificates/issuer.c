@@ -185,7 +185,7 @@ static int ask_voters(struct issuer *s, struct waiting *w, struct err *err)
 {
     char proof[HASH_HEX_SIZE];
     if (!token_proof(w->request.secret, proof))
-        return err_set(err, ERR_UNAUTHENTICATED, "a token is wanted");
+        return err_set(err, ERR_UNAUTHENTICATED, "a join token is required");
     _cleanup_json_ json_t *doc =
         json_pack("{s:s, s:s, s:s, s:s}", "proof", proof, "request", w->request.digest, "host",
                   w->request.host, "role", join_request_role(&w->request));
@@ -203,7 +203,8 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
     struct join_request request = {.secret = ""};
     struct err err = {0};
     if (!pace_take(&network_of(s, network)->pace, now.mono) || w == NULL) {
-        err_set(&err, ERR_LIMIT, "too many ask at once; try again in a few seconds");
+        err_set(&err, ERR_LIMIT,
+                "too many concurrent certificate requests; try again in a few seconds");
         s->conf.answer(s->conf.arg, from, NULL, &err); /* no record: it would be their doing */
         return;
     }
@@ -245,9 +246,9 @@ static int check_remembered(const struct issuer *s, const struct join_request *r
     if (token == NULL)
         return 0;
     if (token->revoked != NULL)
-        return err_set(err, ERR_DENIED, "the token was taken back by %s", token->revoked->person);
+        return err_set(err, ERR_DENIED, "the token was revoked by %s", token->revoked->person);
     if (token->has_used_at_ms && strcmp(token->request, r->digest) != 0)
-        return err_set(err, ERR_CONFLICT, "the token was used already");
+        return err_set(err, ERR_CONFLICT, "the token was already used");
     return 0;
 }
 
@@ -260,21 +261,20 @@ static int verify(const struct issuer *s, const struct join_request *r, const js
     const char *envelope = json_string_value(json_object_get(answer, "envelope"));
     struct tokens_command c;
     if (envelope == NULL || !token_proof(r->secret, proof) || !token_hash(proof, hash))
-        return err_set(err, ERR_UNAVAILABLE, "the planner gave no sound answer");
+        return err_set(err, ERR_UNAVAILABLE, "the leader's response is invalid");
     int rc = command_open(trust_of(s->conf.trust), trust_cluster(s->conf.trust)->uuid,
                           (const uint8_t *)envelope, strlen(envelope), wall, ret, err);
     if (rc < 0 || (rc = tokens_read(ret, &c, err)) < 0)
         return rc;
     if (c.verb != TOKENS_CREATE || strcmp(c.hash, hash) != 0)
-        return err_set(err, ERR_DENIED, "what was signed is about another token");
+        return err_set(err, ERR_DENIED, "the signed command is for a different token");
     if (strcmp(c.host, r->host) != 0 || strcmp(c.role, join_request_role(r)) != 0)
         return err_set(err, ERR_DENIED, "the token is for another host or role");
     if ((rc = check_remembered(s, r, hash, err)) < 0)
         return rc;
     if (!c.replace && is_there(s, r->host))
         return err_set(err, ERR_CONFLICT,
-                       "there is a host %s already, and what was signed does not say that it is "
-                       "replaced",
+                       "host %s already exists, and the token does not allow replacing it",
                        r->host);
     return 0;
 }
@@ -286,7 +286,7 @@ static int mark_used(const struct issuer *s, const struct join_request *r, struc
     REQUIRE(token_proof(r->secret, proof) && token_hash(proof, hash));
     _cleanup_(freep) char *path = xasprintf("%s/%s.token", s->directory, hash);
     if (file_exists(path))
-        return err_set(err, ERR_CONFLICT, "the token was used already");
+        return err_set(err, ERR_CONFLICT, "the token was already used");
     return file_write(path, r->digest, strlen(r->digest), 0600, FILE_ANY_GROUP, err);
 }
 
@@ -431,7 +431,9 @@ static int present_chain(const struct join_request *r, enum identity_use use,
     if (use == USE_AGENT)
         return chain_of_peer(session, ret, err);
     if (r->present[use] == NULL)
-        return err_set(err, ERR_DENIED, "what it holds now for %s is not shown", use_name(use));
+        return err_set(err, ERR_DENIED,
+                       "the request does not include the host's current %s certificate",
+                       use_name(use));
     return chain_read(r->present[use], ret, err);
 }
 
@@ -450,7 +452,7 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
         (rc = pki_names_read(chain.crts[0], &names, err)) < 0)
         return rc;
     if (strcmp(subject.name, r->host) != 0)
-        return err_set(err, ERR_DENIED, "it is of host %s, not of %s", subject.name, r->host);
+        return err_set(err, ERR_DENIED, "issued for host %s, not for %s", subject.name, r->host);
     struct pki_request request = {.name = r->host,
                                   .dns = names.dns,
                                   .addresses = names.addresses,
@@ -468,7 +470,7 @@ static int renew_all(const struct issuer *s, const struct join_request *r, gnutl
     if (rc < 0)
         return err_wrap(err, "issuer");
     if (r->secret[0] != '\0')
-        return err_set(err, ERR_INVALID, "a member renews without a token");
+        return err_set(err, ERR_INVALID, "a renewal request must not contain a join token");
     for (int pass = 0; pass < 2; pass++)
         for (enum identity_use use = 0; use < JOIN_USES; use++)
             if (renew_use(s, r, use, session, wall, pass == 0 ? NULL : ret, err) < 0)
@@ -483,7 +485,8 @@ void issuer_renew(struct issuer *s, struct moment now, uint64_t from, void *sess
     _cleanup_(issued_done) struct issued issued = {0};
     struct err err = {0};
     if (!pace_take(&network_of(s, network)->pace, now.mono)) {
-        err_set(&err, ERR_LIMIT, "too many ask at once; try again in a few seconds");
+        err_set(&err, ERR_LIMIT,
+                "too many concurrent certificate requests; try again in a few seconds");
         s->conf.answer(s->conf.arg, from, NULL, &err);
     } else if (join_request_read(bytes, len, &request, &err) < 0) {
         refuse(s, now.mono, from, NULL, &err);
@@ -503,7 +506,7 @@ static void error_of(const json_t *answer, struct err *err)
     const char *message = json_string_value(json_object_get(error, "message"));
     enum err_code known = code != NULL ? err_from_name(code) : ERR_UNKNOWN;
     err_set(err, known != ERR_OK ? known : ERR_UNKNOWN, "%s",
-            message != NULL ? message : "the planner gave no sound answer");
+            message != NULL ? message : "the leader's response is invalid");
 }
 
 bool issuer_asked(const struct issuer *s, uint64_t token)

@@ -53,7 +53,7 @@ static int carry_out(struct work *w, struct err *err)
     if (rc < 0 || !file_exists(libvirt))
         return rc;
     rc = w->reload(err);
-    return rc < 0 ? err_wrap(err, "libvirtd does not read its new certificate") : 0;
+    return rc < 0 ? err_wrap(err, "libvirtd did not reload its new certificate") : 0;
 }
 
 static void work_run(void *arg)
@@ -183,8 +183,8 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
     const char *directory = conf->config->tls_directory, *slash = strrchr(directory, '/');
     if (slash == NULL || slash == directory || strcmp(slash, "/skein") != 0)
         return err_set(err, ERR_INVALID,
-                       "issuer.from: tls.directory \"%s\" is no folder \"skein\", beside which "
-                       "libvirt's and QEMU's certificates are",
+                       "issuer.from: tls.directory \"%s\" must be a directory named \"skein\" next "
+                       "to the certificate directories of libvirt and QEMU",
                        directory);
     struct renewer *r = xcalloc(1, sizeof *r);
     r->conf = *conf;

@@ -71,12 +71,14 @@ int revoker_reload_libvirt(const struct revoked *revoked, unsigned *ret_ended, s
     char *rest = said;
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
         if (strncmp(line, REVOKER_ENDED, sizeof REVOKER_ENDED - 1) == 0) {
-            log_info("libvirtd: the session of %s, which is revoked, is ended",
+            log_info("closed the libvirtd session of %s, whose certificate is revoked",
                      line + sizeof REVOKER_ENDED - 1);
             ++*ret_ended;
         } else if (status != 0 && line[0] != '\0') {
             return err_set(err, ERR_HYPERVISOR, "%s", line);
         }
     }
-    return status == 0 ? 0 : err_set(err, ERR_HYPERVISOR, "libvirtd's administration failed");
+    return status == 0
+               ? 0
+               : err_set(err, ERR_HYPERVISOR, "the call to libvirtd's admin interface failed");
 }

@@ -76,7 +76,8 @@ static int check_follows(const struct court *c, const struct court *previous, st
 {
     if (anchor_crl_number(c->people) < anchor_crl_number(previous->people) ||
         anchor_crl_number(c->machines) < anchor_crl_number(previous->machines))
-        return err_set(err, ERR_STALE, "roots: an older list of revocations");
+        return err_set(err, ERR_STALE,
+                       "root CA update: the revocation list is older than the current one");
     return 0;
 }
 
@@ -92,12 +93,15 @@ static int check_roots(const struct court *c, const struct court *previous, msec
 {
     _cleanup_(roster_freep) struct roster *checked = NULL;
     if (!names_own_roots(c))
-        return err_set(err, ERR_DENIED, "roots: not those that the roster names");
+        return err_set(err, ERR_DENIED,
+                       "root CA update: the root CAs are not the ones that the roster names");
     if (strcmp(c->people_pem, previous->people_pem) == 0 &&
         strcmp(c->machines_pem, previous->machines_pem) == 0)
         return 0;
     if (c->roster->machines_root[0] == '\0')
-        return err_set(err, ERR_DENIED, "roots: other roots than those that are in force");
+        return err_set(err, ERR_DENIED,
+                       "root CA update: the root CAs differ from the current ones, and the roster "
+                       "does not name them");
     if (strcmp(previous->text, c->text) == 0) /* what was cut short is made whole */
         return 0;
     return roster_verify(c->text, strlen(c->text), previous->people, &c->cluster, previous->roster,
@@ -215,8 +219,9 @@ static int check_successor(const struct court *c, const struct court *own, msec 
 {
     _cleanup_(roster_freep) struct roster *checked = NULL;
     if (!names_own_roots(c))
-        return err_set(err, ERR_CONFLICT,
-                       "it names other roots: machines.pem and people.pem belong to it");
+        return err_set(
+            err, ERR_CONFLICT,
+            "the roster names other root CAs; install the matching machines.pem and people.pem");
     return roster_verify(c->text, strlen(c->text), c->people, &c->cluster, own->roster, wall,
                          &checked, err);
 }

@@ -90,10 +90,10 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
         return RAFT_BUSY; /* libraft 0.22 asks at every event */
     int rv = c->cb.snapshot(c->cb.arg, &bytes, &len, &err);
     if (rv >= 0 && len > CONSENSUS_SNAPSHOT_MAX)
-        rv = err_set(&err, ERR_LIMIT, "the shared state of %zu bytes is too big", len);
+        rv = err_set(&err, ERR_LIMIT, "the replicated state is too large (%zu bytes)", len);
     if (rv < 0) {
         if (err.code != ERR_UNAVAILABLE) /* which is meant to pass */
-            log_err(&err, "consensus: snapshot");
+            log_err(&err, "consensus: cannot take a Raft snapshot");
         c->no_snapshot_at = c->raft.last_applied;
         return RAFT_BUSY; /* tried again at the next entry; the log grows meanwhile */
     }
@@ -113,7 +113,8 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     struct err err;
     uint64_t index = raft_backend_restoring(c->backend);
     if (c->cb.restore(c->cb.arg, index, buf->base, buf->len, &err) < 0) {
-        err_wrap(&err, "restore the shared state of entry %llu", (unsigned long long)index);
+        err_wrap(&err, "cannot restore the replicated state at log entry %llu",
+                 (unsigned long long)index);
         fail(c, &err); /* libraft need not know: who frees the bytes then depends on its version */
     }
     raft_free(buf->base);
@@ -144,7 +145,7 @@ static void answer_failed(struct consensus *c, struct proposal *p, const struct 
 static void give_up_group(struct consensus *c)
 {
     struct err err;
-    err_set(&err, ERR_UNKNOWN, "leadership was lost: the entry may be committed yet");
+    err_set(&err, ERR_UNKNOWN, "leadership was lost; the entry may still be committed");
     while (c->group_done < c->group_n)
         answer_failed(c, c->group[c->group_done++], &err);
 }
@@ -198,7 +199,7 @@ static void refuse_group(struct consensus *c, const struct raft_buffer *bufs, si
         c->group[i]->bytes = bufs[i].base;
     notice_failure(c);
     struct err err;
-    err_set(&err, ERR_INTERNAL, "raft takes no entries: %s", raft_errmsg(&c->raft));
+    err_set(&err, ERR_INTERNAL, "Raft is not accepting entries: %s", raft_errmsg(&c->raft));
     fail(c, &err);
 }
 
@@ -311,7 +312,7 @@ static bool give_up(struct consensus *c)
     if (c->waiting != NULL && !is_ready_leader(c)) {
         bool ended = c->failed || c->closing;
         give_up_waiting(c, ended ? ERR_UNAVAILABLE : ERR_NOT_LEADER,
-                        ended ? "consensus has stopped here" : "leadership was lost");
+                        ended ? "consensus has stopped on this host" : "leadership was lost");
         return true;
     }
     return false;
@@ -358,7 +359,7 @@ int consensus_receive(struct consensus *c, const char *from_host, const uint8_t 
                       struct err *err)
 {
     if (c->failed || c->closing)
-        return err_set(err, ERR_IO, "consensus has stopped here");
+        return err_set(err, ERR_IO, "consensus has stopped on this host");
     consensus_enter(c);
     int rv = raft_backend_receive(c->backend, from_host, bytes, len, err);
     consensus_leave(c);
@@ -376,20 +377,21 @@ static void leave_quietly(struct consensus *c)
 
 static int not_leader(const struct consensus *c, struct err *err)
 {
-    return err_set(err, ERR_NOT_LEADER, "%s leads", c->told.host != NULL ? c->told.host : "nobody");
+    return err_set(err, ERR_NOT_LEADER, "the current leader is %s",
+                   c->told.host != NULL ? c->told.host : "unknown");
 }
 
 static int check_proposal(const struct consensus *c, size_t len, struct err *err)
 {
     if (c->failed || c->closing)
-        return err_set(err, ERR_IO, "consensus has stopped here");
+        return err_set(err, ERR_IO, "consensus has stopped on this host");
     if (len == 0 || len > CONSENSUS_ENTRY_MAX)
-        return err_set(err, ERR_INVALID, "an entry of %zu bytes: 1 to %u are possible", len,
-                       CONSENSUS_ENTRY_MAX);
+        return err_set(err, ERR_INVALID, "invalid log entry size of %zu bytes: expected 1 to %u",
+                       len, CONSENSUS_ENTRY_MAX);
     if (!c->told.leader || !is_ready_leader(c))
         return not_leader(c, err);
     if (c->proposals >= CONSENSUS_PROPOSALS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu proposals wait already", c->proposals);
+        return err_set(err, ERR_LIMIT, "too many proposals are waiting (%zu)", c->proposals);
     return 0;
 }
 
@@ -427,12 +429,13 @@ int consensus_transfer(struct consensus *c, const char *host, struct err *err)
     if (c->failed || c->closing || !is_ready_leader(c))
         return not_leader(c, err);
     if (is_handing_over(c))
-        return err_set(err, ERR_CONFLICT, "leadership is being handed over already");
+        return err_set(err, ERR_CONFLICT, "a leadership transfer is already in progress");
     if (c->conf.n_voters == 1)
         return err_set(err, ERR_UNAVAILABLE, "there is no other voter");
     raft_id id = host != NULL ? voter_id(c, host) : 0;
     if (host != NULL && (id == 0 || id == c->self + 1))
-        return err_set(err, ERR_INVALID, "%s is no other voter", host);
+        return err_set(err, ERR_INVALID,
+                       "cannot transfer leadership to %s: it is not one of the other voters", host);
     c->transfer_to = host != NULL ? id : ANY_VOTER;
     c->transfer_until = c->seams.clock.now(c->seams.clock.arg) + c->conf.election_timeout_ms;
     consensus_enter(c);

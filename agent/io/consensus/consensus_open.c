@@ -25,15 +25,15 @@ static int check_voter(const char *name, struct err *err)
 {
     size_t len = strlen(name);
     if (len == 0 || len > CONSENSUS_HOST_MAX)
-        return err_set(err, ERR_INVALID, "voters: a name of %zu bytes", len);
+        return err_set(err, ERR_INVALID, "voters: invalid host name length (%zu bytes)", len);
     return 0;
 }
 
 static int copy_voters(struct consensus *c, const struct consensus_conf *conf, struct err *err)
 {
     if (conf->n_voters < 1 || conf->n_voters > CONSENSUS_VOTERS_MAX)
-        return err_set(err, ERR_INVALID, "voters: %zu given, 1 to %d are possible", conf->n_voters,
-                       CONSENSUS_VOTERS_MAX);
+        return err_set(err, ERR_INVALID, "voters: %zu hosts are listed; expected 1 to %d",
+                       conf->n_voters, CONSENSUS_VOTERS_MAX);
     int rv;
     for (size_t i = 0; i < conf->n_voters; i++) {
         if ((rv = check_voter(conf->voters[i], err)) < 0)
@@ -44,12 +44,12 @@ static int copy_voters(struct consensus *c, const struct consensus_conf *conf, s
     c->self = conf->n_voters;
     for (size_t i = 0; i < conf->n_voters; i++) {
         if (i > 0 && strcmp(c->voters[i], c->voters[i - 1]) == 0)
-            return err_set(err, ERR_INVALID, "voters: %s is named twice", c->voters[i]);
+            return err_set(err, ERR_INVALID, "voters: %s is listed twice", c->voters[i]);
         if (strcmp(c->voters[i], conf->self) == 0)
             c->self = i;
     }
     if (c->self == conf->n_voters)
-        return err_set(err, ERR_INVALID, "voters: %s is not one of them", conf->self);
+        return err_set(err, ERR_INVALID, "voters: this host (%s) is not listed", conf->self);
     return 0;
 }
 
@@ -64,7 +64,9 @@ static int check_conf(struct consensus *c, const struct consensus_conf *conf, st
     if (k->heartbeat_ms == 0)
         k->heartbeat_ms = MAX(k->election_timeout_ms / 10, 1u);
     if (k->heartbeat_ms >= k->election_timeout_ms || k->election_timeout_ms > 600000)
-        return err_set(err, ERR_INVALID, "heartbeat of %u ms for an election timeout of %u ms",
+        return err_set(err, ERR_INVALID,
+                       "invalid Raft timing (heartbeat %u ms, election timeout %u ms): the timeout "
+                       "must be longer than the heartbeat and at most 600000 ms",
                        k->heartbeat_ms, k->election_timeout_ms);
     return copy_voters(c, conf, err);
 }
@@ -126,8 +128,7 @@ static int start_raft(struct consensus *c, struct err *err)
     if (c->failed)
         return err_set(err, c->failure.code, "%s", c->failure.msg);
     if (rv != 0)
-        return err_set(err, ERR_IO, "raft does not start: %s %s", raft_strerror(rv),
-                       raft_errmsg(r));
+        return err_set(err, ERR_IO, "cannot start Raft: %s %s", raft_strerror(rv), raft_errmsg(r));
     return 0;
 }
 

@@ -300,7 +300,8 @@ static int other_voters(const struct raft_backend *b, struct err *err)
     for (size_t i = 0; i < b->conf.n_voters; i++)
         buf_addf(&names, "%s%s", i > 0 ? ", " : "", b->conf.voters[i]);
     return err_set(err, ERR_CONFLICT,
-                   "the stored log belongs to other voters than those configured (%s)", names.data);
+                   "the stored Raft log belongs to different voters than the configured ones (%s)",
+                   names.data);
 }
 
 static int check_entry(const struct raft_backend *b, const struct store_raft_entry *e,
@@ -310,7 +311,7 @@ static int check_entry(const struct raft_backend *b, const struct store_raft_ent
         return is_encoded(b, e->data, e->len) ? 0 : other_voters(b, err);
     if ((e->type != RAFT_COMMAND && e->type != RAFT_BARRIER) || e->index == 1 || e->len == 0 ||
         e->term > b->loaded.term)
-        return err_set(err, ERR_IO, "the stored log is damaged at entry %llu",
+        return err_set(err, ERR_IO, "the stored Raft log is damaged at entry %llu",
                        (unsigned long long)e->index);
     return 0;
 }
@@ -324,10 +325,10 @@ static int check_loaded(const struct raft_backend *b, struct err *err)
         return other_voters(b, err);
     uint64_t first = l->n_entries > 0 ? l->entries[0].index : s->index + 1;
     if (s->index == 0 ? first != 1 || l->n_entries == 0 : first > s->index + 1)
-        return err_set(err, ERR_IO, "the stored log begins at entry %llu, after a gap",
+        return err_set(err, ERR_IO, "the stored Raft log has a gap before entry %llu",
                        (unsigned long long)first);
     if (first + l->n_entries <= s->index || s->term > l->term)
-        return err_set(err, ERR_IO, "the stored log and its snapshot do not fit together");
+        return err_set(err, ERR_IO, "the stored Raft log is inconsistent with its snapshot");
     for (size_t i = 0; i < l->n_entries; i++) {
         int rv = check_entry(b, &l->entries[i], err);
         if (rv < 0)

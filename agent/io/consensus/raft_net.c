@@ -259,7 +259,8 @@ static bool contradicts(struct raft_backend *b, const struct raft_append_entries
         a->term < r->current_term)
         return false;
     struct err err;
-    err_set(&err, ERR_INTERNAL, "entry %llu is committed here, and is another one at the leader",
+    err_set(&err, ERR_INTERNAL,
+            "committed log entry %llu on this host differs from the leader's entry",
             (unsigned long long)a->prev_log_index);
     raft_backend_fail(b, &err);
     return true;
@@ -464,9 +465,11 @@ int raft_backend_receive(struct raft_backend *b, const char *from_host, const ui
         peer++;
     int rv;
     if (peer == b->conf.n_voters || peer == b->conf.self)
-        rv = err_set(err, ERR_DENIED, "raft message from %s, which is no other voter", from_host);
+        rv = err_set(err, ERR_DENIED,
+                     "received a Raft message from %s, which is not one of the other voters",
+                     from_host);
     else if (!b->started || b->closing || b->failure.code != ERR_OK)
-        return err_set(err, ERR_IO, "consensus has stopped here");
+        return err_set(err, ERR_IO, "consensus has stopped on this host");
     else
         rv = receive_bytes(b, peer, bytes, len, false, err);
     b->refused += rv < 0;

@@ -196,8 +196,8 @@ int raft_wire_open(const struct raft_wire *w, const uint8_t *bytes, size_t len,
                    Skein__RaftMessage **ret, struct err *err)
 {
     if (len > RAFT_WIRE_MAX)
-        return err_set(err, ERR_INVALID, "raft message of %zu bytes: at most %u", len,
-                       RAFT_WIRE_MAX);
+        return err_set(err, ERR_INVALID, "raft message of %zu bytes exceeds the limit of %u bytes",
+                       len, RAFT_WIRE_MAX);
     size_t budget = MEMORY_FLOOR + len * MEMORY_FACTOR;
     ProtobufCAllocator capped = {capped_alloc, capped_free, &budget};
     Skein__RaftMessage *m = skein__raft_message__unpack(&capped, len, bytes);
@@ -205,7 +205,7 @@ int raft_wire_open(const struct raft_wire *w, const uint8_t *bytes, size_t len,
         return err_set(err, ERR_INVALID, "raft message of %zu bytes is malformed", len);
     if (m->group != w->group) {
         skein__raft_message__free_unpacked(m, NULL);
-        return err_set(err, ERR_DENIED, "raft message of another cluster or set of voters");
+        return err_set(err, ERR_DENIED, "raft message belongs to another cluster or voter set");
     }
     *ret = m;
     return 0;
@@ -233,13 +233,15 @@ static int check_entry(const struct raft_wire *w, const Skein__RaftEntry *e, uin
     if (e->term < at_least || e->term > at_most || e->term < 1)
         return bad(err, "an entry's term is out of order");
     if (e->data.len < 1 || e->data.len > CONSENSUS_ENTRY_MAX)
-        return bad(err, "an entry's size");
+        return bad(err, "an entry has an invalid size");
     if (e->type == RAFT_CHANGE)
         return e->data.len == w->encoded.len &&
                        memcmp(e->data.data, w->encoded.base, w->encoded.len) == 0
                    ? 0
-                   : bad(err, "another set of voters");
-    return e->type == RAFT_COMMAND || e->type == RAFT_BARRIER ? 0 : bad(err, "an entry's type");
+                   : bad(err, "an entry names a different voter set");
+    return e->type == RAFT_COMMAND || e->type == RAFT_BARRIER
+               ? 0
+               : bad(err, "an entry has an unknown type");
 }
 
 static int check_append(const struct raft_wire *w, const Skein__RaftAppend *a, size_t *ret_bytes,
@@ -247,11 +249,11 @@ static int check_append(const struct raft_wire *w, const Skein__RaftAppend *a, s
 {
     if (!is_counted(a->term) || !is_number(a->prev_index) || !is_number(a->commit) ||
         a->prev_term > a->term || (a->prev_index == 0) != (a->prev_term == 0))
-        return bad(err, "an append's numbers");
+        return bad(err, "an append request has an invalid term or index");
     if (a->n_entries > RAFT_WIRE_APPEND_ENTRIES)
         return bad(err, "too many entries");
     if (a->prev_index == 0 && a->n_entries > 0 && a->entries[0]->type != RAFT_CHANGE)
-        return bad(err, "a log that does not begin with its voters");
+        return bad(err, "the log does not begin with the voter configuration");
     uint64_t term = a->prev_term;
     for (size_t i = 0; i < a->n_entries; i++) {
         int rv = check_entry(w, a->entries[i], term, a->term, err);
@@ -310,7 +312,7 @@ static int decode_append_result(const Skein__RaftAppendResult *a, struct raft_me
                                 struct err *err)
 {
     if (!is_counted(a->term) || !is_number(a->rejected) || !is_number(a->last_index))
-        return bad(err, "an append result's numbers");
+        return bad(err, "an append result has an invalid term or index");
     ret->type = RAFT_APPEND_ENTRIES_RESULT;
     ret->append_entries_result = (struct raft_append_entries_result){
         .term = a->term, .rejected = a->rejected, .last_log_index = a->last_index};
@@ -321,7 +323,7 @@ static int decode_vote(const Skein__RaftVote *a, raft_id from, struct raft_messa
                        struct err *err)
 {
     if (!is_counted(a->term) || !is_number(a->last_index) || a->last_term > a->term)
-        return bad(err, "a vote's numbers");
+        return bad(err, "a vote request has an invalid term or index");
     ret->type = RAFT_REQUEST_VOTE;
     ret->request_vote = (struct raft_request_vote){.term = a->term,
                                                    .candidate_id = from,
@@ -336,7 +338,7 @@ static int decode_vote_result(const Skein__RaftVoteResult *a, struct raft_messag
                               struct err *err)
 {
     if (!is_counted(a->term))
-        return bad(err, "a vote result's term");
+        return bad(err, "a vote result has an invalid term");
     ret->type = RAFT_REQUEST_VOTE_RESULT;
     ret->request_vote_result = libraft_vote_result(a->term, a->granted, a->pre_vote);
     return 0;
@@ -357,9 +359,9 @@ static int decode_install(const struct raft_wire *w, const Skein__RaftInstall *a
 {
     if (!is_counted(a->term) || !is_counted(a->last_index) || !is_counted(a->last_term) ||
         a->last_term > a->term)
-        return bad(err, "a snapshot's numbers");
+        return bad(err, "a snapshot has an invalid term or index");
     if (a->data.len > CONSENSUS_SNAPSHOT_MAX)
-        return bad(err, "a snapshot's size");
+        return bad(err, "a snapshot is too large");
     ret->type = RAFT_INSTALL_SNAPSHOT;
     struct raft_install_snapshot *s = &ret->install_snapshot;
     *s = (struct raft_install_snapshot){
@@ -379,7 +381,7 @@ static int decode_timeout_now(const Skein__RaftTimeoutNow *a, struct raft_messag
                               struct err *err)
 {
     if (!is_counted(a->term) || !is_number(a->last_index) || a->last_term > a->term)
-        return bad(err, "a transfer's numbers");
+        return bad(err, "a leadership transfer has an invalid term or index");
     ret->type = RAFT_TIMEOUT_NOW;
     ret->timeout_now = (struct raft_timeout_now){
         .term = a->term, .last_log_index = a->last_index, .last_log_term = a->last_term};
@@ -409,7 +411,7 @@ int raft_wire_decode(const struct raft_wire *w, const Skein__RaftMessage *m, raf
     case SKEIN__RAFT_MESSAGE__KIND__NOT_SET:
     case _SKEIN__RAFT_MESSAGE__KIND__CASE_IS_INT_SIZE:
     default:
-        return bad(err, "of an unknown kind");
+        return bad(err, "unknown message type");
     }
 }
 

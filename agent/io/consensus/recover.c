@@ -26,14 +26,14 @@ struct recover {
 
 static const char warning[] =
     "\n"
-    "This is for the loss of a majority of the voters that will not come back.\n"
-    " - What only the lost voters had agreed on is lost: of the hosts that are left, take the one\n"
-    "   with the highest term and, among those, the highest entry.\n"
-    " - What this host holds becomes the cluster's state, even what was never agreed on.\n"
-    " - The lost voters must not start again with their old state: remove their state directories\n"
-    "   first. With the old configuration they would elect a planner of their own.\n"
-    " - Every agent's raft.voters must name the new voters before it is started again, and the\n"
-    "   other new voters must be given this log first (--out here, --from there).\n";
+    "Use this command only if the quorum is lost because most voters will never return.\n"
+    " - Entries that only the lost voters stored are lost. Run the recovery on the remaining host\n"
+    "   with the highest term and, within that term, the highest entry.\n"
+    " - This host's log becomes the cluster's state, including entries that were never committed.\n"
+    " - Never start a lost voter with its old state: remove its state directory first.\n"
+    "   With the old configuration, the lost voters would elect their own leader (split brain).\n"
+    " - Set raft.voters to the new voters on every agent before you start the agent again.\n"
+    "   First copy this log to the other new voters (--out on this host, --from on the others).\n";
 
 /* ---- the new voters ---- */
 
@@ -47,14 +47,14 @@ static int read_voters(struct recover *r, struct err *err)
     const struct config *config = r->conf->config;
     bool self = false;
     if (config->n_raft_voters < 1 || config->n_raft_voters > CONSENSUS_VOTERS_MAX)
-        return err_set(err, ERR_INVALID, "raft.voters names %zu hosts: 1 to %d can vote",
+        return err_set(err, ERR_INVALID, "raft.voters lists %zu hosts: expected 1 to %d",
                        config->n_raft_voters, CONSENSUS_VOTERS_MAX);
     for (size_t i = 0; i < config->n_raft_voters; i++) {
         r->voters[r->n_voters++] = config->raft_voters[i];
         self |= strcmp(config->raft_voters[i], config->host) == 0;
     }
     if (!self)
-        return err_set(err, ERR_INVALID, "raft.voters does not name this host, %s", config->host);
+        return err_set(err, ERR_INVALID, "raft.voters does not list this host (%s)", config->host);
     qsort(r->voters, r->n_voters, sizeof *r->voters, compare_names);
     return raft_voters_encode(r->voters, r->n_voters, &r->configuration, &r->encoded, err);
 }
@@ -107,7 +107,7 @@ static int look_at_voters(struct recover *r, bool *ret_new, struct err *err)
         }
     r->before = names != NULL ? voters_named(names, len) : NULL;
     if (r->before == NULL)
-        return err_set(err, ERR_IO, "the log does not say whose it is: it is damaged");
+        return err_set(err, ERR_IO, "the Raft log is damaged: its voter list is missing");
     *ret_new = is_of(r, names, len);
     return 0;
 }
@@ -199,7 +199,7 @@ static int write_audit(struct recover *r, uint64_t term, struct err *err)
                   "before", r->before, "voters", after, "entry", (json_int_t)last_index(&r->log),
                   "term", (json_int_t)term, "own_log", conf->from == NULL);
     if (record == NULL)
-        return err_set(err, ERR_IO, "the log names voters that are no text: it is damaged");
+        return err_set(err, ERR_IO, "the Raft log is damaged: its voter names are not valid text");
     _cleanup_(freep) char *text = json_dumps(record, JSON_COMPACT | JSON_SORT_KEYS);
     struct store_batch *b = store_batch_new();
     store_audit_append(b, conf->wall, text);
@@ -214,7 +214,7 @@ static int hand_out(struct recover *r, uint64_t term, struct err *err)
     if (conf.path == NULL)
         return 0;
     if (stat(conf.path, &st) == 0)
-        return err_set(err, ERR_CONFLICT, "%s exists already", conf.path);
+        return err_set(err, ERR_CONFLICT, "%s already exists", conf.path);
     int rc = store_open(&conf, &other, err);
     if (rc < 0)
         return rc;
@@ -238,10 +238,10 @@ static int apply(struct recover *r, FILE *to, struct err *err)
     write_log(r, b, term);
     if ((rc = store_submit_wait(r->consensus, b, err)) < 0)
         return rc;
-    fprintf(to, "done, and recorded in this host's audit log: term %llu, entry %llu\n",
+    fprintf(to, "recovery is done and recorded in this host's audit log: term %llu, entry %llu\n",
             (unsigned long long)term, (unsigned long long)last_index(&r->log));
     if (r->conf->out != NULL)
-        fprintf(to, "for the other new voters: %s\n", r->conf->out);
+        fprintf(to, "copy this file to the other new voters: %s\n", r->conf->out);
     return 0;
 }
 
@@ -249,7 +249,7 @@ static void describe(const struct recover *r, FILE *to)
 {
     _cleanup_(freep) char *after = voters_named(r->encoded.base, r->encoded.len);
     fprintf(to, "log        %s\n",
-            r->conf->from != NULL ? r->conf->from : "of this host's state directory");
+            r->conf->from != NULL ? r->conf->from : "in this host's state directory");
     fprintf(to, "term       %llu\nentry      %llu\n", (unsigned long long)r->log.term,
             (unsigned long long)last_index(&r->log));
     fprintf(to, "voters     %s\nnew voters %s (raft.voters)\n", r->before, after);
@@ -258,9 +258,9 @@ static void describe(const struct recover *r, FILE *to)
 static int check_reason(const struct recover_conf *conf, struct err *err)
 {
     if (conf->reason == NULL || conf->reason[0] == '\0')
-        return err_set(err, ERR_INVALID, "a reason is wanted, for the audit: --reason TEXT");
+        return err_set(err, ERR_INVALID, "a reason is required for the audit log: --reason TEXT");
     _cleanup_json_ json_t *text = json_string(conf->reason);
-    return text != NULL ? 0 : err_set(err, ERR_INVALID, "the reason is no UTF-8");
+    return text != NULL ? 0 : err_set(err, ERR_INVALID, "the reason is not valid UTF-8");
 }
 
 static int work(struct recover *r, FILE *to, struct err *err)
@@ -270,25 +270,27 @@ static int work(struct recover *r, FILE *to, struct err *err)
     if (rc < 0)
         return rc;
     if (r->log.term == 0)
-        return err_set(
-            err, ERR_NOT_FOUND,
-            "there is no log of a voter; is there one on another host? If on none: "
-            "stop all agents, "
-            "name others in every raft.voters, and start them: see skein recover --help");
+        return err_set(err, ERR_NOT_FOUND,
+                       "no Raft log was found; try another voter. If no host has a log: stop all "
+                       "agents, list new voters in raft.voters on every host, and start the agents "
+                       "(see skein recover --help)");
     if ((rc = look_at_voters(r, &is_new, err)) < 0)
         return rc;
     describe(r, to);
     if (!r->conf->apply) {
-        fprintf(to, "%s\nNothing was done. To do it: --yes --reason TEXT\n", warning);
+        fprintf(to,
+                "%s\n"
+                "Nothing was done. To run the recovery, add: --yes --reason TEXT\n",
+                warning);
         return 0;
     }
     if (r->conf->from == NULL && is_new)
         return err_set(err, ERR_CONFLICT,
-                       "the log belongs to the voters of raft.voters already; name those that "
-                       "shall vote there first");
+                       "the log already belongs to the voters in raft.voters; first change "
+                       "raft.voters to list the new voters");
     if (r->conf->from != NULL && !is_new)
-        return err_set(err, ERR_CONFLICT, "%s belongs to other voters than raft.voters names",
-                       r->conf->from);
+        return err_set(err, ERR_CONFLICT,
+                       "%s belongs to different voters than those in raft.voters", r->conf->from);
     rc = check_reason(r->conf, err);
     return rc < 0 ? rc : apply(r, to, err);
 }

@@ -141,7 +141,8 @@ void voter_groups_vouch(struct voter_groups *c)
     voter_history_newest(c->lineage, &newest);
     group_digest(&newest, digest);
     if (c->cb.vouch(c->cb.arg, digest, &document, &len, &err) < 0) {
-        log_err(&err, "group %llu of voters", (unsigned long long)newest.number);
+        log_err(&err, "cannot sign the voucher for voter group %llu",
+                (unsigned long long)newest.number);
         return;
     }
     voter_history_vouch(c->lineage, c->self, document, len);
@@ -182,7 +183,7 @@ static int snapshot(void *arg, void **ret_bytes, size_t *ret_len, struct err *er
 {
     struct voter_groups *c = arg;
     if (c->switching || c->reached)
-        return err_set(err, ERR_UNAVAILABLE, "the group of voters has ended");
+        return err_set(err, ERR_UNAVAILABLE, "this voter group has been replaced");
     return c->cb.snapshot(c->cb.arg, ret_bytes, ret_len, err);
 }
 
@@ -342,7 +343,7 @@ static void begin_group(struct voter_groups *c)
             rc = voter_groups_open_group(c, &err);
     }
     if (rc < 0) {
-        err_wrap(&err, "group %llu of voters", (unsigned long long)c->next.number);
+        err_wrap(&err, "cannot start voter group %llu", (unsigned long long)c->next.number);
         fail(c, &err);
     }
 }
@@ -470,11 +471,11 @@ static int hear_ended(struct voter_groups *c, const char *from, const uint8_t *b
 {
     Skein__VoterGroups *said = NULL;
     if (!c->conf.replaces)
-        return err_set(err, ERR_UNSUPPORTED, "the voters are fixed here");
+        return err_set(err, ERR_UNSUPPORTED, "the voter set is fixed by this host's configuration");
     Skein__RaftMessage *m = skein__raft_message__unpack(NULL, len, bytes);
     int rc = m != NULL && m->kind_case == SKEIN__RAFT_MESSAGE__KIND_ENDED
                  ? voter_history_unpack(m->ended.data, m->ended.len, &said, err)
-                 : err_set(err, ERR_INVALID, "raft message of no group");
+                 : err_set(err, ERR_INVALID, "raft message belongs to no voter group");
     if (m != NULL)
         skein__raft_message__free_unpacked(m, NULL);
     if (rc < 0)
@@ -520,7 +521,8 @@ static void answered(void *arg, uint64_t index, const struct err *err)
     _cleanup_(freep) struct asked *q = arg;
     struct err ended;
     if (err == NULL && q->c->reached && index > q->c->next.index) {
-        err_set(&ended, ERR_NOT_LEADER, "the group of voters had ended");
+        err_set(&ended, ERR_NOT_LEADER,
+                "the voter group was replaced before the entry took effect");
         err = &ended;
     }
     q->cb(q->arg, index, err);
@@ -531,7 +533,8 @@ static int check_votes(const struct voter_groups *c, struct err *err)
     if (c->consensus != NULL && !c->switching && !c->reached && !c->closing)
         return 0;
     return err_set(err, ERR_NOT_LEADER,
-                   c->switching || c->reached ? "the voters change" : "%s does not vote", c->self);
+                   c->switching || c->reached ? "the voter set is changing" : "%s is not a voter",
+                   c->self);
 }
 
 int voter_groups_propose(struct voter_groups *c, const void *bytes, size_t len,

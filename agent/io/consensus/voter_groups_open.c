@@ -19,7 +19,7 @@ static int read_store(struct voter_groups *c, struct err *err)
     size_t len = 0;
     int rc = c->seams.kv_get(disk->arg, VOTER_GROUPS_KEY_STORE, &value, &len, err);
     if (rc >= 0 && len != sizeof c->store_id)
-        return err_set(err, ERR_IO, "the number of the store is damaged");
+        return err_set(err, ERR_IO, "the stored Raft store ID is damaged");
     if (rc >= 0)
         memcpy(&c->store_id, value, len);
     if (rc != -ERR_NOT_FOUND)

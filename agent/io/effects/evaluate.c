@@ -75,9 +75,9 @@ static int find_move(const struct model *model, const char *uuid, const char *to
 {
     *ret = (struct planner_move){model_find_vm(model, uuid), model_find_host(model, to)};
     if (ret->vm == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "no VM %s is known", uuid);
+        return err_set(err, ERR_NOT_FOUND, "unknown VM %s", uuid);
     if (ret->to == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "no host %s is known", to);
+        return err_set(err, ERR_NOT_FOUND, "unknown host %s", to);
     return 0;
 }
 
@@ -98,7 +98,8 @@ static int find_moves(const struct model *model, const struct evaluation *e,
     }
     return *ret_n > 0 ? 0
                       : err_set(err, ERR_NOT_FOUND,
-                                "none of the VMs is known elsewhere: there is nothing to move");
+                                "there is nothing to migrate: each VM is unknown or already on its "
+                                "destination");
 }
 
 static int read_how(const char *text, struct migration_choice *ret, struct err *err)
@@ -145,11 +146,12 @@ static int copy_body(const struct evaluation *e, const struct model *model,
     const struct model_vm *vm = &model->vms[at.vm];
     const struct model_host *host = &model->hosts[at.to];
     if (vm->host != at.to || vm->in_flight)
-        ret->nothing = xasprintf("%s is not on %s, or is being moved", vm_label(vm), host->name);
+        ret->nothing =
+            xasprintf("VM %s is not on %s, or is being migrated", vm_label(vm), host->name);
     else if (vm->state != VM_RUNNING)
-        ret->nothing = xasprintf("%s does not run", vm_label(vm));
+        ret->nothing = xasprintf("VM %s is not running", vm_label(vm));
     else if (!has_pool(host, how->pool))
-        ret->nothing = xasprintf("%s has no active pool %s", host->name, how->pool);
+        ret->nothing = xasprintf("host %s has no active pool %s", host->name, how->pool);
     if (ret->nothing != NULL)
         return 0;
     struct planner_action copy = {
@@ -166,8 +168,8 @@ static int offline_body(const struct evaluation *e, const struct model *model,
     struct fit_refusal why = {0};
     const struct model_vm *vm = &model->vms[at.vm];
     if (vm->state != VM_STOPPED)
-        ret->nothing = xasprintf("%s is not shut off: only the definition of a VM that is shut off "
-                                 "moves offline",
+        ret->nothing = xasprintf("VM %s is not shut off; an offline migration moves only the "
+                                 "definition of a VM that is shut off",
                                  vm_label(vm));
     else if (fit_offline(model, at.vm, at.to, &why) != FIT_OK)
         ret->nothing = fit_sentence(fit_code_name(why.code), &why);
@@ -193,7 +195,7 @@ static int drill_body(const struct evaluation *e, const struct model *model, str
 {
     int host = model_find_host(model, e->to);
     if (host == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "no host %s is known", e->to);
+        return err_set(err, ERR_NOT_FOUND, "unknown host %s", e->to);
     const struct model_host *h = &model->hosts[host];
     struct planner_action actions[2] = {
         {.type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host},
@@ -464,7 +466,8 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
     int rc;
     if (e->source == NULL)
         return err_set(err, ERR_NOT_FOUND,
-                       "policy %s: no version of it is held; try: skein policy promote FILE",
+                       "policy %s: the cluster stores no version of this policy; try: skein policy "
+                       "promote FILE",
                        e->policy);
     struct worker_request request = {
         .stem = l->stem,
@@ -517,7 +520,7 @@ int evaluator_open(const struct evaluator_conf *conf, struct evaluator **ret, st
     if (uv_timer_init(conf->loop, &ev->lanes[URGENT].timer) != 0 ||
         uv_timer_init(conf->loop, &ev->lanes[PATIENT].timer) != 0) {
         free(ev);
-        return err_set(err, ERR_INTERNAL, "no timer for evaluations");
+        return err_set(err, ERR_INTERNAL, "cannot create the timer for policy evaluations");
     }
     for (size_t i = 0; i < LANES; i++) {
         struct lane *l = &ev->lanes[i];
@@ -543,7 +546,7 @@ static void lane_done(struct lane *l)
     if (l->worker != NULL) {
         struct worker_result result = {0};
         struct err err;
-        worker_kill(l->worker, "the agent stops");
+        worker_kill(l->worker, "the agent is stopping");
         if (worker_finish(l->worker, &result, &err) == 0)
             worker_result_done(&result);
     }

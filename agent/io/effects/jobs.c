@@ -184,8 +184,8 @@ static void task_finish(struct pool *pool, struct lane *lane, struct task *t)
     }
     struct err *err = &t->result.err;
     if (t->aborted && err->code == ERR_CANCELLED)
-        err_set(err, ERR_TIMEOUT, "%s did not end within %u ms and was aborted", t->job.move.vm,
-                t->job.move.timeout_ms);
+        err_set(err, ERR_TIMEOUT, "the migration of %s did not finish within %u ms and was aborted",
+                t->job.move.vm, t->job.move.timeout_ms);
     pool_deliver(pool, t);
 }
 
@@ -205,37 +205,37 @@ static void worker_leave(struct pool *pool, struct lane *lane)
 static const char *kind_name(enum hv_kind kind)
 {
     static const char *const names[] = {
-        [HV_OBSERVE] = "observing the host",
-        [HV_LOOK] = "looking at the VM",
-        [HV_LOOK_REMOTE] = "looking at the VM on the other host",
-        [HV_PRECHECK] = "the check before leaving",
+        [HV_OBSERVE] = "querying the host",
+        [HV_LOOK] = "querying the VM",
+        [HV_LOOK_REMOTE] = "querying the VM on the other host",
+        [HV_PRECHECK] = "the pre-migration check on the source",
         [HV_EXAMINE] = "examining the VM",
-        [HV_BASELINE] = "comparing the VM with what it was",
-        [HV_ADMIT] = "the check before arriving",
+        [HV_BASELINE] = "comparing the VM with its state before the migration",
+        [HV_ADMIT] = "the admission check on the destination",
         [HV_MIGRATE] = "the migration",
-        [HV_PROGRESS] = "asking for progress",
-        [HV_TUNE] = "allowing a longer pause or another bandwidth",
-        [HV_AUTOSTART] = "letting it start with the host",
+        [HV_PROGRESS] = "querying the migration's progress",
+        [HV_TUNE] = "changing the migration's downtime or bandwidth limit",
+        [HV_AUTOSTART] = "restoring the VM's autostart flag",
         [HV_TRANSFER] = "transferring the VM's state",
         [HV_POSTCOPY] = "switching to post-copy",
         [HV_ABORT] = "aborting the migration",
-        [HV_TIDY] = "removing the definition",
-        [HV_RESUME] = "letting the VM go on",
-        [HV_DISCARD] = "removing the paused copy",
-        [HV_SHUTDOWN] = "asking the VM to shut down",
+        [HV_TIDY] = "removing the VM's definition",
+        [HV_RESUME] = "resuming the VM",
+        [HV_DISCARD] = "removing the paused copy of the VM",
+        [HV_SHUTDOWN] = "requesting the VM's shutdown",
         [HV_SUSPEND] = "saving the VM",
-        [HV_DISK_LOOK] = "looking at the disk",
-        [HV_DISK_COPY] = "beginning the disk's copy",
-        [HV_DISK_PIVOT] = "switching to the disk's copy",
-        [HV_DISK_ABORT] = "ending the disk's copy",
-        [HV_DISK_TIDY] = "removing a disk's file",
-        [HV_STANDBY] = "going to sleep",
+        [HV_DISK_LOOK] = "querying the disk",
+        [HV_DISK_COPY] = "starting the disk copy",
+        [HV_DISK_PIVOT] = "switching to the disk copy",
+        [HV_DISK_ABORT] = "aborting the disk copy",
+        [HV_DISK_TIDY] = "removing a disk file",
+        [HV_STANDBY] = "entering standby",
         [HV_WAKE] = "waking the host",
-        [HV_ASK] = "asking the gate rules' hooks",
+        [HV_ASK] = "calling the approval rules' hooks",
         [HV_OPEN] = "opening the firewall",
         [HV_CLOSE] = "closing the firewall",
         [HV_MANAGER] = "the call to the manager",
-        [HV_TELL] = "telling what the manager knows",
+        [HV_TELL] = "applying the manager's data",
     };
     return names[kind];
 }
@@ -250,7 +250,8 @@ static void call(struct hypervisor *hv, struct task *t)
     }
     t->result = (struct hv_result){.job = t->job.id, .kind = t->job.kind};
     err_set(&t->result.err, ERR_UNAVAILABLE,
-            "%s was not begun: its turn came %lld s too late (slow disk, hanging calls, or sleep)",
+            "%s was not started: the call was queued %lld s too long (slow disk, hung calls or "
+            "host suspend)",
             kind_name(t->job.kind), (long long)late / 1000 + 1);
 }
 
@@ -344,7 +345,7 @@ static void task_queue(struct pool *pool, enum lane_id id, struct task *t)
     int rc = lane_serve(pool, id);
     if (pool->lanes[id].threads > 0)
         return;
-    err_set(&err, ERR_UNAVAILABLE, "%s was not begun: no thread can be started: %s",
+    err_set(&err, ERR_UNAVAILABLE, "%s was not started: cannot create a thread: %s",
             kind_name(t->job.kind), strerror(rc));
     tasks_remove(&pool->lanes[id].queued, t);
     pool_deliver_error(pool, t, &err);
@@ -422,7 +423,7 @@ static bool expire_queries(struct jobs *jobs, enum lane_id id, msec now)
         next = t->next;
         if (t->deadline > now)
             continue;
-        err_set(&err, ERR_TIMEOUT, "%s waited %lld ms behind calls to the %s that hang",
+        err_set(&err, ERR_TIMEOUT, "%s waited %lld ms behind hung calls to the %s",
                 kind_name(t->job.kind), (long long)timeout_of(jobs, id), whom);
         tasks_remove(&lane->queued, t);
         pool_deliver_error(jobs->pool, t, &err);
@@ -431,7 +432,7 @@ static bool expire_queries(struct jobs *jobs, enum lane_id id, msec now)
     for (struct task *t = lane->running.head; t != NULL; t = t->next) {
         if (t->state != TASK_RUNNING || t->deadline > now)
             continue;
-        err_set(&err, ERR_TIMEOUT, "%s took longer than %lld ms: the %s hangs",
+        err_set(&err, ERR_TIMEOUT, "%s took longer than %lld ms: the %s is not responding",
                 kind_name(t->job.kind), (long long)timeout_of(jobs, id), whom);
         task_abandon(jobs->pool, id, t, &err);
         hung = true;
@@ -464,8 +465,7 @@ static void expire_migrations(struct jobs *jobs, msec now)
             continue;
         }
         err_set(&err, ERR_UNKNOWN,
-                "%s: the migration neither ended within %u ms nor let itself be "
-                "aborted",
+                "the migration of %s did not finish within %u ms and could not be aborted",
                 t->job.move.vm, t->job.move.timeout_ms);
         task_abandon(jobs->pool, LANE_MIGRATE, t, &err);
     }
@@ -565,7 +565,8 @@ int jobs_open(uv_loop_t *loop, struct hypervisor *hv, const struct jobs_conf *co
     if (rc != 0) {
         pool_unref(jobs->pool);
         free(jobs);
-        return err_set(err, ERR_LIMIT, "cannot start the hypervisor's threads: %s", strerror(rc));
+        return err_set(err, ERR_LIMIT, "cannot start the threads for hypervisor calls: %s",
+                       strerror(rc));
     }
     uv_async_init(loop, &jobs->async, on_async);
     uv_timer_init(loop, &jobs->timer);
@@ -582,7 +583,8 @@ int jobs_open(uv_loop_t *loop, struct hypervisor *hv, const struct jobs_conf *co
 static void drop_queued(struct pool *pool, struct lane *lane, struct task *t)
 {
     struct err err;
-    err_set(&err, ERR_CANCELLED, "%s: cancelled before the migration began", t->job.move.vm);
+    err_set(&err, ERR_CANCELLED, "the migration of %s was cancelled before it started",
+            t->job.move.vm);
     tasks_remove(&lane->queued, t);
     pool_deliver_error(pool, t, &err);
     task_free(t);

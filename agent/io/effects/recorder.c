@@ -113,5 +113,5 @@ void recorder_offer(struct recorder *r, msec mono, msec wall, const char *text, 
     if (record(r, wall, text, len, &err) == 0)
         return;
     end_file(r); /* the next one begins another */
-    log_warn("a snapshot is not recorded: %s", err.msg);
+    log_warn("cannot record a cluster snapshot for backtesting: %s", err.msg);
 }

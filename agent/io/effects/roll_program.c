@@ -132,8 +132,7 @@ static int launch(const struct program *p, struct err *err)
     int status = 0;
     int rc = command_run(p->conf->systemd ? unit : session, NULL, PATIENCE_MS, said, sizeof said,
                          &status, err);
-    return rc == 0 && status != 0 ? err_set(err, ERR_IO, "%s does not start: %s", p->path, said)
-                                  : rc;
+    return rc == 0 && status != 0 ? err_set(err, ERR_IO, "cannot start %s: %s", p->path, said) : rc;
 }
 
 /* A start that went wrong is tried again: it cannot begin twice. */
@@ -142,7 +141,7 @@ static Skein__RollAnswer begin(const struct program *p, struct err *words)
     if (check_program(p, words) < 0 || file_make_directory(p->folder, 0700, words) < 0)
         return ANSWER(FAILED);
     if (launch(p, words) == 0)
-        err_set(words, ERR_UNAVAILABLE, "%s begins", basename(p->path));
+        err_set(words, ERR_UNAVAILABLE, "%s is starting", basename(p->path));
     return ANSWER(NOT_YET);
 }
 
@@ -150,8 +149,8 @@ static Skein__RollAnswer runs(const struct program *p, struct err *words)
 {
     char tail[TAIL];
     const char *line = last_line(p, tail);
-    err_set(words, ERR_UNAVAILABLE, "%s runs%s%s", basename(p->path), line[0] != '\0' ? ": " : "",
-            line);
+    err_set(words, ERR_UNAVAILABLE, "%s is running%s%s", basename(p->path),
+            line[0] != '\0' ? ": " : "", line);
     return ANSWER(NOT_YET);
 }
 
@@ -159,8 +158,8 @@ static void ended(const struct program *p, int status, struct err *words)
 {
     char tail[TAIL];
     const char *line = last_line(p, tail);
-    err_set(words, ERR_UNKNOWN, "%s ended with status %d%s%s (%s.log)", basename(p->path), status,
-            line[0] != '\0' ? ": " : "", line, p->base);
+    err_set(words, ERR_UNKNOWN, "%s exited with status %d%s%s (see %s.log)", basename(p->path),
+            status, line[0] != '\0' ? ": " : "", line, p->base);
 }
 
 /* ---- does it need the program? ---- */
@@ -273,7 +272,7 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
     if (now.status < 0 && !now.rebooted)
         return runs(p, words);
     if (goes_down(p->conf)) {
-        err_set(words, ERR_UNAVAILABLE, "it is about to go down");
+        err_set(words, ERR_UNAVAILABLE, "the host is about to shut down or reboot");
         return ANSWER(NOT_YET);
     }
     if (now.status > 0 && !(now.status > SIGNALLED && now.rebooted)) {
@@ -283,7 +282,7 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
     const struct hv_finding *wrong = find_new(p, findings);
     if (wrong == NULL)
         return look_well(p, words);
-    err_set(words, ERR_UNAVAILABLE, "skein doctor finds %s: %s", wrong->code, wrong->evidence);
+    err_set(words, ERR_UNAVAILABLE, "skein doctor reports %s: %s", wrong->code, wrong->evidence);
     return ANSWER(NOT_YET);
 }
 

@@ -126,8 +126,7 @@ static void log_failure(const struct bmc *b)
     while (n > 0 && text[n - 1] == '\n')
         text[--n] = '\0';
     const char *line = strrchr(text, '\n');
-    log_info("the BMC does not answer, and will be asked again: %.200s",
-             line != NULL ? line + 1 : text);
+    log_info("the BMC is not responding; will retry: %.200s", line != NULL ? line + 1 : text);
 }
 
 /* A part is better than nothing, and worse than a recent whole. */
@@ -138,9 +137,9 @@ static void end(struct bmc *b, int status, msec now)
     b->answer = -1;
     b->pid = 0;
     if (good && b->failures > 0)
-        log_info("the BMC answers again");
+        log_info("the BMC is responding again");
     else if (partly && b->failures == 0)
-        log_info("some of the BMC's sensors do not answer; ipmi-sensors tells which");
+        log_info("some BMC sensors are not responding; run ipmi-sensors to see which");
     else if (!good && b->failures == 0)
         log_failure(b);
     if (good || (partly && (b->last == NULL || b->partly || now - b->answered > FRESH / 2))) {

@@ -46,7 +46,7 @@ static int take_name(struct sensors *s, enum sensor_place place, const char *tex
     if (text == NULL || *text == '\0')
         return 0;
     if (strchr(text, '/') == NULL)
-        return err_set(err, ERR_INVALID, "sensors.%s: \"%s\" is not of the form \"CHIP/LABEL\"",
+        return err_set(err, ERR_INVALID, "sensors.%s: \"%s\" must have the form \"CHIP/LABEL\"",
                        sensor_place_name(place), text);
     s->names[place] = xstrdup(text);
     s->had[place] = true;

@@ -111,7 +111,7 @@ static void submit(struct doctor *d, uint64_t token, struct hv_job *job)
             jobs_submit(d->conf.jobs, job);
             return;
         }
-    err_set(&err, ERR_LIMIT, "%d VMs are being examined", ASKED_MAX);
+    err_set(&err, ERR_LIMIT, "%d VMs are already being examined; try again in a moment", ASKED_MAX);
     http_json_err(d->conf.http, token, &err, 503);
 }
 
@@ -146,9 +146,9 @@ static void examine(struct doctor *d, uint64_t token, const char *uuid, const ch
     struct err err = {0};
     struct hv_job job = {.kind = HV_EXAMINE};
     if (!uuid_is_valid(uuid))
-        err_set(&err, ERR_INVALID, "\"%.64s\" is not a VM's UUID", uuid);
+        err_set(&err, ERR_INVALID, "\"%.64s\" is not a valid VM UUID", uuid);
     else if (!read_to(query, job.move.to, sizeof job.move.to))
-        err_set(&err, ERR_INVALID, "the query wants ?to=HOST");
+        err_set(&err, ERR_INVALID, "the query parameter ?to=HOST is required");
     if (err.code != ERR_OK) {
         http_json_err(d->conf.http, token, &err, 503);
         return;
@@ -167,11 +167,11 @@ void doctor_manager(const Skein__Managed *managed, struct hv_findings *f)
 {
     if (managed != NULL && managed->problem != NULL)
         finding_add(f, "MANAGER_SILENT",
-                    "on a host of manager.holders: see that the manager is reached, and takes the "
-                    "credentials",
+                    "on a host listed in manager.holders, check that the manager is reachable and "
+                    "accepts the credentials",
                     "%s", managed->problem);
     if (managed != NULL && managed->closed != NULL)
-        finding_advise(f, "MANAGER_CLOSED", NULL, "%s puts no VM on this host: %s",
+        finding_advise(f, "MANAGER_CLOSED", NULL, "%s does not schedule VMs on this host: %s",
                        managed->manager, managed->closed);
 }
 
@@ -184,8 +184,8 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     if (own != NULL && own->capability != NULL)
         doctor_manager(own->capability->managed, &all);
     if (result->err.code != ERR_OK)
-        finding_add(&all, "HYPERVISOR_SILENT", "see whether libvirtd runs, and its log", "%s",
-                    result->err.msg);
+        finding_add(&all, "HYPERVISOR_SILENT", "check that libvirtd is running, and read its log",
+                    "%s", result->err.msg);
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
@@ -218,11 +218,13 @@ static void check_range(unsigned first, unsigned last, unsigned inflow, struct h
     struct listener other;
     if (last < first || last - first + 1 < 2 * inflow)
         finding_add(f, "FEW_PORTS", NULL,
-                    "QEMU may receive on ports %u-%u, and %u moves may come at once, each with two",
+                    "QEMU's migration ports are %u-%u, but %u concurrent incoming migrations need "
+                    "two ports each",
                     first, last, inflow);
     if (listener_find(first, last, "qemu", &other))
         finding_advise(f, "PORT_TAKEN", NULL,
-                       "%s listens on port %u, which is for migrations: firewalls treat it so",
+                       "%s listens on port %u, which is in the migration port range, so the "
+                       "migration firewall rules apply to it",
                        other.program, other.port);
 }
 
@@ -234,7 +236,7 @@ static void check_ports(const struct doctor_conf *conf, struct hv_findings *f)
     unsigned first = (unsigned)strtoul(ports, &dash, 10);
     if (conf->migration_ports != NULL && strcmp(ports, conf->migration_ports) != 0)
         finding_add(f, "MIGRATION_PORTS", NULL,
-                    "%s/qemu.conf lets QEMU receive on ports %s, the agent knows of %s",
+                    "%s/qemu.conf sets the migration ports to %s, but the agent uses %s",
                     conf->libvirt_directory, ports, conf->migration_ports);
     check_range(first, (unsigned)strtoul(dash + 1, NULL, 10), conf->inflow, f);
 }
@@ -247,7 +249,7 @@ static void check_certificate(const char *path, msec wall, struct hv_findings *f
         finding_add(f, "NO_CERTIFICATE", NULL, "%s", err.msg);
     else if (sat_sub(end, wall) < SOON)
         finding_add(f, "CERTIFICATE_OLD", NULL, "%s %s", path,
-                    end < wall ? "has expired: no move succeeds" : "expires within two days");
+                    end < wall ? "has expired, so migrations fail" : "expires within two days");
 }
 
 static void check_certificate_in(const char *directory, const char *name, msec wall,
@@ -285,7 +287,8 @@ static void check_crl(const char *directory, msec wall, struct hv_findings *f)
     anchor_free(anchor);
     if (left < SOON)
         finding_add(f, "CRL_OLD", NULL, "%s/crl.pem %s", directory,
-                    left < 0 ? "has expired: no new moves" : "expires within two days");
+                    left < 0 ? "has expired, so no new migrations can start"
+                             : "expires within two days");
 }
 
 /* Who reads it is this host. */
@@ -294,7 +297,7 @@ static void check_key(const char *directory, struct hv_findings *f)
     struct stat st;
     _cleanup_(freep) char *path = xasprintf("%s/host.key", directory);
     if (stat(path, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)) != 0)
-        finding_advise(f, "KEY_OPEN", NULL, "%s may be read by others than its owner", path);
+        finding_advise(f, "KEY_OPEN", NULL, "%s is accessible to users other than its owner", path);
 }
 
 /* To be freed. */
@@ -322,7 +325,8 @@ static void check_files_of(const char *daemon, struct hv_findings *f)
     file = pid != 0 ? fopen(path, "re") : NULL;
     while (file != NULL && fgets(line, sizeof line, file) != NULL)
         if (sscanf(line, "Max open files %lu", &limit) == 1 && limit < FILES_LEAST)
-            finding_add(f, "FEW_FILES", remedy, "%s may open %lu files at once", daemon, limit);
+            finding_add(f, "FEW_FILES", remedy, "the open file limit of %s is only %lu", daemon,
+                        limit);
     if (file != NULL)
         fclose(file);
 }
@@ -352,16 +356,17 @@ static void check_limits(const struct doctor_conf *conf, struct hv_findings *f)
     struct timex clock = {0};
     _cleanup_(freep) char *remedy = more_files("skein-agent");
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < FILES_LEAST)
-        finding_add(f, "FEW_FILES", remedy, "the agent may open %llu files at once",
+        finding_add(f, "FEW_FILES", remedy, "the agent's open file limit is only %llu",
                     (unsigned long long)files.rlim_cur);
     if (statvfs(conf->state_dir, &fs) == 0 &&
         ((uint64_t)fs.f_bavail * fs.f_frsize >> 20) < STATE_FREE_MIB)
-        finding_add(f, "STATE_DISK_FULL", NULL, "%s has %llu MiB left", conf->state_dir,
+        finding_add(f, "STATE_DISK_FULL", NULL, "%s has only %llu MiB of free space",
+                    conf->state_dir,
                     (unsigned long long)((uint64_t)fs.f_bavail * fs.f_frsize >> 20));
     if (adjtimex(&clock) == TIME_ERROR)
-        finding_add(
-            f, "CLOCK_FREE", NULL,
-            "nothing keeps this host's clock: approvals are refused beyond 2 s of difference");
+        finding_add(f, "CLOCK_FREE", NULL,
+                    "this host's clock is not synchronised; approvals are rejected if clocks "
+                    "differ by more than 2 s");
 }
 
 void doctor_host(const struct doctor_conf *conf, msec wall, struct hv_findings *ret)

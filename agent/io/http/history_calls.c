@@ -251,11 +251,12 @@ static int gather(struct history_calls *h, msec wall, const char *asker, uint64_
     uint64_t hours = query_number(query, "hours", 24);
     struct gathering *g = h->gatherings;
     if (hours < 1 || hours > HOURS_MAX)
-        return err_set(err, ERR_INVALID, "hours: wants a number from 1 to %d", HOURS_MAX);
+        return err_set(err, ERR_INVALID, "hours: expected a number from 1 to %d", HOURS_MAX);
     while (g < h->gatherings + AT_ONCE && g->id != 0)
         g++;
     if (g == h->gatherings + AT_ONCE)
-        return err_set(err, ERR_CAPACITY, "too many ask for this at once; ask again in a moment");
+        return err_set(err, ERR_CAPACITY,
+                       "too many concurrent history requests; try again in a moment");
     if (read_own(g, wall, hours, err) < 0)
         return -(int)err->code;
     g->id = ++h->asked << OWNER_BITS | OWNER_SHELL;

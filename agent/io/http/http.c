@@ -347,7 +347,7 @@ static int judge(struct exchange *x, struct err *err)
         err_set(err, ERR_UNAUTHENTICATED, "no TLS session");
     else if (http->conf.admit(http->conf.arg, session, x->guest, err) == 0)
         return 0;
-    return err_wrap(err, "a person's certificate is wanted");
+    return err_wrap(err, "a user certificate is required");
 }
 
 static void admit(struct exchange *x)
@@ -361,7 +361,7 @@ static void admit(struct exchange *x)
 static void set_too_large(struct exchange *x)
 {
     char text[64];
-    snprintf(text, sizeof text, "the body is larger than %zu KiB", body_max(x) >> 10);
+    snprintf(text, sizeof text, "the request body is larger than %zu KiB", body_max(x) >> 10);
     set_error(x, MHD_HTTP_CONTENT_TOO_LARGE, "LIMIT", text);
 }
 
@@ -375,7 +375,8 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, cons
         *state = x = exchange_new(door, connection, path, method);
         if (!http_is_clear(connection, version)) {
             set_error(x, MHD_HTTP_BAD_REQUEST, "INVALID",
-                      "the headers do not say clearly where the request ends, and for whom it is");
+                      "the request's Host, Content-Length or Transfer-Encoding headers are missing "
+                      "or ambiguous");
             return send_answer(x); /* now: then nothing more is read from there */
         }
         admit(x); /* before a byte of its body is read */
@@ -393,7 +394,7 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, cons
         else if (!http_path_is_plain(x->path))
             set_error(x, MHD_HTTP_BAD_REQUEST, "INVALID", "the path is not plain ASCII");
         else if (door->http->closing)
-            set_error(x, MHD_HTTP_SERVICE_UNAVAILABLE, "UNAVAILABLE", "the agent stops");
+            set_error(x, MHD_HTTP_SERVICE_UNAVAILABLE, "UNAVAILABLE", "the agent is stopping");
         else
             give_on(x);
     }
@@ -470,7 +471,8 @@ void http_follow(struct http *http, uint64_t token, const char *content_type, co
     if (x == NULL || x->answered)
         return;
     if (!may_follow(x)) {
-        set_error(x, MHD_HTTP_TOO_MANY_REQUESTS, "LIMIT", "too many follow already");
+        set_error(x, MHD_HTTP_TOO_MANY_REQUESTS, "LIMIT",
+                  "too many clients are already following events; try again later");
         resume(x);
         return;
     }
@@ -565,9 +567,9 @@ static int door_open(struct http *http, struct door *door, int listener, const s
     door->daemon = start(door, listener, tls);
     if (door->daemon == NULL) {
         close(listener);
-        return err_set(err, ERR_IO, "%s: the HTTP server does not start%s",
+        return err_set(err, ERR_IO, "%s: cannot start the HTTP server%s",
                        door->secure ? door->listen : "api.socket",
-                       door->secure ? "; is the certificate sound?" : "");
+                       door->secure ? "; check that the certificate is valid" : "");
     }
     const union MHD_DaemonInfo *info = MHD_get_daemon_info(door->daemon, MHD_DAEMON_INFO_EPOLL_FD);
     REQUIRE(info != NULL);
@@ -651,7 +653,7 @@ int http_renew(struct http *http, enum http_door which, const struct http_tls *t
     if (door->daemon != NULL && memcmp(digest, door->shown, sizeof digest) == 0)
         return 0;
     memcpy(door->shown, digest, sizeof digest);
-    door_close(http, door, "the certificate changes; ask again");
+    door_close(http, door, "the server's certificate is being replaced; retry the request");
     int rc = open_secure(http, door, tls, err);
     run(http);
     return rc;
@@ -696,7 +698,7 @@ void http_close(struct http *http, void (*closed)(void *arg), void *arg)
     http->closed = closed;
     http->closed_arg = arg;
     for (struct door *d = http->doors; d < http->doors + HTTP_DOORS; d++)
-        door_close(http, d, "the agent stops");
+        door_close(http, d, "the agent is stopping");
     unlink(http->socket);
     uv_close((uv_handle_t *)&http->timer, timer_closed);
 }

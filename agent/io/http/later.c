@@ -84,7 +84,8 @@ void later_ask(struct later *l, uint64_t token, const struct later_question *q)
         a++;
     if (a == l->asked + l->most) {
         q->drop(q->arg);
-        err_set(&err, ERR_CAPACITY, "too many ask for this at once; ask again in a moment");
+        err_set(&err, ERR_CAPACITY,
+                "too many concurrent requests of this kind; try again in a moment");
         http_json_err(l->http, token, &err, 503);
         return;
     }

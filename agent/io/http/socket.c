@@ -17,14 +17,15 @@ static int remove_stale(const char *path, const struct sockaddr_un *address, str
     if (lstat(path, &st) < 0)
         return 0;
     if (!S_ISSOCK(st.st_mode))
-        return err_set(err, ERR_EXISTS, "api.socket: %s is there and is no socket", path);
+        return err_set(err, ERR_EXISTS, "api.socket: %s exists and is not a socket", path);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_set(err, ERR_IO, "api.socket: %m");
     int rc = connect(fd, (const struct sockaddr *)address, sizeof *address);
     close(fd);
     if (rc == 0)
-        return err_set(err, ERR_CONFLICT, "api.socket: another agent answers at %s", path);
+        return err_set(err, ERR_CONFLICT, "api.socket: another agent is already listening on %s",
+                       path);
     if (unlink(path) < 0)
         return err_set(err, ERR_IO, "api.socket: %s: %m", path);
     return 0;
@@ -81,7 +82,8 @@ int http_socket_tcp(const char *address, int *ret, struct err *err)
     _cleanup_(freep) char *host = xstrdup(address);
     char *colon = strrchr(host, ':');
     if (colon == NULL)
-        return err_set(err, ERR_INVALID, "api.listen: \"%s\" is not HOST:PORT", address);
+        return err_set(err, ERR_INVALID, "api.listen: invalid address \"%s\": expected HOST:PORT",
+                       address);
     *colon = '\0';
     bool bracketed = host[0] == '[' && colon > host + 1 && colon[-1] == ']';
     if (bracketed)

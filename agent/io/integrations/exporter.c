@@ -50,7 +50,8 @@ int exporter_check(const char *what, const char *target, struct err *err)
     if (strncmp(target, COMMAND "/", sizeof COMMAND) == 0 || webhook_url_ok(target))
         return 0;
     return err_set(err, ERR_INVALID,
-                   "%s: \"%s\": \"https://...\" or \"" COMMAND "/PATH\" is wanted", what, target);
+                   "%s: invalid target \"%s\": expected \"https://...\" or \"" COMMAND "/PATH\"",
+                   what, target);
 }
 
 /* ---- which is next? ---- */
@@ -126,11 +127,11 @@ static void taken(struct target *t)
 static void ended(struct target *t, const struct err *err)
 {
     if (err == NULL) {
-        log_info("report of plan %s went to %s", t->sent.plan, t->where);
+        log_info("sent the report of plan %s to %s", t->sent.plan, t->where);
         taken(t);
     } else if (++t->tries >= TRIES) {
-        log_warn("report of plan %s: %s does not take it, and will not get it: %s", t->sent.plan,
-                 t->where, err->msg);
+        log_warn("giving up on sending the report of plan %s to %s: %s", t->sent.plan, t->where,
+                 err->msg);
         taken(t);
     } else {
         msec pause = MIN((msec)PAUSE_MS << (t->tries - 1), (msec)PAUSE_MAX_MS);
@@ -155,7 +156,7 @@ int exporter_deliver(const char *where, const char *document, struct err *err)
     char said[200] = "";
     int status = 0, rc = command_run(argv, document, PATIENCE_MS, said, sizeof said, &status, err);
     if (rc == 0 && status != 0)
-        return err_set(err, ERR_IO, "%s ended with status %d: %s", path, status, said);
+        return err_set(err, ERR_IO, "%s exited with status %d: %s", path, status, said);
     return rc;
 }
 

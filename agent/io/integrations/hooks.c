@@ -32,11 +32,13 @@ static int verdict(int answer, const char *rule, const char *reason, struct err 
     if (answer == 0)
         return 0;
     if (answer == 1)
-        return err_set(err, ERR_DENIED, "gate rule %s: its hook says no%s%s", rule, colon, reason);
+        return err_set(err, ERR_DENIED, "approval rule %s: the hook denied the action%s%s", rule,
+                       colon, reason);
     if (answer == 2)
-        return err_set(err, ERR_UNAVAILABLE, "gate rule %s: its hook says wait%s%s", rule, colon,
-                       reason);
-    return err_set(err, ERR_UNAVAILABLE, "gate rule %s: its hook failed%s%s", rule, colon, reason);
+        return err_set(err, ERR_UNAVAILABLE, "approval rule %s: the hook asked to wait%s%s", rule,
+                       colon, reason);
+    return err_set(err, ERR_UNAVAILABLE, "approval rule %s: the hook failed%s%s", rule, colon,
+                   reason);
 }
 
 /* ---- programs ---- */
@@ -75,7 +77,7 @@ static int ask_url(const char *url, const char *rule, msec patience, const char 
     while (n < 3 && (word == NULL || strcmp(word, words[n]) != 0))
         n++;
     tidy(reason);
-    return verdict(n, rule, n < 3 ? reason : "its answer has no verdict", err);
+    return verdict(n, rule, n < 3 ? reason : "the response contains no verdict", err);
 }
 
 /* ---- both ---- */
@@ -88,7 +90,7 @@ static int ask(const char *directory, const json_t *one, struct err *err)
     msec patience = json_integer_value(json_object_get(one, "seconds")) * 1000;
     _cleanup_(freep) char *text = json_dumps(question, JSON_COMPACT | JSON_SORT_KEYS);
     if (hook == NULL || rule == NULL || text == NULL)
-        return err_set(err, ERR_INTERNAL, "a question to a hook is incomplete");
+        return err_set(err, ERR_INTERNAL, "a hook request is incomplete");
     return webhook_url_ok(hook) ? ask_url(hook, rule, patience, text, err)
                                 : ask_program(directory, hook, rule, patience, text, err);
 }
@@ -104,5 +106,5 @@ int hooks_ask(const char *directory, const char *questions, struct err *err)
         if (rc == 0)
             rc = ask(directory, one, err);
     }
-    return list != NULL ? rc : err_set(err, ERR_INTERNAL, "questions to hooks are no JSON");
+    return list != NULL ? rc : err_set(err, ERR_INTERNAL, "the hook requests are not valid JSON");
 }

@@ -78,37 +78,40 @@ static int check_mail(const struct notifier_settings *s, struct err *err)
 {
     if (s->from[0] != '\0' && !receiver_is_mail_address(s->from))
         return err_set(err, ERR_INVALID,
-                       "notices.from: an address like skein@example.org is wanted");
+                       "notices.from: expected an email address such as skein@example.org");
     if (strncasecmp(s->smtp, "smtp://", 7) != 0 && strncasecmp(s->smtp, "smtps://", 8) != 0)
         return err_set(err, ERR_INVALID,
-                       "notices.smtp: smtp://HOST[:PORT] or smtps://HOST[:PORT] is wanted");
+                       "notices.smtp: expected smtp://HOST[:PORT] or smtps://HOST[:PORT]");
     if ((s->smtp_user[0] == '\0') != (s->smtp_password_file[0] == '\0'))
         return err_set(err, ERR_INVALID,
-                       "notices.smtp_user and notices.smtp_password_file go together");
+                       "notices.smtp_user and notices.smtp_password_file must be set together");
     return 0;
 }
 
 int notifier_check(const struct notifier_settings *s, struct err *err)
 {
     if (s->n_to > RECEIVERS_MAX)
-        return err_set(err, ERR_LIMIT, "notices.to: at most %d receivers", RECEIVERS_MAX);
+        return err_set(err, ERR_LIMIT, "notices.to: at most %d receivers are allowed",
+                       RECEIVERS_MAX);
     for (size_t i = 0; i < s->n_to; i++) {
         _cleanup_(receiver_done) struct receiver r = {0};
         if (receiver_parse(s->to[i], &r, err) < 0)
             return err_wrap(err, "notices.to[%zu]", i);
         for (size_t k = 0; k < i; k++)
             if (strcmp(s->to[i], s->to[k]) == 0)
-                return err_set(err, ERR_INVALID, "notices.to[%zu] is the same as [%zu]", i, k);
+                return err_set(err, ERR_INVALID, "notices.to[%zu] is the same as notices.to[%zu]",
+                               i, k);
     }
     for (size_t i = 0; i < s->n_ignore; i++)
         if (!wanted_knows(s->ignore[i]))
             return err_set(err, ERR_INVALID,
-                           "notices.ignore: \"%s\" is no code like SKEIN_FROZEN; skein-agent(8) "
-                           "lists them",
+                           "notices.ignore: unknown health code \"%s\"; skein-agent(8) lists the "
+                           "codes, such as SKEIN_FROZEN",
                            s->ignore[i]);
     if (s->console[0] != '\0' &&
         (!webhook_url_ok(s->console) || strpbrk(s->console, " <>|()#\"") != NULL))
-        return err_set(err, ERR_INVALID, "notices.console: a URL like https://hv1:7443 is wanted");
+        return err_set(err, ERR_INVALID,
+                       "notices.console: expected a URL such as https://hv1:7443");
     return check_mail(s, err);
 }
 
@@ -118,12 +121,13 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
     _cleanup_json_ json_t *message = json_pack(
         "{s:o, s:[{s:s, s:s, s:s, s:s, s:s, s:o, s:s}]}", "id",
         json_sprintf("trial-%lld", (long long)clock_wall()), "notices", "code", "SKEIN_TRIAL",
-        "severity", "info", "state", "open", "about", host, "headline", "a trial", "message",
-        json_sprintf("somebody on %s tries whether notices arrive here", host), "remedy",
+        "severity", "info", "state", "open", "about", host, "headline", "test notification",
+        "message", json_sprintf("this is a test notification from host %s", host), "remedy",
         "nothing");
     size_t failed = 0;
     if (s->n_to == 0)
-        return err_set(err, ERR_NOT_FOUND, "notices.to names nobody; see skein-agent.conf(5)");
+        return err_set(err, ERR_NOT_FOUND,
+                       "notices.to lists no receivers; see skein-agent.conf(5)");
     for (size_t i = 0; i < s->n_to; i++) {
         _cleanup_(receiver_done) struct receiver r = {0};
         if (receiver_parse(s->to[i], &r, err) < 0)
@@ -132,11 +136,12 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
         errand_run(e);
         failed += e->err.code != ERR_OK;
         fprintf(out, "notices.to[%zu] (%s): %s\n", i, r.kind,
-                e->err.code == ERR_OK ? "taken" : e->err.msg);
+                e->err.code == ERR_OK ? "delivered" : e->err.msg);
         errand_free(e);
     }
     return failed == 0 ? 0
-                       : err_set(err, ERR_UNAVAILABLE, "%zu of %zu receivers did not take it",
+                       : err_set(err, ERR_UNAVAILABLE,
+                                 "%zu of %zu receivers did not accept the test notification",
                                  failed, s->n_to);
 }
 
@@ -188,8 +193,8 @@ static void failed(struct channel *c, const struct err *err)
 {
     c->pause = c->pause == 0 ? PAUSE_MS : MIN(2 * c->pause, (msec)PAUSE_MAX_MS);
     c->retry_at = clock_since_power() + c->pause;
-    log_warn("notices.to[%zu] (%s) does not take notices: %s; again in %lld s", c->index,
-             c->receiver.kind, err->msg, (long long)c->pause / 1000);
+    log_warn("cannot deliver notifications to notices.to[%zu] (%s): %s; retrying in %lld s",
+             c->index, c->receiver.kind, err->msg, (long long)c->pause / 1000);
 }
 
 static void on_async(uv_async_t *async)
@@ -204,7 +209,8 @@ static void on_async(uv_async_t *async)
         if (e->err.code != ERR_OK) {
             failed(c, &e->err);
         } else {
-            log_info("notices.to[%zu] (%s) has taken a message", c->index, c->receiver.kind);
+            log_info("delivered a notification to notices.to[%zu] (%s)", c->index,
+                     c->receiver.kind);
             ledger_taken(c->ledger);
             c->pause = 0;
             if (i < n_to)

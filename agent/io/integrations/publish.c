@@ -24,10 +24,10 @@ int publish_check(const char *what, const char *anchor, struct err *err)
     bool file = strncmp(anchor, FILE_PREFIX "/", sizeof FILE_PREFIX) == 0;
     if (file || strcmp(anchor, "syslog") == 0 || webhook_url_ok(anchor))
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "%s: \"%s\" is no anchor: \"file:/PATH\", \"syslog\" or \"https://...\" are "
-                   "wanted",
-                   what, anchor);
+    return err_set(
+        err, ERR_INVALID,
+        "%s: invalid audit anchor \"%s\": expected \"file:/PATH\", \"syslog\" or \"https://...\"",
+        what, anchor);
 }
 
 /* ---- in a thread of its own: a URL may be slow, and a network's disk may hang ---- */
@@ -59,7 +59,7 @@ static void send_message(void *arg)
                  ? webhook_ask(m->anchor, m->checkpoint, WEBHOOK_MS, &answer, &err)
                  : to_file(m->anchor + sizeof FILE_PREFIX - 1, m->checkpoint, &err);
     if (rc < 0)
-        log_warn("audit anchor: %s", err.msg);
+        log_warn("cannot publish a checkpoint to an audit anchor: %s", err.msg);
 }
 
 static void message_free(void *arg)
@@ -76,8 +76,8 @@ static int start(const char *anchor, const char *checkpoint, struct err *err)
     const struct background_conf conf = {.run = send_message, .drop = message_free};
     struct background *sender;
     if (atomic_load(&under_way) >= AT_ONCE)
-        return err_set(err, ERR_LIMIT, "%s: %d checkpoints wait for their anchors already", anchor,
-                       AT_ONCE);
+        return err_set(err, ERR_LIMIT, "%s: %d checkpoints are already waiting to be published",
+                       anchor, AT_ONCE);
     struct message *m = xcalloc(1, sizeof *m);
     m->anchor = xstrdup(anchor);
     m->checkpoint = xstrdup(checkpoint);
@@ -110,5 +110,5 @@ void publish(const char *const *anchors, size_t n, const char *checkpoint)
         if (strcmp(anchors[i], "syslog") == 0)
             to_syslog(checkpoint);
         else if (start(anchors[i], checkpoint, &err) < 0)
-            log_warn("audit anchor: %s", err.msg);
+            log_warn("cannot publish a checkpoint to an audit anchor: %s", err.msg);
 }

@@ -10,7 +10,7 @@ int rest_call(const struct rest_request *request, struct rest_answer *ret, struc
     *ret = (struct rest_answer){0};
     for (const char *const *h = request->headers; h != NULL && *h != NULL; h++)
         if (strpbrk(*h, "\r\n") != NULL)
-            return err_set(err, ERR_INVALID, "header %.*s has more than one line",
+            return err_set(err, ERR_INVALID, "HTTP header %.*s contains a line break",
                            (int)strcspn(*h, ":\r\n"), *h);
     int rc = module_symbol(CURL_MODULE, "rest_curl", (void **)&call, err);
     return rc < 0 ? rc : call(request, ret, err);

@@ -85,8 +85,8 @@ static int failed(const char *url, CURLcode rc, bool sent, struct err *err)
     _cleanup_(freep) char *server = server_of(url);
     bool tls = rc == CURLE_PEER_FAILED_VERIFICATION || rc == CURLE_SSL_CACERT_BADFILE ||
                rc == CURLE_SSL_CERTPROBLEM;
-    const char *why = rc == CURLE_WRITE_ERROR          ? "its answer is too large"
-                      : rc == CURLE_OPERATION_TIMEDOUT ? "no answer in time"
+    const char *why = rc == CURLE_WRITE_ERROR          ? "the response is too large"
+                      : rc == CURLE_OPERATION_TIMEDOUT ? "no response in time"
                                                        : curl_easy_strerror(rc);
     return err_set(err,
                    sent  ? ERR_UNKNOWN
@@ -103,7 +103,7 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
                         request->answer_max != 0 ? request->answer_max : REST_ANSWER_MAX};
     CURL *easy = curl_easy_init();
     if (easy == NULL)
-        return err_set(err, ERR_UNAVAILABLE, "libcurl does not start");
+        return err_set(err, ERR_UNAVAILABLE, "cannot initialise libcurl");
     struct curl_slist *headers = headers_of(request);
     curl_easy_setopt(easy, CURLOPT_URL, request->url);
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);

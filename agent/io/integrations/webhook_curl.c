@@ -34,12 +34,12 @@ static int outcome(CURL *easy, const char *url, CURLcode rc, struct err *err)
     if (rc == CURLE_OPERATION_TIMEDOUT)
         return err_set(err, ERR_TIMEOUT, "%s did not answer in time", server);
     if (rc == CURLE_WRITE_ERROR)
-        return err_set(err, ERR_LIMIT, "%s: its answer is larger than %u KiB", server,
+        return err_set(err, ERR_LIMIT, "%s: the response is larger than %u KiB", server,
                        WEBHOOK_ANSWER_MAX >> 10);
     if (rc != CURLE_OK && status < 400) /* a mail server's refusal is an error and a status */
         return err_set(err, ERR_UNAVAILABLE, "%s: %s", server, curl_easy_strerror(rc));
     if (status < 200 || status > 299)
-        return err_set(err, ERR_DENIED, "%s answers %ld", server, status);
+        return err_set(err, ERR_DENIED, "%s returned status %ld", server, status);
     return 0;
 }
 
@@ -48,7 +48,7 @@ int webhook_curl(const char *url, const char *body, long timeout_ms, struct buf 
 {
     CURL *easy = curl_easy_init();
     if (easy == NULL)
-        return err_set(err, ERR_INTERNAL, "libcurl does not start");
+        return err_set(err, ERR_INTERNAL, "cannot initialise libcurl");
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
     headers = curl_slist_append(headers, "Expect:");
     curl_easy_setopt(easy, CURLOPT_URL, url);
@@ -87,7 +87,7 @@ int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err)
 {
     CURL *easy = curl_easy_init();
     if (easy == NULL)
-        return err_set(err, ERR_INTERNAL, "libcurl does not start");
+        return err_set(err, ERR_INTERNAL, "cannot initialise libcurl");
     struct curl_slist *to = curl_slist_append(NULL, mail->to);
     const char *rest = mail->text;
     curl_easy_setopt(easy, CURLOPT_URL, mail->server);

@@ -25,7 +25,9 @@ int manager_kind_find(const char *kind, const struct manager_kind **ret, struct 
         }
         buf_addf(&known, "%s\"%s\"", i > 0 ? ", " : "", kinds[i].kind);
     }
-    return err_set(err, ERR_INVALID, "\"%s\" has no driver; there are %s", kind, known.data);
+    return err_set(err, ERR_INVALID,
+                   "there is no driver for manager \"%s\"; the available drivers are %s", kind,
+                   known.data);
 }
 
 /* One text that no peer takes would have every host's part refused. */
@@ -38,7 +40,7 @@ static int look(struct manager_driver *m, Skein__ManagerFacts **ret, struct err 
         return rc;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&facts->base, &len);
     skein__manager_facts__free_unpacked(facts, NULL);
-    return codec_unpack(&skein__manager_facts__descriptor, "what the manager knows", bytes, len,
+    return codec_unpack(&skein__manager_facts__descriptor, "the manager's inventory", bytes, len,
                         (ProtobufCMessage **)ret, err);
 }
 
@@ -66,7 +68,8 @@ static int call_verb(struct manager_driver *m, const struct manager_call *call,
             return ops->close_host(m, call->host, call->reason, &ret->err);
         break;
     }
-    return err_set(&ret->err, ERR_UNSUPPORTED, "this manager cannot be asked for that");
+    return err_set(&ret->err, ERR_UNSUPPORTED,
+                   "this manager's driver cannot perform the requested operation");
 }
 
 int manager_driver_call(struct manager_driver *m, const struct manager_call *call,

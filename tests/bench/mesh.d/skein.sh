@@ -39,6 +39,6 @@ summaries() { # by ten of them, so that asking is no load
     done | jq -n --argjson share "$agents" '[inputs | .mesh.summaries] | add / length * $share | floor'
 }
 reigns() {
-    grep -H "this host plans" "$state"/hosts/*/agent.log | sed -E 's|.*/([^/]+)/agent.log:([^ ]+) .*|\2 \1|' |
+    grep -H "this host is the leader" "$state"/hosts/*/agent.log | sed -E 's|.*/([^/]+)/agent.log:([^ ]+) .*|\2 \1|' |
         while read -r when host; do echo "$(date -d "$when" +%s%3N) $host"; done
 }

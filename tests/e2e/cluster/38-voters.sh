@@ -21,9 +21,9 @@ state_is() { skein hosts -o json | jq -e --arg h "$1" --arg s "$2" '.hosts[] | s
 sed -i 's/replace_after_s = 0;/replace_after_s = 12; wanted = 3;/' "$STATE"/hosts/hv*/agent.conf
 sim agent stop hv1 hv2 hv3 hv4 hv5
 sim agent start hv1 hv2 hv3 hv4 hv5
-knows_group() { sim log "$1" | has "group $2 of voters: this host $3"; } # HOST NUMBER votes|does not vote
-check "which store each voter has is agreed on" wait_until 60 knows_group hv4 2 votes
-check "all others follow" wait_until 20 knows_group hv5 2 "does not vote"
+knows_group() { sim log "$1" | has "voter group $2: this host $3"; } # HOST NUMBER "is a voter"|"is not a voter"
+check "which store each voter has is agreed on" wait_until 60 knows_group hv4 2 "is a voter"
+check "all others follow" wait_until 20 knows_group hv5 2 "is not a voter"
 check "the voters are the same hosts" voters_are "hv1 hv2 hv4"
 check "a planner is known" wait_until 20 planner_known
 

@@ -70,7 +70,7 @@ for receiver in slack teams mattermost root mail; do
 done
 check "ntfy gets its topic" jq -se 'all(.topic == "ops")' "$GOT/root"
 first=$(planner_now)
-check "the log names the receiver that fails" wait_until 10 grep -q 'notices.to\[2\] (json) does not take notices: 127.0.0.1 answers 503' "$STATE/hosts/$first/agent.log"
+check "the log names the receiver that fails" wait_until 10 grep -q 'cannot deliver notifications to notices.to\[2\] (json): 127.0.0.1 returned status 503' "$STATE/hosts/$first/agent.log"
 check "but not its secret" lacks s3cret "$STATE/hosts/$first/agent.log"
 
 sim agent kill "$first"
@@ -99,5 +99,5 @@ check "and when it is over" wait_until 30 once over SKEIN_NO_PLANNER ""
 check "no message came twice" jq -se 'map(.id) | length == (unique | length)' "$GOT/json"
 
 sed "s|\"$url/hangs\", ||" "$STATE/hosts/hv1/agent.conf" >"$WORK/try.conf"
-check "receivers can be tried" prints "notices.to[6] (mail): taken" "${SKEIN_BUILD:-$REPO/build}/bin/skein-agent" -c "$WORK/try.conf" --try-notices
+check "receivers can be tried" prints "notices.to[6] (mail): delivered" "${SKEIN_BUILD:-$REPO/build}/bin/skein-agent" -c "$WORK/try.conf" --try-notices
 check "every guest runs, once" all_guests_well

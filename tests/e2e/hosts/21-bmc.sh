@@ -104,7 +104,7 @@ follows 39 240 # right after an answer, and a leap, which is believed only when 
 kill -STOP "$bmc"
 check "one that is silent tells nothing, and holds nobody for long" timeout 30 "$SKEIN" sensors --config "$WORK/agent.conf"
 check "which is unknown" reads '.inlet_celsius == null'
-check "the agent says so" wait_until 20 grep -q "the BMC does not answer" "$WORK/agent.log"
+check "the agent says so" wait_until 20 grep -q "the BMC is not responding" "$WORK/agent.log"
 check "and goes on observing its host" wait_until 5 knows ".observed_at > \"$(date -u +%FT%T)\""
 kill -CONT "$bmc"
 follows 36 120

@@ -69,7 +69,7 @@ kube fate c stuck
 check "outage: asked" asked c hv2
 check "outage: under way" wait_until 30 vm_moves c
 kube token expired
-check "outage: an expired token is reported" wait_until 30 found "refuses the token"
+check "outage: an expired token is reported" wait_until 30 found "rejected the token"
 kube token valid
 kube agent kill hv1 hv3
 kube agent start hv1 hv3
@@ -115,7 +115,7 @@ kube vm late hv3 0.5
 check "no token: asked" wait_until 20 skein migrate default/late hv2 $(as operator)
 check "no token: a plan waits" wait_until 30 plan_waits user
 kube token expired
-check "no token: that is reported" wait_until 30 found "refuses the token"
+check "no token: that is reported" wait_until 30 found "rejected the token"
 check "no token: approved" approved user
 sleep 10
 check "no token: nothing is made" vm_is late hv3 0 0
@@ -139,7 +139,7 @@ END
 kube vm homeless hv3 0.5
 kube fate homeless unschedulable
 check "no room: asked" asked homeless hv2
-check "no room: the attempt fails, and says why" wait_until 30 plan_says "found no room"
+check "no room: the attempt fails, and says why" wait_until 30 plan_says "could not be scheduled"
 check "no room: the plan is cancelled" cancelled
 
 kube vm held hv3 0.5

@@ -45,7 +45,7 @@ check "nothing moves" fails guest_moves "$guest"
 began=$(log_of "$from" | wc -l)
 read -r pid _ <"$SIM_FOLDER/clusters/test/hosts/$from/agent"
 kill -CONT "$pid"
-check "what was agreed before its sleep is not done" wait_until 10 eval 'said_since | has "was not begun"'
+check "what was agreed before its sleep is not done" wait_until 10 eval 'said_since | has "was not started"'
 check "the move is done by a new permit" wait_until 60 plan_is "$plan" SUCCEEDED
 check "the guest has moved" wait_until 20 guest_on "$guest" "$to"
 check "all are up again, for it" wait_until 20 eval '[ "$(seen_by "$from" up)" = 4 ]'

@@ -20,7 +20,7 @@ over_https() { # PERSON ARGUMENTS...
 }
 
 check "without a certificate nothing is said" eval '[ "$(asks -o "$WORK/body" -w "%{http_code}" $API/v1/hosts)" = 401 ]'
-check "but why" grep -q "a person's certificate is wanted" "$WORK/body"
+check "but why" grep -q "a user certificate is required" "$WORK/body"
 check "a host's certificate is no person's" eval '[ "$(asks --cert "$STATE/hosts/hv2/pki/skein/host.pem" \
     --key "$STATE/hosts/hv2/pki/skein/host.key" -o /dev/null -w "%{http_code}" $API/v1/hosts)" = 401 ]'
 check "TLS 1.2 is refused" eval 'fails asks_as viewer --tls-max 1.2 $API/v1/hosts'

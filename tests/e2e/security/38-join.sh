@@ -80,7 +80,7 @@ for i in 1 2 3; do
 done
 wait
 check "of three at once one is answered" eval '[ "$(cat "$SIM_FOLDER"/twice*/skein/host.pem | grep -c "BEGIN CERT")" = 2 ]'
-check "the others are told that it was used" eval '[ "$(cat "$WORK"/twice* | grep -c "^error: CONFLICT: .*used already")" = 2 ]'
+check "the others are told that it was used" eval '[ "$(cat "$WORK"/twice* | grep -c "^error: CONFLICT: .*token was .*used")" = 2 ]'
 check "and so is who comes later" refused CONFLICT "$T" hv4
 check "the list says so" eval 'skein token list -o json | jq -e ".tokens[] | select(.status == \"used\" and .host == \"hv4\") | .used.issuer == \"hv1\""'
 refusals() { for h in hv1 hv2 hv3; do EYE=$h skein audit list --limit 1000 -o json; done | jq -s "[.[].entries[].record | select(.event == \"$1\")]"; }
@@ -116,7 +116,7 @@ check "it is another certificate of the same key" eval '[ "$(of_own -serial)" !=
 check "and with a new key, too" rotate --new-keys
 check "which is another one" eval '[ "$(of_own -pubkey)" != "$key" ]'
 hup hv4
-check "the agent takes it" wait_until 10 grep -q "certificates, revocations and roster are read again" "$STATE/hosts/hv4/agent.log"
+check "the agent takes it" wait_until 10 grep -q "reloaded the certificates, the revocation list and the roster" "$STATE/hosts/hv4/agent.log"
 check "and answers" wait_until 20 state_is hv1 hv4 up
 check "no link was lost" eval '[ "$(losses)" = "$lost" ]'
 
@@ -172,7 +172,7 @@ sim agent stop hv1
 cp "$PKI/crl.pem" "$STATE/hosts/hv1/pki/skein/crl.pem"
 chmod a+r "$STATE/hosts/hv1/pki/skein/crl.pem"
 check "the agent of a revoked issuer starts" sim agent start hv1
-check "and says what it does not do" grep -q "no certificates are issued here.*revoked" "$STATE/hosts/hv1/agent.log"
+check "and says what it does not do" grep -q "cannot start the certificate issuer.*revoked" "$STATE/hosts/hv1/agent.log"
 check "nobody answers at that door" eval 'exits 7 curl -sk "https://$NET.1:7444/v1/join"'
 check "it is a member as before" wait_until 30 state_is hv3 hv1 up
 check "all guests are well" all_guests_well

@@ -22,8 +22,8 @@ int kube_api_init(struct kube_api *api, const struct manager_conf *conf, struct 
         n--;
     if (n <= scheme || strncasecmp(conf->url, "https://", scheme) != 0)
         return err_set(err, ERR_INVALID,
-                       "manager.url must name KubeVirt's API server, like https://HOST:6443 (see "
-                       "kubectl cluster-info)");
+                       "manager.url must be the URL of KubeVirt's API server, such as "
+                       "https://HOST:6443 (see kubectl cluster-info)");
     if (conf->credentials[0] == '\0')
         return err_set(err, ERR_INVALID,
                        "manager.credentials must name a file with the token of Skein's service "
@@ -44,20 +44,20 @@ static int read_authorization(const char *path, char **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     if (file_read_text(path, TOKEN_MAX, &text, NULL, err) < 0)
-        return err_set(err, ERR_UNAUTHENTICATED, "KubeVirt's token: %s", err->msg);
+        return err_set(err, ERR_UNAUTHENTICATED, "cannot read the KubeVirt token: %s", err->msg);
     const char *token = text + strspn(text, AROUND);
     size_t n = 0;
     while (isgraph((unsigned char)token[n]) && strchr(AROUND, token[n]) == NULL)
         n++;
     const char *wrong = NULL;
     if (token[n + strspn(token + n, AROUND)] != '\0')
-        wrong = "must hold the token alone, not a kubeconfig";
+        wrong = "must contain only the token, not a kubeconfig";
     else if (n == 0)
         wrong = "is empty";
     else if (strncmp(token, TOKEN_IN_BASE64, strlen(TOKEN_IN_BASE64)) == 0)
-        wrong = "has it as a Secret does: decode it with base64 -d";
+        wrong = "is still base64-encoded, as in a Secret: decode it with base64 -d";
     if (wrong != NULL)
-        return err_set(err, ERR_UNAUTHENTICATED, "KubeVirt's token: %s %s", path, wrong);
+        return err_set(err, ERR_UNAUTHENTICATED, "invalid KubeVirt token: %s %s", path, wrong);
     *ret = xasprintf("Authorization: Bearer %.*s", (int)n, token);
     return 0;
 }
@@ -69,11 +69,12 @@ static int refusal(const struct kube_api *api, long status, const json_t *body, 
     enum err_code code = ERR_INVALID;
     if (status == 401)
         return err_set(err, ERR_UNAUTHENTICATED,
-                       "KubeVirt's API refuses the token in %s: it has expired or was revoked; "
-                       "write a new one there",
+                       "KubeVirt's API rejected the token in %s: the token has expired or was "
+                       "revoked; write a new token to that file",
                        api->token_file);
     if (status == 403)
-        return err_set(err, ERR_DENIED, "KubeVirt's API: %s (apply Skein's manifest, skein.yaml)",
+        return err_set(err, ERR_DENIED,
+                       "KubeVirt's API denied access: %s (apply Skein's manifest, skein.yaml)",
                        said);
     if (status == 404)
         code = ERR_NOT_FOUND;
@@ -85,8 +86,8 @@ static int refusal(const struct kube_api *api, long status, const json_t *body, 
         code = ERR_UNAVAILABLE; /* both come before anything is stored */
     else if (status >= 500)
         code = ERR_UNKNOWN;
-    return err_set(err, code, "KubeVirt's API answers %ld%s%s", status, said[0] != '\0' ? ": " : "",
-                   said);
+    return err_set(err, code, "KubeVirt's API returned status %ld%s%s", status,
+                   said[0] != '\0' ? ": " : "", said);
 }
 
 static int request(const struct kube_api *api, const char *method, const char *path,
@@ -112,8 +113,8 @@ static int request(const struct kube_api *api, const char *method, const char *p
     if (answer.status < 200 || answer.status > 299)
         return refusal(api, answer.status, json, err);
     if (!json_is_object(json))
-        return err_set(err, ERR_UNKNOWN, "%s does not answer like an API server of Kubernetes",
-                       api->url);
+        return err_set(err, ERR_UNKNOWN,
+                       "the response from %s is not that of a Kubernetes API server", api->url);
     if (ret != NULL)
         *ret = TAKE_PTR(json);
     return 0;
@@ -176,17 +177,20 @@ int kube_list(const struct kube_api *api, const struct kube_list *list, struct e
         json_auto_t *page = NULL;
         _cleanup_(freep) char *path = page_path(list, next);
         if (clock_mono() > list->deadline_mono)
-            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API takes too long to list %s",
+            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API is too slow to list %s",
                            list->path);
         int rc = request(api, "GET", path, list->metadata ? METADATA_ONLY : NULL, NULL, &page, err);
         if (rc == -(int)ERR_NOT_FOUND)
-            return err_set(err, ERR_UNAVAILABLE, "%s has no %s: is KubeVirt installed there?",
+            return err_set(err, ERR_UNAVAILABLE,
+                           "the API server %s has no resource %s; check that KubeVirt is installed "
+                           "in that cluster",
                            api->url, list->path);
         if (rc < 0)
             return certain(rc, err);
         const json_t *items = kube_at(page, "items");
         if (items == NULL) /* null where there are none */
-            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API: %s is no list", list->path);
+            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API did not return a list for %s",
+                           list->path);
         for (size_t i = 0; i < json_array_size(items); i++)
             list->each(list->arg, json_array_get(items, i));
         free(next);

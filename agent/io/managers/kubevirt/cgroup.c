@@ -216,18 +216,17 @@ int cgroup_read(const char *root, const char *proc, struct cgroup_node *ret, str
     t.pids = xasprintf("%s%s", root, t.v2 ? "" : "/pids");
     const char *top = exists(t.cpu, "kubepods.slice") ? "kubepods.slice" : "kubepods";
     if (!exists(t.cpu, top))
-        return err_set(
-            err, ERR_UNAVAILABLE,
-            "%s has no cgroup kubepods or kubepods.slice: no kubelet runs here, or these "
-            "are not the node's own cgroups",
-            root);
+        return err_set(err, ERR_UNAVAILABLE,
+                       "%s has no cgroup kubepods or kubepods.slice: either no kubelet runs on "
+                       "this node, or this path is not the node's own cgroup tree",
+                       root);
     read_machine(&t, root, top, &node);
     find_pods(&t, top, true, &node);
     /* v1 leaves out what has no number here. The one pod that is seen may be our own. */
     t.blind |= !t.v2 && t.hidden > 0 && t.seen <= 1;
     if (t.blind || t.trouble != 0) {
         cgroup_node_done(&node);
-        return err_set(err, ERR_UNAVAILABLE, "the pods in %s cannot be seen: %s", root,
+        return err_set(err, ERR_UNAVAILABLE, "cannot inspect the pods in %s: %s", root,
                        t.blind ? "run the agent in the node's PID namespace (hostPID)"
                                : strerror(t.trouble));
     }

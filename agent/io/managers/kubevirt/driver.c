@@ -161,8 +161,10 @@ static int paths_init(struct paths *p, const struct manager_move *move, const ch
     p->name = mark + n + (mark[n] == '/');
     if (!kube_is_name(space) || !kube_is_name(p->name) || !kube_is_name(move->key) ||
         !kube_is_name(move->from) || !kube_is_name(move->to))
-        return err_set(err, ERR_INVALID, "\"%s\" from %s to %s is no move in KubeVirt", mark,
-                       move->from, move->to);
+        return err_set(err, ERR_INVALID,
+                       "cannot migrate \"%s\" from %s to %s with KubeVirt: a name is not a valid "
+                       "Kubernetes name",
+                       mark, move->from, move->to);
     p->instance = xasprintf(GROUP "/namespaces/%s" INSTANCES "/%s", space, p->name);
     p->migrations = xasprintf(GROUP "/namespaces/%s" MIGRATIONS, space);
     p->migration = xasprintf("%s/" VMIM_PREFIX "%s", p->migrations, move->key);
@@ -204,16 +206,16 @@ static int check_hostname(const struct kubevirt *k, const json_t *node, struct e
     if (rc < 0 || n == 1)
         return rc;
     return err_set(err, ERR_INCOMPATIBLE,
-                   "KubeVirt cannot be sent to node %s: it needs a label " KUBE_HOSTNAME
-                   " that no other node has",
+                   "KubeVirt cannot target node %s: the node needs a unique " KUBE_HOSTNAME
+                   " label",
                    kube_text(node, "metadata.name"));
 }
 
 static int too_old(struct err *err)
 {
     return err_set(err, ERR_INCOMPATIBLE,
-                   "this KubeVirt would choose the node by itself: a migration can name it "
-                   "(addedNodeSelector) only from KubeVirt 1.6 on");
+                   "this version of KubeVirt cannot migrate to a chosen node: that "
+                   "(addedNodeSelector) requires KubeVirt 1.6 or later");
 }
 
 /* With the codes of prepare(). */
@@ -246,7 +248,7 @@ static int check(const struct kubevirt *k, const struct manager_move *move, cons
     size_t open = 0;
     int rc = kube_find(&k->api, p->instance, &vmi, err);
     if (rc == 0 && vmi == NULL)
-        return err_set(err, ERR_CONFLICT, "KubeVirt does not run the VM any more");
+        return err_set(err, ERR_CONFLICT, "the VM is no longer running in KubeVirt");
     if (rc < 0 || count(k, others, &open, err) < 0 || get_node(k, move->from, &from, err) < 0 ||
         get_node(k, move->to, &to, err) < 0 || vmim_check(move, vmi, open > 0, from, to, err) < 0 ||
         check_hostname(k, to, err) < 0 || create(k, move, p, to, true, &tried, err) < 0)
@@ -263,7 +265,7 @@ static int kubevirt_prepare(struct manager_driver *m, const struct manager_move 
     snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", kube_text(k->names, move->uuid));
     pthread_mutex_unlock(&k->lock);
     if (ret_mark[0] == '\0')
-        return err_set(err, ERR_CONFLICT, "KubeVirt has not listed the VM");
+        return err_set(err, ERR_CONFLICT, "the VM is not in KubeVirt's list of VMs");
     int rc = paths_init(&p, move, ret_mark, err);
     return rc < 0 ? rc : check(k, move, &p, err);
 }
@@ -321,7 +323,8 @@ static int kubevirt_follow(struct manager_driver *m, const struct manager_move *
     if (known.strayed && ret->cancelled) {
         ret->cancelled = false;
         snprintf(ret->text, sizeof ret->text,
-                 "the migration was aborted because it led to another node than %.100s", move->to);
+                 "the migration was aborted because it targeted another node than %.100s",
+                 move->to);
     }
     return 0;
 }

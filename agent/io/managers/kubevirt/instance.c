@@ -12,15 +12,16 @@
 static const struct {
     const char *reason, *remedy;
 } remedies[] = {
-    {"Disks", "put its disks on volumes with access mode ReadWriteMany"},
+    {"Disks", "put the VM's disks on volumes with access mode ReadWriteMany"},
     {"Hotplug", "unplug the volume, or give it access mode ReadWriteMany"},
-    {"Interface", "bind its pod network by masquerade, and restart it"},
-    {"HostDevice", "remove its host devices and GPUs, and restart it"},
-    {"CPUMode", "give it a named CPU model, and restart it"},
-    {"VirtIOFS", "remove its virtiofs file systems, and restart it"},
-    {"PersistentReservation", "remove the SCSI reservation of its disks, and restart it"},
-    {"HypervPassthrough", "name its Hyper-V features one by one, and restart it"},
-    {"", "stop it and start it on another node"},
+    {"Interface", "use masquerade binding for the VM's pod network, and restart the VM"},
+    {"HostDevice", "remove the VM's host devices and GPUs, and restart the VM"},
+    {"CPUMode", "give the VM a named CPU model, and restart the VM"},
+    {"VirtIOFS", "remove the VM's virtiofs file systems, and restart the VM"},
+    {"PersistentReservation",
+     "remove the SCSI reservation from the VM's disks, and restart the VM"},
+    {"HypervPassthrough", "list the VM's Hyper-V features explicitly, and restart the VM"},
+    {"", "stop the VM and start it on another node"},
 };
 
 const char *instance_uuid(const json_t *vmi)
@@ -57,8 +58,8 @@ static char *too_many_labels(const json_t *vmi)
         n += is_tag(key, value);
     }
     return n <= TAGS_MAX ? NULL
-                         : facts_text("MANAGER_REFUSES: it has %zu labels in KubeVirt, and Skein "
-                                      "reads no more than %d labels; remove some",
+                         : facts_text("MANAGER_REFUSES: the VM has %zu labels in KubeVirt, but "
+                                      "Skein reads at most %d labels; remove some labels",
                                       n, TAGS_MAX);
 }
 

@@ -26,7 +26,7 @@ static int local_open(const struct hypervisor_conf *conf, const char *rest, stru
 {
     if (rest[0] != '/')
         return err_set(err, ERR_INVALID,
-                       "hypervisor \"%s\": the node's cgroups must follow, as in "
+                       "hypervisor \"%s\": expected the path of the node's cgroups, as in "
                        "\"kubevirt:/sys/fs/cgroup\"",
                        conf->uri);
     struct local *l = xcalloc(1, sizeof *l);
@@ -91,11 +91,12 @@ static int refresh(struct local *l, struct err *err)
     pthread_mutex_lock(&l->told_lock);
     if (l->facts == NULL)
         rc = err_set(err, ERR_UNAVAILABLE,
-                     "KubeVirt has not said yet which VMs this node has (see \"manager\" in "
+                     "KubeVirt has not reported this node's VMs yet (see \"manager\" in "
                      "skein-agent.conf(5))");
     else if (l->facts->n_hosts == 0)
         rc = err_set(err, ERR_UNAVAILABLE,
-                     "KubeVirt has no node %s: say its name there in manager.hosts", l->base.host);
+                     "KubeVirt has no node %s: map this host to its node name with manager.hosts",
+                     l->base.host);
     else
         residents_update(&l->residents, &l->node, l->facts, l->base.host, now);
     pthread_mutex_unlock(&l->told_lock);

@@ -24,7 +24,7 @@ const char *placement_closed(const json_t *node)
         return "the node is labelled kubevirt.io/schedulable=false";
     for (size_t i = 0; i < json_array_size(taints); i++)
         if (kube_is(json_array_get(taints, i), "key", "kubevirt.io/drain"))
-            return "KubeVirt drains the node";
+            return "KubeVirt is draining the node";
     return NULL;
 }
 

@@ -121,7 +121,7 @@ int residents_look(const struct residents *r, const char *uuid, struct hv_seen *
     for (size_t i = 0; i < r->n && found == NULL; i++)
         if (r->items[i].vm == NULL)
             return err_set(err, ERR_UNAVAILABLE,
-                           "KubeVirt has not said yet which VM runs in pod %s",
+                           "KubeVirt has not reported yet which VM runs in pod %s",
                            r->items[i].pod.uid);
     *ret = (struct hv_seen){.present = found != NULL, .persistent = found != NULL};
     if (found == NULL)

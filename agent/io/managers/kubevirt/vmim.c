@@ -29,9 +29,9 @@ static int check_instance(const struct manager_move *move, const json_t *vmi, bo
     _cleanup_(freep) char *blocker = instance_blocker(vmi);
     struct blocker b;
     if (uuid == NULL || strcmp(uuid, move->uuid) != 0)
-        return err_set(err, ERR_CONFLICT, "KubeVirt has another VM of that name now");
+        return err_set(err, ERR_CONFLICT, "a different VM now has this name in KubeVirt");
     if (!kube_is(vmi, "status.nodeName", move->from))
-        return err_set(err, ERR_CONFLICT, "KubeVirt has the VM on node \"%s\", not on %s",
+        return err_set(err, ERR_CONFLICT, "KubeVirt reports the VM on node \"%s\", not on %s",
                        kube_text(vmi, "status.nodeName"), move->from);
     if (busy != NULL)
         return err_set(err, ERR_CONFLICT, "KubeVirt is busy with the VM: %s", busy);
@@ -48,14 +48,15 @@ int vmim_check(const struct manager_move *move, const json_t *vmi, bool queued, 
     if (rc < 0)
         return rc;
     if (placement_closed(to) != NULL)
-        return err_set(err, ERR_CONFLICT, "KubeVirt puts no VM on %s: %s", move->to,
+        return err_set(err, ERR_CONFLICT, "KubeVirt does not schedule VMs on %s: %s", move->to,
                        placement_closed(to));
     /* This also catches a VM's own selector for a hostname, which would replace the migration's. */
     json_auto_t *demands = placement_demands(vmi, from);
     _cleanup_(freep) char *unmet = placement_unmet(demands, to);
     if (unmet != NULL)
-        return err_set(err, ERR_INCOMPATIBLE, "KubeVirt would not put the VM on %s: %s", move->to,
-                       unmet);
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "KubeVirt cannot schedule the VM on %s because of this constraint: %s",
+                       move->to, unmet);
     return 0;
 }
 
@@ -125,7 +126,7 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
     ret->cancelled = !well && (kube_at(migration, "metadata.deletionTimestamp") != NULL ||
                                json_is_true(kube_at(state, "abortRequested")));
     if (well && target[0] != '\0' && strcmp(target, move->to) != 0)
-        say(ret, failed, "the VM was taken to %s instead of %s", target, move->to);
+        say(ret, failed, "the VM was migrated to %s instead of %s", target, move->to);
     else if (well)
         say(ret, SKEIN__CARRY_PHASE__CARRY_DONE, "Succeeded");
     else if (ret->cancelled)
@@ -134,7 +135,7 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
         say(ret, failed, "%s", why);
     else
         say(ret, failed, "the VM's new pod %s on %s: see kubectl describe -n %s vmim %s",
-            target[0] != '\0' ? "failed" : "found no room or did not start", move->to,
+            target[0] != '\0' ? "failed" : "could not be scheduled or did not start", move->to,
             kube_text(migration, "metadata.namespace"), kube_text(migration, "metadata.name"));
 }
 
@@ -151,7 +152,8 @@ void vmim_progress(const struct manager_move *move, const json_t *migration, con
     else if (final || strcmp(phase, "Running") == 0)
         say(ret, SKEIN__CARRY_PHASE__CARRY_RUNS, "Running");
     else if (kube_condition(migration, "migrationRejectedByResourceQuota") != NULL)
-        say(ret, SKEIN__CARRY_PHASE__CARRY_WAITS, "Pending: over the namespace's quota");
+        say(ret, SKEIN__CARRY_PHASE__CARRY_WAITS,
+            "Pending: the namespace's resource quota is exceeded");
     else
         say(ret, SKEIN__CARRY_PHASE__CARRY_WAITS, "%s", phase[0] != '\0' ? phase : "Pending");
 }

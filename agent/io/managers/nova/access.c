@@ -58,8 +58,8 @@ static int endpoint_in(const json_t *catalog, const struct nova_credentials *c, 
         return err_set(err, ERR_NOT_FOUND, "Keystone's catalog has no service of type compute");
     if (found == NULL || several)
         return err_set(err, ERR_NOT_FOUND,
-                       "Keystone's catalog has Nova as %.600s: choose one with interface and "
-                       "region_name in the credentials' file",
+                       "Keystone's catalog lists these Nova endpoints: %.600s; choose one with "
+                       "interface and region_name in the credentials file",
                        offered.data);
     *ret = member_text(found, "url");
     return 0;
@@ -105,11 +105,12 @@ int nova_version_newest(const json_t *answer, struct err *err)
     long most = minor_of(member_text(version, "version"));
     if (least < 0 || most < 0)
         return err_set(err, ERR_UNSUPPORTED,
-                       "Nova's endpoint names no microversions: its URL has to end in /v2.1");
+                       "Nova's endpoint reports no microversions; its URL must end in /v2.1");
     if (most < NOVA_OLDEST || least > NOVA_NEWEST)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "Nova has microversions 2.%ld to 2.%ld, Skein needs one of 2.%d to 2.%d",
-                       least, most, NOVA_OLDEST, NOVA_NEWEST);
+        return err_set(
+            err, ERR_UNSUPPORTED,
+            "Nova offers microversions 2.%ld to 2.%ld, but Skein needs one from 2.%d to 2.%d",
+            least, most, NOVA_OLDEST, NOVA_NEWEST);
     return (int)MIN(most, 9999L);
 }
 
@@ -136,8 +137,9 @@ int nova_refusal(const char *who, long status, const json_t *body, struct err *e
         const char *hint;
     } known[] = {
         {401, ERR_UNAUTHENTICATED,
-         " (the application credential is wrong or expired, or its access rules forbid this)"},
-        {403, ERR_DENIED, " (the application credential needs the role admin)"},
+         " (the application credential is wrong or expired, or its access rules forbid this "
+         "request)"},
+        {403, ERR_DENIED, " (the application credential needs the admin role)"},
         {404, ERR_NOT_FOUND, ""},
         {406, ERR_UNSUPPORTED, ""},
         {409, ERR_CONFLICT, ""},
@@ -151,6 +153,6 @@ int nova_refusal(const char *who, long status, const json_t *body, struct err *e
             hint = known[i].hint;
         }
     const char *message = message_in(body);
-    return err_set(err, code, "%s answers %ld%s%.*s%s", who, status, message[0] ? ": " : "",
+    return err_set(err, code, "%s returned status %ld%s%.*s%s", who, status, message[0] ? ": " : "",
                    (int)strcspn(message, "\r\n"), message, hint);
 }

@@ -36,7 +36,7 @@ static void add_host(Skein__ManagerFacts *facts, const json_t *service)
     Skein__ManagerHost *host = facts_add_host(facts, member_text(service, "host"));
     const char *reason = member_text(service, "disabled_reason");
     if (member_is(service, "status", "UNKNOWN")) {
-        host->closed = facts_text("its cell does not answer");
+        host->closed = facts_text("its Nova cell is not responding");
     } else if (json_is_true(json_object_get(service, "forced_down"))) {
         host->closed = facts_text("its compute service is forced down");
     } else if (!member_is(service, "state", "up")) {

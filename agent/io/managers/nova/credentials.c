@@ -125,12 +125,13 @@ static int choose(json_t *clouds, const char *name, const json_t **ret, struct e
     }
     if (names.len == 0)
         return err_set(err, ERR_INVALID,
-                       "it is neither a clouds.yaml (`clouds:`, then a key a line) nor an openrc "
-                       "(`export OS_AUTH_URL=...`)");
+                       "the file is neither a clouds.yaml (`clouds:`, then one key per line) nor "
+                       "an openrc (`export OS_AUTH_URL=...`)");
     if (named)
-        return err_set(err, ERR_INVALID, "it has no cloud \"%.40s\", but %s", name, names.data);
-    return err_set(err, ERR_INVALID, "it has several clouds (%s): name one with `cloud`",
-                   names.data);
+        return err_set(err, ERR_INVALID, "the file has no cloud \"%.40s\"; it has %s", name,
+                       names.data);
+    return err_set(err, ERR_INVALID,
+                   "the file has several clouds (%s): choose one with manager.cloud", names.data);
 }
 
 static int take(const json_t *cloud, struct nova_credentials *c, struct err *err)
@@ -153,13 +154,14 @@ static int take(const json_t *cloud, struct nova_credentials *c, struct err *err
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         const char *value = member_text(cloud, keys[i].key);
         if (json_is_null(json_object_get(cloud, keys[i].key)))
-            return err_set(err, ERR_INVALID,
-                           "its %s is no plain text on one line: write the value itself there",
-                           keys[i].key);
+            return err_set(
+                err, ERR_INVALID,
+                "%s must be a plain string on one line; write the literal value in the file",
+                keys[i].key);
         if (value[0] == '\0' && keys[i].needed)
             return err_set(err, ERR_INVALID,
-                           "it has no %s%s: `openstack application credential create skein` makes "
-                           "a credential",
+                           "the file has no %s%s: create a credential with `openstack application "
+                           "credential create skein`",
                            keys[i].key,
                            json_object_get(cloud, "password") ? " (passwords are not used)" : "");
         if (value[0] != '\0' && *keys[i].to == NULL)

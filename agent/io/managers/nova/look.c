@@ -41,7 +41,7 @@ static int read_servers(struct nova_talk *t, const char *filter, json_t *servers
             return rc;
         const json_t *list = json_object_get(page, "servers");
         if (!json_is_array(list))
-            return err_set(err, ERR_UNAVAILABLE, "Nova's answer has no \"servers\"");
+            return err_set(err, ERR_UNAVAILABLE, "Nova's response has no \"servers\" list");
         nova_books_enter(servers, list);
         const char *last = member_text(json_array_get(list, json_array_size(list) - 1), "id");
         if (json_array_size(json_object_get(page, "servers_links")) == 0 || !uuid_is_valid(last))

@@ -152,8 +152,8 @@ static struct manager_progress ended(const json_t *record, const json_t *server,
     const char *fault = member_text(json_object_get(server, "fault"), "message");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED, "migration %" PRId64 " failed%s%s%.120s",
                 member_number(record, "id"),
-                stuck                                  ? ", and the server is left as MIGRATING"
-                : member_is(server, "status", "ERROR") ? ", and the server is in ERROR"
+                stuck ? ", and the server is stuck in status MIGRATING"
+                : member_is(server, "status", "ERROR") ? ", and the server is in status ERROR"
                                                        : "",
                 fault[0] != '\0' ? ": " : "", fault);
 }
@@ -172,7 +172,7 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
         bool others = member_number(last, "id") > marked_number(move) && !has_ended(last);
         return migrating && !others
                    ? said(SKEIN__CARRY_PHASE__CARRY_WAITS, "waiting for nova-conductor")
-                   : said(SKEIN__CARRY_PHASE__CARRY_NONE, "no record");
+                   : said(SKEIN__CARRY_PHASE__CARRY_NONE, "no migration record");
     }
     bool held = migrating && record == last,
          abandoned = rest_of(record, server, now) >= ABANDONED_MS;
@@ -184,7 +184,8 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
     if (member_is(server, SERVER_HOST, move->to))
         return said(SKEIN__CARRY_PHASE__CARRY_DONE, "arrived");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED,
-                "the server is at rest, but migration %" PRId64 " was left as \"%.20s\"",
+                "the server is no longer migrating, but migration %" PRId64
+                " is stuck in status \"%.20s\"",
                 member_number(record, "id"), member_text(record, "status"));
 }
 

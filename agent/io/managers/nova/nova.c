@@ -26,7 +26,8 @@ static int talk_of(struct manager_driver *m, const struct manager_move *move, st
                    struct err *err)
 {
     if (!uuid_is_valid(move->uuid))
-        return err_set(err, ERR_INVALID, "Nova knows servers by their UUIDs");
+        return err_set(err, ERR_INVALID,
+                       "Nova identifies servers by UUID, but the VM has no valid UUID");
     return talk(m, ret, err);
 }
 
@@ -47,7 +48,7 @@ static int get_server(struct nova_talk *t, const struct manager_move *move, json
     if (rc < 0)
         return rc;
     if (nova_server_is_unknown(server)) /* and its migrations are left out of their list */
-        return err_set(err, ERR_UNAVAILABLE, "the server's cell does not answer");
+        return err_set(err, ERR_UNAVAILABLE, "the server's Nova cell is not responding");
     *ret = TAKE_PTR(server);
     return 0;
 }
@@ -77,9 +78,10 @@ static int prepare(struct manager_driver *m, const struct manager_move *move,
     if (refusal != NULL)
         return err_set(err, ERR_INCOMPATIBLE, "%s", refusal);
     if (nova_server_busy(server) != NULL)
-        return err_set(err, ERR_CONFLICT, "Nova is busy with it: %s", nova_server_busy(server));
+        return err_set(err, ERR_CONFLICT, "Nova is busy with the server: %s",
+                       nova_server_busy(server));
     if (!member_is(server, SERVER_HOST, move->from))
-        return err_set(err, ERR_CONFLICT, "Nova has it on \"%s\", not on %s",
+        return err_set(err, ERR_CONFLICT, "Nova reports the server on \"%s\", not on %s",
                        member_text(server, SERVER_HOST), move->from);
     nova_migration_mark(records, t.user, ret_mark);
     return 0;
@@ -160,7 +162,7 @@ static int intervene(struct manager_driver *m, const struct manager_move *move, 
                  (member_is(record, "status", "preparing") && t.version >= NOVA_ABORT_EARLY);
     if (!member_is(record, "status", "running") && (force || !early))
         return err_set(err, ERR_CONFLICT, "Nova cannot %s a migration that is %.20s",
-                       force ? "hurry" : "abort",
+                       force ? "force-complete" : "abort",
                        record != NULL ? member_text(record, "status") : "not recorded");
     _cleanup_(freep) char *path = path_of(move, record, force ? "/action" : "");
     return force ? nova_send(&t, "POST", path, json_pack("{s:n}", "force_complete"), err)
@@ -188,7 +190,8 @@ static int set_service(struct nova_talk *t, const json_t *service, const char *r
                                    "binary", "nova-compute", "disabled_reason", reason),
                          err);
     if (!uuid_is_valid(member_text(service, "id")))
-        return err_set(err, ERR_UNAVAILABLE, "Nova does not say which service is that of %s",
+        return err_set(err, ERR_UNAVAILABLE,
+                       "Nova did not report the ID of the compute service on %s",
                        member_text(service, "host"));
     _cleanup_(freep) char *path = xasprintf("/os-services/%s", member_text(service, "id"));
     return nova_send(t, "PUT", path,

@@ -64,10 +64,11 @@ static void tie(const json_t *members, const char *group, Skein__ManagerFacts *f
     for (size_t i = 0; i < facts->n_vms; i++) {
         Skein__VmDetail *vm = facts->vms[i]->vm;
         if (json_object_get(members, vm->uuid) != NULL)
-            facts_add_text(&vm->blockers, &vm->n_blockers,
-                           "MANAGER_REFUSES: Nova's scheduler lets no member of the affinity group "
-                           "%.36s leave its host; use soft-affinity for servers that shall move",
-                           group);
+            facts_add_text(
+                &vm->blockers, &vm->n_blockers,
+                "MANAGER_REFUSES: Nova's scheduler does not migrate members of the affinity group "
+                "%.36s; use soft-affinity for servers that need to migrate",
+                group);
     }
 }
 

@@ -36,7 +36,7 @@ const char *nova_server_busy(const json_t *server)
     if (strncmp(task, "rebuild", 7) == 0) /* Nova has one word for both */
         return "rebuilding or evacuating";
     if (strncmp(task, "resize", 6) == 0)
-        return "resizing or migrating cold";
+        return "resizing or cold-migrating";
     if (task[0] != '\0')
         return task;
     if (member_is(server, SERVER_STATE, "resized"))
@@ -51,13 +51,13 @@ char *nova_server_refusal(const json_t *server)
     if (json_is_true(json_object_get(server, "locked"))) {
         const char *why = member_text(server, "locked_reason");
         int len = (int)MIN(strcspn(why, ";"), (size_t)80); /* a semicolon would begin the remedy */
-        return xasprintf("it is locked in Nova%s%.*s%s; openstack server unlock %s",
+        return xasprintf("the server is locked in Nova%s%.*s%s; openstack server unlock %s",
                          len > 0 ? " (" : "", len, why, len > 0 ? ")" : "", id);
     }
     if (nova_server_runs(server) || nova_server_busy(server) != NULL)
         return NULL;
-    return xasprintf("Nova has it as %.20s, and moves only active and paused servers live; "
-                     "openstack server %s %s",
+    return xasprintf("the server's status in Nova is %.20s, but only active and paused servers can "
+                     "be live-migrated; openstack server %s %s",
                      member_text(server, "status"),
                      member_is(server, SERVER_STATE, "stopped") ? "migrate" : "show", id);
 }

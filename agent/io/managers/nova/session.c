@@ -62,15 +62,14 @@ static int read_credentials(const struct nova_session *s, struct nova_credential
 {
     _cleanup_(freep) char *text = NULL;
     if (file_read_text(s->file, NOVA_CREDENTIALS_MAX, &text, NULL, err) < 0)
-        return err_wrap(err, "Nova's credentials");
+        return err_wrap(err, "cannot read Nova's credentials");
     if (nova_credentials_read(text, s->cloud, c, err) < 0)
         return err_wrap(err, "Nova's credentials: %s", s->file);
     replace(&c->endpoint, s->url);
     replace(&c->ca, s->ca);
     if (!is_url(c->auth_url) || (c->endpoint != NULL && !is_url(c->endpoint)))
         return err_set(err, ERR_INVALID,
-                       "Nova's credentials: %s: a URL has to begin with https:// or http://",
-                       s->file);
+                       "Nova's credentials: %s: URLs must begin with https:// or http://", s->file);
     return 0;
 }
 
@@ -111,16 +110,18 @@ static int authenticate(struct nova_session *s, struct err *err)
     _cleanup_(pass_done) struct pass pass = {.token = rest_header(&answer, "X-Subject-Token")};
     struct nova_grant grant;
     if (pass.token == NULL)
-        return err_set(err, ERR_INVALID, "auth_url gives no token: is it Keystone's?");
+        return err_set(err, ERR_INVALID,
+                       "auth_url returned no token; check that it is Keystone's URL");
     if (nova_grant_read(body, &c, &grant, err) < 0)
         return -(int)err->code;
     pass.endpoint = grant.endpoint;
     if (c.endpoint == NULL && has_scheme(c.auth_url, "https:") &&
         !has_scheme(pass.endpoint, "https:"))
-        return err_set(err, ERR_INVALID,
-                       "Keystone's catalog has Nova at %.200s, where the token would travel in the "
-                       "clear: choose another interface, or name that URL as manager.url",
-                       pass.endpoint);
+        return err_set(
+            err, ERR_INVALID,
+            "Keystone's catalog lists Nova at %.200s, so the token would be sent unencrypted; "
+            "choose another interface, or set manager.url to that URL to accept this",
+            pass.endpoint);
     pass.ca = TAKE_PTR(c.ca);
     memcpy(pass.user, grant.user, sizeof pass.user);
     pass_done(&s->pass);
@@ -168,7 +169,7 @@ static int ask_once(struct nova_talk *t, const struct pass *pass, const char *me
 {
     long left = (long)(t->began + MANAGER_CALL_MS - t->session->outside.now());
     if (left < REST_TIMEOUT_MS) /* a new token may be needed after it */
-        return err_set(err, ERR_UNAVAILABLE, "Nova answers too slowly");
+        return err_set(err, ERR_UNAVAILABLE, "Nova is responding too slowly");
     _cleanup_(freep) char *url =
         path != NULL ? xasprintf("%s%s", pass->endpoint, path) : nova_versions_url(pass->endpoint);
     _cleanup_(freep) char *token = xasprintf("X-Auth-Token: %s", pass->token);
@@ -222,7 +223,7 @@ int nova_get_member(struct nova_talk *t, const char *path, const char *name, jso
         return rc;
     json_t *member = json_object_get(answer, name);
     if (!json_is_array(member) && !json_is_object(member))
-        return err_set(err, ERR_UNAVAILABLE, "Nova's answer has no \"%s\"", name);
+        return err_set(err, ERR_UNAVAILABLE, "Nova's response has no \"%s\" field", name);
     *ret = json_incref(member);
     return 0;
 }
@@ -262,9 +263,11 @@ static void warn_of(const struct nova_session *s, const struct nova_credentials 
 {
     struct stat st;
     if (stat(s->file, &st) == 0 && (st.st_mode & S_IROTH) != 0)
-        log_warn("%s holds an admin's credential, and every user can read it: chmod o-r", s->file);
+        log_warn("%s contains an admin credential and is readable by every user; run chmod o-r on "
+                 "the file",
+                 s->file);
     if (has_scheme(c->auth_url, "http:") && !has_scheme(c->auth_url, "http://127."))
-        log_warn("%s: auth_url is not https, so the credential travels in the clear", s->file);
+        log_warn("%s: auth_url does not use https, so the credential is sent unencrypted", s->file);
 }
 
 int nova_session_new(const struct manager_conf *conf, const struct nova_outside *outside,

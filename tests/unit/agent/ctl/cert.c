@@ -96,7 +96,7 @@ static void init_refuses_to_overwrite(void **state)
 {
     (void)state;
     expect(cmd_init, "init --cluster dc2 --directory @/ca", 1, "error: EXISTS: ");
-    expect(cmd_init, "init --cluster DC --directory @/new", 1, "no capitals");
+    expect(cmd_init, "init --cluster DC --directory @/new", 1, "upper-case letters");
     expect(cmd_init, "init --cluster dc1", 2, "--directory is missing");
     expect(cmd_init, "init --cluster", 2, "--cluster requires a value");
     expect(cmd_init, "init --clutser dc1", 2, "unknown option --clutser");
@@ -211,7 +211,7 @@ static void usage_is_told(void **state)
 static void refusals_are_told(void **state)
 {
     (void)state;
-    expect(cmd_cert, "cert list --directory @/none", 1, "not a directory made by");
+    expect(cmd_cert, "cert list --directory @/none", 1, "not an identity directory");
     expect(cmd_cert, "cert issue --directory @/ca --host a/b --out @/x", 1, "host name");
     expect(cmd_cert, "cert issue --directory @/ca --host a --ip 1.2.3 --out @/x", 1, "1.2.3");
     expect(cmd_cert, "cert issue --directory @/ca --host a --days 0 --out @/x", 1, "--days");
@@ -219,8 +219,8 @@ static void refusals_are_told(void **state)
            "no group");
     expect(cmd_cert, "cert issue --directory @/ca --person b --roles boss --out @/x", 1, "boss");
     expect(cmd_cert, "cert issue --directory @/ca --person b --roles admin --admin eve --out @/x",
-           1, "no key of the admin eve");
-    expect(cmd_cert, "cert revoke --directory @/ca ../../x", 1, "not a serial number");
+           1, "no key for the admin eve");
+    expect(cmd_cert, "cert revoke --directory @/ca ../../x", 1, "neither a serial number");
     expect(cmd_cert, "cert revoke --directory @/ca ABCD", 1, "ABCD.pem");
 }
 
@@ -258,7 +258,7 @@ static void revoked_is_listed_so(void **state)
     assert_string_equal(find_status(before, "agent", "gone", &serial), "valid");
     _cleanup_(freep) char *line = xasprintf("cert revoke --directory @/ca %s", serial);
     expect(cmd_cert, line, 0, "revoked");
-    expect(cmd_cert, line, 1, "revoked already");
+    expect(cmd_cert, line, 1, "already revoked");
     _cleanup_json_ json_t *after = listed();
     assert_string_equal(find_status(after, "agent", "gone", &serial), "revoked");
     assert_string_equal(find_status(after, "libvirt", "gone", &serial), "valid");
@@ -301,7 +301,7 @@ static void issuer_is_made_and_revoked(void **state)
     expect(cmd_cert, "cert list --directory @/ca @/made.pem", 0, "hv9                  valid");
     expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem", 0, "revoked");
     expect(cmd_cert, "cert list --directory @/ca @/made.pem", 0, "hv9                  revoked");
-    expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem", 1, "revoked already");
+    expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem", 1, "already revoked");
     expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.key", 1, "error: ");
     expect(cmd_cert, "cert issuer --directory @/ca --host hv2 --out @/is2", 0, "");
     expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem @/is2/issuer.pem", 0, "is2/");
@@ -352,8 +352,8 @@ static void root_keys_may_lie_elsewhere(void **state)
     expect(cmd_init,
            "init --cluster dc1 --directory @/other --root-passphrase-file @/word "
            "--root-keys @/safe",
-           1, "/safe/machines.key exists");
-    expect(cmd_cert, issue, 1, "put them back");
+           1, "/safe/machines.key already exists");
+    expect(cmd_cert, issue, 1, "copy them back");
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         _cleanup_(freep) char *from = xasprintf("%s/safe/%s", home, names[i]);
         _cleanup_(freep) char *to = xasprintf("%s/apart/%s", home, names[i]);
@@ -409,9 +409,9 @@ static void roster_changes_by_its_threshold(void **state)
     expect(cmd_roster, "roster set --directory @/ro --admin bob --remove eve", 0,
            "needs more signatures");
     expect(cmd_roster, "roster sign --directory @/ro --key @/eve/eve.key", 1,
-           "error: DENIED: eve is no admin");
+           "error: DENIED: eve is not an admin");
     expect(cmd_roster, "roster sign --directory @/ro --key @/wh/people/who.key", 1,
-           "error: DENIED: the key's owner is no admin");
+           "error: DENIED: the key's owner is not an admin");
     assert_int_equal(version(), 6);
     expect(cmd_roster, "roster sign --directory @/ro --admin ann", 0, "is the new version");
     _cleanup_json_ json_t *after = shown();
@@ -455,7 +455,7 @@ static void roster_usage_is_told(void **state)
     expect(cmd_roster, "roster set --directory @/ca --threshold none", 1, "--threshold");
     expect(cmd_roster, "roster set --directory @/ca --remove nobody", 1, "nobody");
     expect(cmd_roster, "roster set --directory @/ca --gates @/nothing", 1, "nothing");
-    expect(cmd_roster, "roster show --directory @/none", 1, "not a directory made by");
+    expect(cmd_roster, "roster show --directory @/none", 1, "not an identity directory");
 }
 
 /* Where --cert is not given. */

@@ -273,13 +273,13 @@ static void issued_once_it_was_spent(void **state)
     /* The planner says so once more: not from this host. */
     join(s, "hv9", SECRET);
     spent(s, envelope);
-    refused(s, ERR_CONFLICT, "used already");
+    refused(s, ERR_CONFLICT, "already used");
     /* Nor after a restart. */
     issuer_free(s->issuer);
     assert_ok(open_issuer(s, &err), &err);
     join(s, "hv9", SECRET);
     spent(s, envelope);
-    refused(s, ERR_CONFLICT, "used already");
+    refused(s, ERR_CONFLICT, "already used");
 }
 
 /* A lying planner: what no admin signed for this host brings nothing. */
@@ -298,7 +298,9 @@ static void the_planners_word_is_not_enough(void **state)
         {{s->ada, "token-create", "hv9", "host", SECRET, HOUR, false},
          ERR_DENIED,
          "another host or role"},
-        {{s->ada, "token-create", "hv9", "agent", other, HOUR, false}, ERR_DENIED, "another token"},
+        {{s->ada, "token-create", "hv9", "agent", other, HOUR, false},
+         ERR_DENIED,
+         "different token"},
         {{s->ada, "freeze", "hv9", "agent", SECRET, HOUR, false}, ERR_UNSUPPORTED, "unknown"},
     };
 
@@ -313,7 +315,7 @@ static void the_planners_word_is_not_enough(void **state)
     refused(s, ERR_INVALID, "");
     join(s, "hv9", SECRET);
     issuer_answered(s->issuer, s->now, s->question, 200, "{}", 2);
-    refused(s, ERR_UNAVAILABLE, "no sound answer");
+    refused(s, ERR_UNAVAILABLE, "response is invalid");
     struct said said = good(s);
     _cleanup_(freep) char *envelope = signed_by(s, &said);
     join(s, "hv9", SECRET);
@@ -333,7 +335,7 @@ static void nobody_is_replaced_unsaid(void **state)
         _cleanup_(freep) char *unsaid = signed_by(s, &said);
         join(s, there[i], SECRET);
         spent(s, unsaid);
-        refused(s, ERR_CONFLICT, "is replaced");
+        refused(s, ERR_CONFLICT, "does not allow replacing");
     }
     struct said said = good(s);
     said.host = "hv8";
@@ -357,13 +359,13 @@ static void what_it_remembers_counts(void **state)
     s->remembered = &token;
     join(s, "hv9", SECRET);
     spent(s, envelope);
-    refused(s, ERR_DENIED, "taken back by ada");
+    refused(s, ERR_DENIED, "revoked by ada");
     token.revoked = NULL;
     token.has_used_at_ms = 1;
     token.request = (char *)(uintptr_t) "another";
     join(s, "hv9", SECRET);
     spent(s, envelope);
-    refused(s, ERR_CONFLICT, "used already");
+    refused(s, ERR_CONFLICT, "already used");
     token.has_used_at_ms = 0; /* it has not heard of it yet */
     join(s, "hv9", SECRET);
     spent(s, envelope);
@@ -376,8 +378,8 @@ static void the_voters_refusal_is_passed_on(void **state)
     struct scene *s = *state;
     static const char *const said[][2] = {
         {"{\"error\":{\"code\":\"CONFLICT\",\"message\":\"the token was used already\"}}", "used"},
-        {"{\"error\":{}}", "no sound answer"},
-        {"", "no sound answer"}};
+        {"{\"error\":{}}", "response is invalid"},
+        {"", "response is invalid"}};
     for (size_t i = 0; i < ARRAY_SIZE(said); i++) {
         join(s, "hv9", SECRET);
         issuer_answered(s->issuer, s->now, s->question, 409, said[i][0], strlen(said[i][0]));
@@ -385,7 +387,7 @@ static void the_voters_refusal_is_passed_on(void **state)
     }
     issuer_answered(s->issuer, s->now, s->question, 200, "{}", 2); /* again: nobody waits */
     join(s, "hv9", NULL);
-    refused(s, ERR_UNAUTHENTICATED, "a token is wanted");
+    refused(s, ERR_UNAUTHENTICATED, "a join token is required");
     assert_int_equal(s->question, 0);
     s->answered = 0;
     s->now.mono += 60000; /* such a refusal is told once a minute */
@@ -430,7 +432,7 @@ static void a_revoked_issuer_issues_nothing(void **state)
     issuer_free(TAKE_PTR(s->issuer));
     assert_err(open_issuer(s, &err), &err, ERR_DENIED, "issuer: certificate revoked");
     make_pair(&s->world, USE_AGENT, "issuer", 30, NOW, NULL, NULL); /* a host's: no authority */
-    assert_err(open_issuer(s, &err), &err, ERR_INVALID, "no certificate authority");
+    assert_err(open_issuer(s, &err), &err, ERR_INVALID, "not a CA certificate");
     write_crl(s, NULL);
     assert_ok(trust_reload(s->trust, NOW, &err), &err);
     write_issuer(s, 100);

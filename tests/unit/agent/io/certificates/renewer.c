@@ -196,7 +196,7 @@ static void the_folder_is_looked_at(void **state)
     struct err err = {0};
     free(t->config.tls_directory);
     t->config.tls_directory = xstrdup("/etc/keys");
-    assert_err(open_renewer(t, &err), &err, ERR_INVALID, "no folder \"skein\"");
+    assert_err(open_renewer(t, &err), &err, ERR_INVALID, "directory named \"skein\"");
 }
 
 int main(void)

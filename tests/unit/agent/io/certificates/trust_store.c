@@ -135,9 +135,9 @@ static void test_what_does_not_follow(void **state)
     assert_ok(follow(t, t->crl, t->roster, NULL, &first, &err), &err);
     _cleanup_(freep) char *coup = make_roster(t, 2, ROLE_ADMIN, t->bert);
     assert_err(follow(t, t->crl, coup, first, &none, &err), &err, ERR_UNAUTHENTICATED,
-               "admins of version 1");
+               "admins in roster version 1");
     _cleanup_(freep) char *old = make_roster(t, 1, ROLE_ADMIN, t->ada);
-    assert_err(follow(t, t->crl, old, first, &none, &err), &err, ERR_STALE, "does not follow");
+    assert_err(follow(t, t->crl, old, first, &none, &err), &err, ERR_STALE, "is not newer");
     struct world other;
     world_init(&other, "dc1", UUID_ONE);
     _cleanup_(freep) char *foreign = pki_crt_pem(other.people.crt);
@@ -166,7 +166,7 @@ static void test_revocations_only_grow(void **state)
     _cleanup_(freep) char *longer = make_crl(t, t->crl, carl);
     assert_ok(follow(t, t->crl, t->roster, NULL, &first, &err), &err);
     assert_ok(follow(t, longer, t->roster, first, &second, &err), &err);
-    assert_err(follow(t, t->crl, t->roster, second, &none, &err), &err, ERR_STALE, "older list");
+    assert_err(follow(t, t->crl, t->roster, second, &none, &err), &err, ERR_STALE, "list is older");
     own->drop(first);
     own->drop(second);
 
@@ -245,9 +245,9 @@ static void test_roots_change(void **state)
     _cleanup_(freep) char *coup = name_roots(t, 2, both_m, both_p, t->bert);
     _cleanup_(freep) char *silent = make_roster(t, 2, ROLE_APPROVER, t->ada);
     assert_err(adopt(t, both_m, both_p, t->crl, silent, &changed, &err), &err, ERR_DENIED,
-               "other roots");
+               "differ from the current ones");
     assert_err(adopt(t, both_m, t->people, t->crl, over, &changed, &err), &err, ERR_DENIED,
-               "not those that the roster names");
+               "not the ones that the roster names");
     assert_true(adopt(t, both_m, both_p, t->crl, coup, &changed, &err) < 0);
     assert_string_equal(own->roots(own)->machines, t->machines);
     assert_ok(adopt(t, both_m, both_p, t->crl, over, &changed, &err), &err);

@@ -396,7 +396,7 @@ static void test_the_limit_of_proposals(void **state)
     for (int i = 0; i < CONSENSUS_PROPOSALS_MAX; i++)
         propose(k, value);
     assert_err(consensus_propose(leader->c, &value, sizeof value, NULL, NULL, &err), &err,
-               ERR_LIMIT, "1024 proposals");
+               ERR_LIMIT, "waiting (1024)");
     assert_err(consensus_propose(leader->c, &value, 0, NULL, NULL, &err), &err, ERR_INVALID,
                "0 bytes");
     struct node *other = &k->nodes[(leader->n + 1) % NODES];
@@ -575,9 +575,9 @@ static void test_other_voters_are_refused(void **state)
     open_store(n);
     n->c = NULL;
     assert_err(try_start(n, others, 3, &err), &err, ERR_CONFLICT, "hv1, hv2, hv4");
-    assert_err(try_start(n, names, 2, &err), &err, ERR_CONFLICT, "other voters");
-    assert_err(try_start(n, twice, 3, &err), &err, ERR_INVALID, "hv2 is named twice");
-    assert_err(try_start(n, others + 1, 2, &err), &err, ERR_INVALID, "hv1 is not one");
+    assert_err(try_start(n, names, 2, &err), &err, ERR_CONFLICT, "different voters");
+    assert_err(try_start(n, twice, 3, &err), &err, ERR_INVALID, "hv2 is listed twice");
+    assert_err(try_start(n, others + 1, 2, &err), &err, ERR_INVALID, "(hv1) is not listed");
     assert_err(try_start(n, names, 0, &err), &err, ERR_INVALID, "1 to 7");
     assert_ok(try_start(n, names, NODES, &err), &err);
 }

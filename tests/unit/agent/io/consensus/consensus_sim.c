@@ -138,7 +138,7 @@ static void test_a_leader_without_majority_steps_down(void **state _unused_)
     assert_int_equal(w->n_acked, acked);
     assert_int_equal(w->n_unknown, 1);
     assert_err(voter_groups_propose(leader->c, &value, sizeof value, NULL, NULL, &err), &err,
-               ERR_NOT_LEADER, "nobody leads");
+               ERR_NOT_LEADER, "leader is unknown");
     converge(w);
     assert_false(w->acked[value]);
     world_free(w);
@@ -299,7 +299,8 @@ static void test_leadership_is_handed_over(void **state _unused_)
     propose_some(w, 3);
     struct err err;
     assert_err(voter_groups_transfer(other->c, NULL, &err), &err, ERR_NOT_LEADER, names[leader->n]);
-    assert_err(voter_groups_transfer(leader->c, "hv9", &err), &err, ERR_INVALID, "no other voter");
+    assert_err(voter_groups_transfer(leader->c, "hv9", &err), &err, ERR_INVALID,
+               "not one of the other voters");
     assert_ok(voter_groups_transfer(leader->c, names[other->n], &err), &err);
     run_for(w, ELECTION_MS);
     assert_true(other->leader);

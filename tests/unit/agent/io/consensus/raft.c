@@ -528,9 +528,9 @@ static void test_only_other_voters_are_heard(void **state)
     struct voter *v = *state;
     struct append a = {9, 1, 1, 1, 0, {0}, 0};
     struct err err;
-    assert_err(try_append(v, "hv1", a, &err), &err, ERR_DENIED, "no other voter");
+    assert_err(try_append(v, "hv1", a, &err), &err, ERR_DENIED, "not one of the other voters");
     assert_err(try_append(v, "hv7", a, &err), &err, ERR_DENIED, "hv7");
-    assert_err(try_append(v, "", a, &err), &err, ERR_DENIED, "no other voter");
+    assert_err(try_append(v, "", a, &err), &err, ERR_DENIED, "not one of the other voters");
     uint64_t group = v->group;
     v->group ^= 1;
     assert_err(try_append(v, "hv2", a, &err), &err, ERR_DENIED, "another cluster");
@@ -547,26 +547,26 @@ static void test_unsound_messages_are_refused(void **state)
         struct append a;
         const char *part;
     } bad[] = {
-        {{0, 1, 1, 1, 0, {0}, 0}, "numbers"},
-        {{2, 1, 3, 1, 0, {0}, 0}, "numbers"},
-        {{2, 0, 1, 1, 0, {0}, 0}, "numbers"},
-        {{2, 1, 0, 1, 0, {0}, 0}, "numbers"},
-        {{UINT64_MAX, 1, 1, 1, 0, {0}, 0}, "numbers"},
-        {{2, UINT64_MAX, 1, 1, 0, {0}, 0}, "numbers"},
-        {{2, 1, 1, UINT64_MAX, 0, {0}, 0}, "numbers"},
+        {{0, 1, 1, 1, 0, {0}, 0}, "invalid term or index"},
+        {{2, 1, 3, 1, 0, {0}, 0}, "invalid term or index"},
+        {{2, 0, 1, 1, 0, {0}, 0}, "invalid term or index"},
+        {{2, 1, 0, 1, 0, {0}, 0}, "invalid term or index"},
+        {{UINT64_MAX, 1, 1, 1, 0, {0}, 0}, "invalid term or index"},
+        {{2, UINT64_MAX, 1, 1, 0, {0}, 0}, "invalid term or index"},
+        {{2, 1, 1, UINT64_MAX, 0, {0}, 0}, "invalid term or index"},
         {{2, 1, 1, 1, 1, {3}, 0}, "out of order"},
         {{3, 1, 1, 1, 2, {3, 2}, 0}, "out of order"},
         {{3, 1, 2, 1, 1, {1}, 0}, "out of order"},
         {{3, 1, 1, 1, 1, {2}, 9}, "type"},
-        {{3, 1, 1, 1, 1, {2}, RAFT_CHANGE}, "another set of voters"},
-        {{3, 0, 0, 1, 1, {2}, 0}, "begin with its voters"},
+        {{3, 1, 1, 1, 1, {2}, RAFT_CHANGE}, "different voter set"},
+        {{3, 0, 0, 1, 1, {2}, 0}, "begin with the voter configuration"},
     };
     struct err err;
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
         assert_err(try_append(v, "hv2", bad[i].a, &err), &err, ERR_INVALID, bad[i].part);
-    assert_err(try_result(v, "hv2", 0, 1, &err), &err, ERR_INVALID, "numbers");
-    assert_err(try_install(v, 2, 0, 1, "x", &err), &err, ERR_INVALID, "numbers");
-    assert_err(try_install(v, 2, 5, 3, "x", &err), &err, ERR_INVALID, "numbers");
+    assert_err(try_result(v, "hv2", 0, 1, &err), &err, ERR_INVALID, "invalid term or index");
+    assert_err(try_install(v, 2, 0, 1, "x", &err), &err, ERR_INVALID, "invalid term or index");
+    assert_err(try_install(v, 2, 5, 3, "x", &err), &err, ERR_INVALID, "invalid term or index");
     assert_err(consensus_receive(v->c, "hv2", (const uint8_t *)"\xff", 1, &err), &err, ERR_INVALID,
                "malformed");
     assert_err(consensus_receive(v->c, "hv2", NULL, 0, &err), &err, ERR_INVALID, "malformed");

@@ -220,7 +220,7 @@ static void without_a_yes_nothing_is_done(void **state)
     assert_ok(run(w, &conf), &w->err);
     assert_non_null(strstr(w->text, "term       7\nentry      12\n"));
     assert_non_null(strstr(w->text, "voters     hv1, hv2, hv3\nnew voters hv3, hv9"));
-    says(w, "must not start again with their old state");
+    says(w, "Never start a lost voter with its old state");
     with(STORE_OF_CONSENSUS, w->dir, expect_as_before, NULL);
     audited(w->dir, 0);
 }
@@ -287,17 +287,17 @@ static void mistakes_are_refused(void **state)
     _cleanup_(freep) char *own = xasprintf("%s/" STORE_CONSENSUS_FILE, w->dir);
     conf.from = NULL;
     conf.out = own;
-    assert_err(run(w, &conf), &w->err, ERR_CONFLICT, "exists already");
+    assert_err(run(w, &conf), &w->err, ERR_CONFLICT, "already exists");
     says(w, "");
     w->config.n_raft_voters = 1;
     w->config.raft_voters = &w->voters[1];
     conf = conf_of(w);
-    assert_err(run(w, &conf), &w->err, ERR_INVALID, "does not name this host, hv3");
+    assert_err(run(w, &conf), &w->err, ERR_INVALID, "does not list this host (hv3)");
     says(w, "");
     w->config.raft_voters = w->voters;
     w->config.n_raft_voters = 2;
     w->config.state_dir = w->other;
-    assert_err(run(w, &conf), &w->err, ERR_NOT_FOUND, "no log of a voter");
+    assert_err(run(w, &conf), &w->err, ERR_NOT_FOUND, "no Raft log was found");
     says(w, "");
     w->config.state_dir = w->dir;
     with(STORE_OF_CONSENSUS, w->dir, expect_as_before, NULL);
@@ -363,7 +363,7 @@ static void anothers_log_is_refused(void **state)
     assert_ok(file_make_directory(w->other, 0700, &w->err), &w->err);
     with(STORE_OF_CONSENSUS, w->other, fill, &bare);
     conf.from = from;
-    assert_err(run(w, &conf), &w->err, ERR_CONFLICT, "belongs to other voters");
+    assert_err(run(w, &conf), &w->err, ERR_CONFLICT, "belongs to different voters");
     says(w, "voters     hv1, hv2, hv3");
 }
 

@@ -259,7 +259,7 @@ static void a_late_order_is_not_begun(void **state)
         turn(&w, id, 5000);
     }
     assert_int_equal(code_of(&w, 1), ERR_UNAVAILABLE);
-    assert_non_null(strstr(result_of(&w, 1)->err.msg, "the migration was not begun"));
+    assert_non_null(strstr(result_of(&w, 1)->err.msg, "the migration was not started"));
     assert_int_equal(code_of(&w, 2), ERR_OK);
     end(&w);
 }

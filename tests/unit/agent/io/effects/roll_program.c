@@ -83,7 +83,7 @@ static void only_roots_files_run(void **state _unused_)
     task.works = false;
     until(ANSWER(FAILED), "No such file");
     put("roll/patch", 0775, "#!/bin/sh\n");
-    until(ANSWER(FAILED), "may be written by others");
+    until(ANSWER(FAILED), "is writable by users other than root");
     put("roll/patch", 0644, "#!/bin/sh\n");
     until(ANSWER(FAILED), "not executable");
     put("roll/patch", 0755, "#!/bin/sh\n");
@@ -95,7 +95,7 @@ static void a_question_that_fails_is_no_answer(void **state _unused_)
     task.works = false;
     script("patch", "true");
     script("patch.needed", "exit 1");
-    until(ANSWER(FAILED), "patch.needed ended with status 1");
+    until(ANSWER(FAILED), "patch.needed exited with status 1");
     task.run[1] = '2';
     script("patch.needed", "echo up to date; exit 77");
     until(ANSWER(NOTHING), "up to date");
@@ -106,12 +106,12 @@ static void a_reboot_ends_it_and_the_host_has_to_be_well(void **state _unused_)
     script("patch", "kill -9 $PPID; echo rebooting");
     script("patch.well", "test -e mounted");
     findings = (struct hv_findings){.items = {{.code = "OLD"}, {.code = "NEW"}}, .n = 1};
-    until(ANSWER(NOT_YET), "patch runs: rebooting");
+    until(ANSWER(NOT_YET), "patch is running: rebooting");
     put("boot", 0644, "second\n");
     findings.n = 2;
-    until(ANSWER(NOT_YET), "doctor finds NEW");
+    until(ANSWER(NOT_YET), "doctor reports NEW");
     findings.n = 1;
-    until(ANSWER(NOT_YET), "patch.well ended with status 1");
+    until(ANSWER(NOT_YET), "patch.well exited with status 1");
     put("mounted", 0644, "");
     until(ANSWER(YES), "");
 }

@@ -435,7 +435,7 @@ static void test_closing(void **unused _unused_)
     struct world *w = world_new(ANSWER_NEVER);
     w->close_after = 10;
     serve(w, client_status);
-    assert_answer(w, "503", "the agent stops");
+    assert_answer(w, "503", "the agent is stopping");
     world_free(w);
 }
 
@@ -531,10 +531,11 @@ static void test_socket_file(void **unused _unused_)
     assert_err(try_open(w, "/nonexistent/a.sock", &err), &err, ERR_IO, "/nonexistent/a.sock");
     int fd = open(w->socket, O_CREAT | O_WRONLY, 0600);
     close(fd);
-    assert_err(try_open(w, w->socket, &err), &err, ERR_EXISTS, "is no socket");
+    assert_err(try_open(w, w->socket, &err), &err, ERR_EXISTS, "is not a socket");
     unlink(w->socket);
     fd = listen_at(w->socket);
-    assert_err(try_open(w, w->socket, &err), &err, ERR_CONFLICT, "another agent answers");
+    assert_err(try_open(w, w->socket, &err), &err, ERR_CONFLICT,
+               "another agent is already listening");
     close(fd); /* killed: its file is left */
     uv_loop_close(&w->loop);
     serve(w, client_status);

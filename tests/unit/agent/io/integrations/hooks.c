@@ -44,19 +44,20 @@ static void programs_answer(void **state)
     write_hook("open", "#!/bin/sh\nexit 0\n", 0722);
     assert_ok(ask("yes", 8, &err), &err);
     assert_ok(ask("reads", 8, &err), &err);
-    assert_err(ask("no", 8, &err), &err, ERR_DENIED, "gate rule r: its hook says no: backup runs");
+    assert_err(ask("no", 8, &err), &err, ERR_DENIED,
+               "approval rule r: the hook denied the action: backup runs");
     assert_null(strstr(err.msg, "more"));
-    assert_err(ask("wait", 8, &err), &err, ERR_UNAVAILABLE, "says wait");
-    assert_err(ask("fails", 8, &err), &err, ERR_UNAVAILABLE, "its hook failed: broken");
-    assert_err(ask("sleeps", 1, &err), &err, ERR_UNAVAILABLE, "did not end");
-    assert_err(ask("open", 8, &err), &err, ERR_UNAVAILABLE, "by others than root");
+    assert_err(ask("wait", 8, &err), &err, ERR_UNAVAILABLE, "asked to wait");
+    assert_err(ask("fails", 8, &err), &err, ERR_UNAVAILABLE, "the hook failed: broken");
+    assert_err(ask("sleeps", 1, &err), &err, ERR_UNAVAILABLE, "did not finish");
+    assert_err(ask("open", 8, &err), &err, ERR_UNAVAILABLE, "other than root");
     assert_err(ask("none", 8, &err), &err, ERR_UNAVAILABLE, "No such file");
     /* The first that does not say yes decides. */
     assert_err(hooks_ask(folder,
                          "[{\"hook\":\"yes\",\"seconds\":8,\"question\":{\"rule\":\"a\"}},"
                          "{\"hook\":\"no\",\"seconds\":8,\"question\":{\"rule\":\"b\"}}]",
                          &err),
-               &err, ERR_DENIED, "gate rule b");
+               &err, ERR_DENIED, "approval rule b");
     assert_ok(hooks_ask(folder, "[]", &err), &err);
 }
 
@@ -99,7 +100,7 @@ static void urls_answer(void **state)
     answer_text = "{\"verdict\":\"allow\"}";
     assert_ok(ask(url, 8, &err), &err);
     answer_text = "{\"verdict\":\"deny\",\"reason\":\"audit week\"}";
-    assert_err(ask(url, 8, &err), &err, ERR_DENIED, "says no: audit week");
+    assert_err(ask(url, 8, &err), &err, ERR_DENIED, "denied the action: audit week");
     /* A long reason is cut, within no character. */
     _cleanup_(buf_done) struct buf text = {0};
     buf_addf(&text, "{\"verdict\":\"deny\",\"reason\":\"");
@@ -107,17 +108,17 @@ static void urls_answer(void **state)
         buf_addf(&text, "ä");
     buf_addf(&text, "\"}");
     answer_text = text.data;
-    assert_err(ask(url, 8, &err), &err, ERR_DENIED, "says no: ää");
+    assert_err(ask(url, 8, &err), &err, ERR_DENIED, "denied the action: ää");
     answer_text = "{\"verdict\":\"wait\"}";
-    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "says wait");
+    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "asked to wait");
     answer_text = "{\"verdict\":\"yes\"}";
     assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "no verdict");
     answer_text = "fine";
-    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "its hook failed");
+    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "the hook failed");
     answer_status = 500;
-    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "answers 500");
+    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "returned status 500");
     MHD_stop_daemon(d);
-    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "its hook failed");
+    assert_err(ask(url, 8, &err), &err, ERR_UNAVAILABLE, "the hook failed");
 }
 
 static int set_up(void **state)

@@ -93,7 +93,7 @@ static void not_sent_is_told_from_lost(void **state)
     rest_answer_done(&a);
     assert_err(rest_call(&(struct rest_request){.method = "GET", .url = "", .headers = two_lines},
                          &a, &err),
-               &err, ERR_INVALID, "more than one line");
+               &err, ERR_INVALID, "contains a line break");
 }
 
 int main(void)

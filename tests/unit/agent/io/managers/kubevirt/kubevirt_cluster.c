@@ -152,7 +152,8 @@ static void nodes_are_closed(void **state)
         {"{'status': {'conditions': [{'type': 'Ready', 'status': 'Unknown'}]}}", "not ready"},
         {"{'metadata': {'labels': {'kubevirt.io/schedulable': 'false'}}}", "schedulable=false"},
         {"{'metadata': {'labels': null}}", "does not run"},
-        {"{'spec': {'taints': [{'key': 'kubevirt.io/drain', 'effect': 'NoSchedule'}]}}", "drains"},
+        {"{'spec': {'taints': [{'key': 'kubevirt.io/drain', 'effect': 'NoSchedule'}]}}",
+         "is draining"},
     };
     (void)state;
     json_auto_t *open = node("hv1", "{}");

@@ -269,7 +269,7 @@ static void phases_are_followed_to_the_end(void **state)
     assert_phase(
         FAILED, "{" AIMED ", 'status': {'phase': 'Failed'}}",
         "{'status': {'migrationState': {'migrationUid': 'earlier', 'failureReason': 'old'}}}");
-    assert_has(progress.text, "found no room");
+    assert_has(progress.text, "could not be scheduled");
     assert_phase(DONE, "{" AIMED ", 'status': {'phase': 'Succeeded'}}", "{}");
     assert_phase(FAILED,
                  "{" AIMED

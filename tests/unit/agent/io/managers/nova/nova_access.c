@@ -40,9 +40,9 @@ static void clouds_yaml(void **state _unused_)
           "b", "https://k:5000/v3 i [it's: #2] - -");
     reads("clouds:\n" CLOUD("a", "a#b$c"), NULL, "https://k:5000/v3 i [a#b$c] - -");
     refuses("clouds:\n" CLOUD("a", "hush") CLOUD("b", "hush"), "", "several clouds (a, b)");
-    refuses("clouds:\n" CLOUD("a", "hush"), "c", "no cloud \"c\", but a");
-    refuses("clouds:\n" CLOUD("a", "*hush"), "", "secret is no plain text");
-    refuses("clouds:\n" CLOUD("a", "\"hush"), "", "secret is no plain text");
+    refuses("clouds:\n" CLOUD("a", "hush"), "c", "no cloud \"c\"; it has a");
+    refuses("clouds:\n" CLOUD("a", "*hush"), "", "secret must be a plain string");
+    refuses("clouds:\n" CLOUD("a", "\"hush"), "", "secret must be a plain string");
     refuses("clouds:\n" CLOUD("a", ""), "", "no application_credential_secret");
     refuses("{\"clouds\": {\"a\": \"hush\"}}", "", "neither a clouds.yaml");
     refuses("", "", "neither a clouds.yaml");
@@ -55,7 +55,7 @@ static void openrc(void **state _unused_)
                                                         "-z \"$OS_REGION_NAME\" ]; then :; fi\n",
           "any", "https://k i [hush-_=] R \"1\" internal");
     reads(OPENRC("'$a:b'"), "", "https://k i [$a:b] - -");
-    refuses(OPENRC("$(cat hush)"), "", "write the value itself");
+    refuses(OPENRC("$(cat hush)"), "", "write the literal value");
     refuses("export OS_AUTH_URL=https://k\nexport OS_PASSWORD=hush\n", "",
             "passwords are not used");
 }
@@ -86,7 +86,7 @@ static void catalog(void **state _unused_)
     struct nova_grant grant;
     struct err err = {0};
     assert_err(nova_grant_read(answer, &c, &grant, &err), &err, ERR_NOT_FOUND,
-               "public in A, internal in B, public in B: choose one");
+               "public in A, internal in B, public in B; choose one");
     c.region = (char[]){"B"};
     assert_ok(nova_grant_read(answer, &c, &grant, &err), &err);
     assert_string_equal(grant.endpoint, "b");

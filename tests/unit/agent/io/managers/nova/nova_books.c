@@ -50,7 +50,7 @@ static void services(void **state _unused_)
     assert_null(f->hosts[0]->closed);
     assert_string_equal(f->hosts[1]->closed, "its compute service is disabled: bad DIMM");
     assert_string_equal(f->hosts[3]->closed, "its compute service is down");
-    assert_string_equal(f->hosts[4]->closed, "its cell does not answer");
+    assert_string_equal(f->hosts[4]->closed, "its Nova cell is not responding");
     for (size_t i = 0; i < 5; i++)
         assert_int_equal(f->hosts[i]->ours, i == 2);
 }
@@ -72,9 +72,9 @@ static void servers(void **state _unused_)
     assert_string_equal(f->vms[0]->busy, "migrating");
     assert_string_equal(f->vms[0]->to, "hv2");
     assert_string_equal(f->vms[1]->vm->blockers[0],
-        "MANAGER_REFUSES: it is locked in Nova (audit); openstack server unlock " ID(2));
+        "MANAGER_REFUSES: the server is locked in Nova (audit); openstack server unlock " ID(2));
     assert_string_equal(f->vms[2]->busy, "waiting for a resize to be confirmed");
-    assert_non_null(strstr(f->vms[3]->vm->blockers[0], "Nova has it as ERROR"));
+    assert_non_null(strstr(f->vms[3]->vm->blockers[0], "status in Nova is ERROR"));
     assert_string_equal(f->vms[4]->busy, "rebuilding or evacuating");
     for (size_t i = 0; i < 6; i++)
         assert_int_equal(f->vms[i]->vm->n_blockers, i == 1 || i == 3);
@@ -105,7 +105,7 @@ static void server_groups(void **state _unused_)
                  "server group web (b): should affinity 13\n"
                  "server group two (c) is full on hv1: must not-on 3 hv1\n"
                  "server group db (d): must affinity 12\n");
-    assert_non_null(strstr(f->vms[1]->vm->blockers[0], "affinity group d leave"));
+    assert_non_null(strstr(f->vms[1]->vm->blockers[0], "affinity group d;"));
     assert_int_equal(f->vms[2]->vm->n_blockers, 0);
 }
 

@@ -242,7 +242,7 @@ static void tokens_are_renewed(void **state _unused_)
 static void no_token_leaves_tls(void **state _unused_)
 {
     expect(TOKENS, 201, GRANT("http://cloud/v2.1"));
-    assert_err(ops->begin(cloud.m, &move, &err), &err, ERR_INVALID, "in the clear");
+    assert_err(ops->begin(cloud.m, &move, &err), &err, ERR_INVALID, "sent unencrypted");
 }
 
 static void only_our_own_is_aborted_or_forced(void **state _unused_)

@@ -34,11 +34,11 @@ static void phases(void **state _unused_)
         int seconds;
         const char *wanted;
     } cases[] = {
-        {RECORD(7, "completed", ""), IDLE, 1, "none: no record"},
+        {RECORD(7, "completed", ""), IDLE, 1, "none: no migration record"},
         {RECORD(7, "error", ""), BUSY, 1, "waits: waiting for nova-conductor"},
-        {RECORD(8, "running", OTHERS), BUSY, 1, "none: no record"},
-        {RECORD(8, "running", ", 'user_id': null, 'dest_compute': 'hv3'"), BUSY, 1, "none: no record"},
-        {RECORD(8, "confirmed", ", 'migration_type': 'resize'"), THERE, 1, "none: no record"},
+        {RECORD(8, "running", OTHERS), BUSY, 1, "none: no migration record"},
+        {RECORD(8, "running", ", 'user_id': null, 'dest_compute': 'hv3'"), BUSY, 1, "none: no migration record"},
+        {RECORD(8, "confirmed", ", 'migration_type': 'resize'"), THERE, 1, "none: no migration record"},
         {RECORD(8, "accepted", ", 'dest_compute': null"), NULL, 1, "waits: accepted"},
         {RECORD(9, "running", "") "," RECORD(8, "error", OTHERS), NULL, 1, "runs: running"},
         {RECORD(8, "queued", ""), BUSY, 900, "waits: queued"},
@@ -47,12 +47,12 @@ static void phases(void **state _unused_)
         {RECORD(9, "running", OTHERS) "," RECORD(8, "completed", ""), BUSY, 1, "done: completed"},
         {RECORD(8, "cancelled", ""), IDLE, 1, "cancelled: migration 8 was aborted"},
         {RECORD(8, "error", ""), BUSY, 1, "runs: cleaning up"},
-        {RECORD(8, "error", ""), BUSY, 900, "failed: migration 8 failed, and the server is left as MIGRATING"},
+        {RECORD(8, "error", ""), BUSY, 900, "failed: migration 8 failed, and the server is stuck in status MIGRATING"},
         {RECORD(8, "failed", ""), SERVER(1, "hv1", ", 'status': 'ERROR', 'fault': {'message': 'Boom'}"), 1,
-         "failed: migration 8 failed, and the server is in ERROR: Boom"},
+         "failed: migration 8 failed, and the server is in status ERROR: Boom"},
         {RECORD(8, "running", ""), THERE, 900, "done: arrived"},
         {RECORD(8, "running", ""), SERVER(1, "hv2", ", 'updated': '2026-12-01T12:14:59Z'"), 900, "runs: running"},
-        {RECORD(8, "running", ""), IDLE, 900, "failed: the server is at rest, but migration 8 was left as \"running\""},
+        {RECORD(8, "running", ""), IDLE, 900, "failed: the server is no longer migrating, but migration 8 is stuck in status \"running\""},
         {"", NULL, 1, "failed: the server was deleted"},
     };
 
