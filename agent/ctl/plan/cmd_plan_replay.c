@@ -17,8 +17,10 @@
 static const char help[] =
     "usage: skein plan replay [--policy FILE] [-o table|json] [--socket PATH] PLAN\n\n"
     "Recompute a plan on this machine from its stored inputs: the cluster snapshot, the policy\n"
-    "version, the seed and the search effort. The exit status is 0 if the result is identical and\n"
-    "the independent checker finds it safe, and 1 otherwise.\n\n"
+    "version, the seed and the search effort. The exit status is 0 if the result has the same\n"
+    "actions and the independent checker finds the plan safe, and 1 otherwise.\n\n"
+    "With the version of Skein that made the plan, the result is identical (\"same\" in JSON).\n"
+    "With another version, explanations and estimates can differ (\"same_actions\").\n\n"
     "A plan that a user requested (a migration, rollback or drill) has no policy, so it is only\n"
     "checked.\n\n"
     "  --policy FILE  read the policy from FILE, if the cluster no longer has that version\n\n"
@@ -91,7 +93,34 @@ static int fetch_policy(struct run *r, struct err *err)
 
 /* ---- again ---- */
 
-static int run_once(const struct run *r, bool power, char **ret_digest, struct err *err)
+enum likeness { DIFFERENT, SAME_ACTIONS, IDENTICAL };
+
+/* The part of a plan's body that decides what happens. Explanations and estimates are left out,
+ * because they change between versions of Skein. */
+static json_t *effects_of(const json_t *body)
+{
+    static const char *const explanations[] = {"reason", "alternatives", "hosts_fit", "estimate"};
+    json_t *steps = json_deep_copy(json_object_get(body, "steps")), *step, *item;
+    json_t *approvals = json_deep_copy(json_object_get(body, "approvals_required"));
+    size_t i, k;
+    json_array_foreach(steps, i, step)
+        json_array_foreach(json_object_get(step, "actions"), k,
+                           item) for (size_t e = 0; e < ARRAY_SIZE(explanations); e++)
+            json_object_del(item, explanations[e]);
+    json_array_foreach(approvals, i, item) json_object_del(item, "reason");
+    return json_pack("[s, o?, o?]", text_or(body, "class", ""), steps, approvals);
+}
+
+static enum likeness compare(const json_t *stored, const json_t *replayed)
+{
+    if (strcmp(text_or(stored, "digest", ""), text_or(replayed, "digest", "")) == 0)
+        return IDENTICAL;
+    _cleanup_json_ json_t *before = effects_of(json_object_get(stored, "body"));
+    _cleanup_json_ json_t *now = effects_of(json_object_get(replayed, "body"));
+    return json_equal(before, now) ? SAME_ACTIONS : DIFFERENT;
+}
+
+static int run_once(const struct run *r, bool power, json_t **ret, struct err *err)
 {
     const json_t *body = json_object_get(r->plan, "body");
     _cleanup_(freep) char *file = xasprintf("%s.lua", text_or(body, "policy.name", "policy"));
@@ -109,30 +138,30 @@ static int run_once(const struct run *r, bool power, char **ret_digest, struct e
         .effort = cut ? number_at(body, "effort") : 0,
     };
     _cleanup_(worker_result_done) struct worker_result result = {0};
-    _cleanup_json_ json_t *doc = NULL;
     int rc = worker_run(&request, &result, err);
     if (rc == 0 && cut) /* the clock's word is the one thing that does not come again */
         json_object_set_new(result.body, "stopped_by", json_string("clock"));
-    if (rc == 0)
-        rc = plan_doc_new(result.body, &doc, err);
-    if (rc == 0)
-        *ret_digest = xstrdup(text_or(doc, "digest", ""));
-    return rc;
+    return rc < 0 ? rc : plan_doc_new(result.body, ret, err);
 }
 
 /* Whether hosts could sleep is the one thing that the planner saw outside of the snapshot: a plan
  * is the same where it is the same either way. */
-static int run_again(const struct run *r, char **ret_digest, bool *ret_same, struct err *err)
+static int run_again(const struct run *r, char **ret_digest, enum likeness *ret, struct err *err)
 {
-    const char *digest = text_or(r->plan, "digest", "");
-    int rc = 0;
-    *ret_same = false;
-    for (int power = 1; power >= 0 && rc == 0 && !*ret_same; power--) {
-        free(TAKE_PTR(*ret_digest));
-        rc = run_once(r, power != 0, ret_digest, err);
-        *ret_same = rc == 0 && strcmp(*ret_digest, digest) == 0;
+    *ret = DIFFERENT;
+    for (int power = 1; power >= 0 && *ret != IDENTICAL; power--) {
+        _cleanup_json_ json_t *doc = NULL;
+        int rc = run_once(r, power != 0, &doc, err);
+        if (rc < 0)
+            return rc;
+        enum likeness likeness = compare(r->plan, doc);
+        if (likeness < *ret)
+            continue;
+        *ret = likeness;
+        free(*ret_digest);
+        *ret_digest = xstrdup(text_or(doc, "digest", ""));
     }
-    return rc;
+    return 0;
 }
 
 static int check(const struct run *r, struct check_report **ret, struct err *err)
@@ -146,20 +175,26 @@ static int check(const struct run *r, struct check_report **ret, struct err *err
 
 /* ---- the answer ---- */
 
-static void tell(const struct run *r, const char *digest, bool same, const struct check_report *c)
+static void tell(const struct run *r, const char *digest, enum likeness likeness,
+                 const struct check_report *c)
 {
     const json_t *body = json_object_get(r->plan, "body");
     if (digest == NULL)
         printf("plan %s was requested by a user, so there is no policy to replay\n",
                text_or(r->plan, "id", "?"));
-    else if (same)
+    else if (likeness == IDENTICAL)
         printf("plan %s comes out the same, byte for byte (policy %s %.12s, seed %lld, %lld "
                "evaluations)\n",
                text_or(r->plan, "id", "?"), text_or(body, "policy.name", "?"),
                text_or(body, "policy.digest", "?"), (long long)number_at(body, "seed"),
                (long long)number_at(body, "effort"));
+    else if (likeness == SAME_ACTIONS)
+        printf("plan %s comes out with the same actions, as %.12s; only explanations or estimates "
+               "differ, which is expected if another version of Skein made the plan\n",
+               text_or(r->plan, "id", "?"), digest);
     else
-        printf("plan %s comes out differently, as %.12s: either another version of Skein made it, "
+        printf("plan %s comes out with different actions, as %.12s: either another version of "
+               "Skein made it, "
                "or it is not the policy's result for that snapshot\n",
                text_or(r->plan, "id", "?"), digest);
     if (c->ok)
@@ -173,7 +208,7 @@ static int replay(struct run *r, const char *id, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id), *digest = NULL;
     _cleanup_(check_report_freep) struct check_report *report = NULL;
-    bool same = true;
+    enum likeness likeness = IDENTICAL;
     int rc = cli_call(r->cli, path, NULL, &r->plan, err);
     bool by_policy = text_at(r->plan, "body.policy.name") != NULL;
     if (rc == 0)
@@ -181,21 +216,22 @@ static int replay(struct run *r, const char *id, struct err *err)
     if (rc == 0 && by_policy)
         rc = fetch_policy(r, err);
     if (rc == 0 && by_policy)
-        rc = run_again(r, &digest, &same, err);
+        rc = run_again(r, &digest, &likeness, err);
     if (rc == 0)
         rc = check(r, &report, err);
     if (rc < 0)
         return rc;
     if (r->cli->format == CLI_JSON) {
         _cleanup_json_ json_t *doc = json_pack(
-            "{s:s, s:s, s:s?, s:b, s:b}", "plan", text_or(r->plan, "id", ""), "digest",
-            text_or(r->plan, "digest", ""), "replayed", digest, "same", same, "safe", report->ok);
+            "{s:s, s:s, s:s?, s:b, s:b, s:b}", "plan", text_or(r->plan, "id", ""), "digest",
+            text_or(r->plan, "digest", ""), "replayed", digest, "same", likeness == IDENTICAL,
+            "same_actions", likeness != DIFFERENT, "safe", report->ok);
         cli_print_json(doc);
     } else {
         text_tidy_json(&r->plan);
-        tell(r, digest, same, report);
+        tell(r, digest, likeness, report);
     }
-    return same && report->ok ? 0 : 1;
+    return likeness != DIFFERENT && report->ok ? 0 : 1;
 }
 
 int cmd_plan_replay(int argc, char **argv)
