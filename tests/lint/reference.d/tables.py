@@ -1,0 +1,65 @@
+"""The pages that come from tables in the C source: metrics and health codes."""
+import re
+
+import mdoc
+from markup import escape, table
+
+STRING = r'(?:"(?:\\.|[^"\\])*"\s*)+'
+# The functions that declare a metric, and its type if that is not an argument.
+DECLARATIONS = {"metrics_family": "", "metrics_single": "", "gauge_if": "gauge", "readings": "gauge",
+                "histogram": "histogram"}
+METRIC_NAME = r'"((?:skein|process)_[a-z0-9_]+)"'
+
+
+def strings(source: str) -> list[str]:
+    """Return the string literals, with adjacent ones joined."""
+    return ["".join(re.findall(r'"((?:\\.|[^"\\])*)"', one)).replace('\\"', '"') for one in re.findall(STRING, source)]
+
+
+def labels_of(name: str, functions: list[str]) -> list[str]:
+    """Return the labels that appear in the functions that mention this metric."""
+    source = "".join(function for function in functions if f'"{name}"' in function)
+    found = re.findall(r'"(\w+)=\\"', source) + re.findall(r'add_label\(&\w+, "(\w+)"', source)
+    found += strings("".join(re.findall(r"keys\[\] = \{.*?\}", source, re.S)))
+    return list(dict.fromkeys(found))
+
+
+def metrics(source: str) -> list[str]:
+    functions = source.split("\n}\n")
+    rows = {}
+    for function in functions:
+        for call, arguments in re.findall(rf"\b({'|'.join(DECLARATIONS)})\(((?:{STRING}|[^;\"])*);", function):
+            variable = re.search(rf"name\[\] =\s*{METRIC_NAME}", function)
+            texts = strings(re.sub(r"\bname,", f'"{variable[1]}",', arguments) if variable else arguments)
+            if not texts or not re.fullmatch(METRIC_NAME, f'"{texts[0]}"'):
+                continue
+            name, kind, text = [texts[0], DECLARATIONS[call], texts[1]] if DECLARATIONS[call] else texts[:3]
+            labels = labels_of(name, functions) if call in ("metrics_family", "readings") else []
+            rows[name] = [f"`{name}`", kind, ", ".join(f"`{label}`" for label in labels), escape(text)]
+    missing = set(re.findall(METRIC_NAME, source)) - set(rows)
+    if missing:
+        raise SystemExit(f"reference: tables.py cannot find the declaration of {', '.join(sorted(missing))}")
+    return ["Every agent serves these metrics in the Prometheus format at `/metrics`.\n"
+            "To scrape them over HTTPS, use the certificate of a user with the viewer role.\n"
+            "A metric is omitted if its value is unknown.",
+            table(["Metric", "Type", "Labels", "Description"], [rows[name] for name in sorted(rows)])]
+
+
+def health(header: str, manual: str) -> list[str]:
+    descriptions = {}
+    for codes, text in re.findall(r"^\.It Dv (SKEIN_.*)\n((?:(?!\.It |\.El).*\n)+)", manual, re.M):
+        descriptions.update(dict.fromkeys(codes.split(" , "), mdoc.to_markdown(text)))
+    rows = re.findall(rf"\bX\(([A-Z_]+),((?:{STRING}|[,\s])+)\)", header.replace("\\\n", ""))
+    checks = sorted((f"SKEIN_{name}", *strings(arguments)) for name, arguments in rows)
+    blocks = ["`skein status` and `/v1/status` report these findings.\n"
+              "Notifications and the metric `skein_health_alert` use the same codes.\n"
+              "In a remedy, NAME is the host, VM, plan or policy that the finding is about.\n"
+              "For the reasons why a migration is refused, see [Reason codes](reason-codes.md).",
+              table(["Code", "Severity", "Meaning"],
+                    [[f"[`{code}`](#{code.lower()})", severity, escape(headline)]
+                     for code, severity, headline, _ in checks])]
+    for code, _, _, remedy in checks:
+        if code not in descriptions:
+            raise SystemExit(f"reference: deploy/man/skein-agent.8 does not describe {code}")
+        blocks += [f"## {code}", descriptions[code], f"Remedy: {escape(remedy.replace('@', 'NAME'))}."]
+    return blocks
