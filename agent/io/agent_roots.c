@@ -42,12 +42,12 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
     if (err->code == ERR_OK)
         r->conf.held(r->conf.arg);
     if (err->code != ERR_OK && strcmp(err->msg, r->complaint) != 0)
-        log_warn("libvirt and QEMU have not loaded the new revocation list yet: %s", err->msg);
+        log_warn("the hypervisor does not enforce the new revocation list yet: %s", err->msg);
     snprintf(r->complaint, sizeof r->complaint, "%s", err->code != ERR_OK ? err->msg : "");
     if (revoked == NULL)
         return;
     unsigned aborted = jobs_abort_moves(r->conf.jobs, goes_to_revoked, (void *)(uintptr_t)revoked);
-    log_info("libvirt and QEMU loaded the new revocation list: closed %u sessions, aborted %u "
+    log_info("the hypervisor now enforces the new revocation list: closed %u sessions, aborted %u "
              "migrations",
              ended, aborted);
     r->conf.hypervisor_told(r->conf.arg, ended);

@@ -191,7 +191,7 @@ char *settings_agent(const struct settings_agent *a)
     bool six = strchr(a->address, ':') != NULL;
     const char *open = six ? "[" : "", *close = six ? "]" : "";
     buf_addf(&text,
-             "# Written by skein setup; skein-agent.conf(5) has all that may stand here.\n"
+             "# Written by skein setup; see skein-agent.conf(5) for all settings.\n"
              "cluster = \"%s\";\n"
              "host = \"%s\";\n\n"
              "mesh = {\n    listen = \"%s%s%s:" MESH_PORT "\";\n    seeds = ",
@@ -199,15 +199,17 @@ char *settings_agent(const struct settings_agent *a)
     add_list(&text, a->seeds, a->n_seeds);
     buf_addf(&text,
              ";\n};\n\nmigration = { address = \"%s\"; };\n\n"
-             "# For people of the roster, with their certificates.\n"
+             "# HTTPS API for the users in the roster, who authenticate with certificates.\n"
              "api = { listen = \"%s%s%s:" API_PORT "\"; };\n\n",
              a->address, open, a->address, close);
-    buf_adds(&text, "# Who elects the planner: the same list on every host.\nraft = { voters = ");
+    buf_adds(&text,
+             "# The voters elect the leader. Use the same list on every host.\nraft = { voters = ");
     add_list(&text, a->voters, a->n_voters);
-    buf_adds(&text, "; };\n\n# What a new cluster begins with; later: skein policy promote.\n"
+    buf_adds(&text, "; };\n\n# Initial policies of a new cluster. To change them later, use skein "
+                    "policy promote.\n"
                     "policies = { active = [ \"enforce_rules\", \"thermal_relief\" ]; };\n");
     if (a->issues || a->issuer != NULL)
-        buf_adds(&text, "\n# Certificates are renewed by themselves.\nissuer = {");
+        buf_adds(&text, "\n# Automatic certificate renewal.\nissuer = {");
     if (a->issues)
         buf_addf(&text, " listen = \"%s%s%s:" ISSUER_PORT "\";", open, a->address, close);
     if (a->issuer != NULL)
@@ -216,7 +218,7 @@ char *settings_agent(const struct settings_agent *a)
         buf_adds(&text, " };\n");
     if (a->qemu != NULL)
         buf_addf(&text,
-                 "\n# Migrations have certificates of their own here.\n"
+                 "\n# This host uses separate certificates for migrations.\n"
                  "tls = { qemu_crl = \"%s/ca-crl.pem\"; };\n",
                  a->qemu);
     return buf_take(&text);

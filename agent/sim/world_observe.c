@@ -213,7 +213,7 @@ static int admit_identity(const struct host *h, const struct hv_move *move, cons
     for (size_t i = 0; i < h->n_domains; i++)
         if (h->domains[i] != d && strcmp(h->domains[i]->guest->detail->name, name) == 0)
             return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_NAME_TAKEN,
-                                 "another VM here is called \"%s\"", name);
+                                 "another VM on this host is named \"%s\"", name);
     return 0;
 }
 

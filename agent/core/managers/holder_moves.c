@@ -362,8 +362,8 @@ static int check_request(const struct holder *h, const struct step *s, const cha
         return rc;
     const struct plan_move *move = *ret_move;
     if (strcmp(q->permit->source, from) != 0)
-        return err_set(err, ERR_DENIED, "permit %s is for %s, not for %s", q->permit->id,
-                       q->permit->source, from);
+        return err_set(err, ERR_DENIED, "permit %s was issued for source host %s, not for %s",
+                       q->permit->id, q->permit->source, from);
     if (strcmp(vm.uuid, move->uuid) != 0)
         return err_set(err, ERR_INVALID,
                        "the VM in the request is not the VM of the plan's action");
@@ -420,8 +420,8 @@ void holder_carry(struct holder *h, struct step *s, const char *from, uint64_t i
     if (permit == NULL || permit->id == NULL) {
         err_set(&err, ERR_INVALID, "the request contains no permit");
     } else if (c != NULL && strcmp(c->record->from, from) != 0) {
-        err_set(&err, ERR_DENIED, "permit %s is for %s, not for %s", permit->id, c->record->from,
-                from);
+        err_set(&err, ERR_DENIED, "permit %s was issued for source host %s, not for %s", permit->id,
+                c->record->from, from);
     } else if (c == NULL && carry->wish == SKEIN__CARRY_WISH__WISH_ABORT) {
         /* Not untouched: the record may have been lost or dropped, so the hosts have to tell. */
         Skein__Carried unknown = SKEIN__CARRIED__INIT;

@@ -21,7 +21,8 @@ static int check_vms_free(const struct state *st, const struct plan *p, struct e
         for (size_t k = 0; k < p->body->n_moves; k++)
             for (size_t j = 0; j < o->body->n_moves; j++)
                 if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]))
-                    return err_set(err, ERR_CONFLICT, "%s %s is part of plan %s, which is %s",
+                    return err_set(err, ERR_CONFLICT,
+                                   "%s %s is already part of plan %s, which is %s",
                                    plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,
                                    o->body->id, plan_state_name(o->state));
     }

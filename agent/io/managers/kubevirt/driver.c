@@ -323,7 +323,7 @@ static int kubevirt_follow(struct manager_driver *m, const struct manager_move *
     if (known.strayed && ret->cancelled) {
         ret->cancelled = false;
         snprintf(ret->text, sizeof ret->text,
-                 "the migration was aborted because it targeted another node than %.100s",
+                 "the migration was aborted because it targeted another node instead of %.100s",
                  move->to);
     }
     return 0;

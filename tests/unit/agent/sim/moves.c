@@ -360,7 +360,7 @@ static void test_refusals(void **state)
     assert_err(world_admit(w, 1, &m, d->vms[1], &err), &err, ERR_INCOMPATIBLE, "pc-i440fx");
     free(d->vms[1]->name);
     d->vms[1]->name = xstrdup(d->vms[0]->name);
-    assert_err(world_admit(w, 1, &m, d->vms[1], &err), &err, ERR_INCOMPATIBLE, "is called");
+    assert_err(world_admit(w, 1, &m, d->vms[1], &err), &err, ERR_INCOMPATIBLE, "is named");
     skein__host_detail__free_unpacked(d, NULL);
 
     Skein__SimInject bad = INJECT(FAN, "h1", .has_number = 1, .number = 0);

@@ -431,10 +431,10 @@ static void a_vm_runs_in_one_plan(void **state)
     f.p = plans[1];
     assert_ok(approve(&f), &f.err);
     assert_ok(change(&f, S(ONGOING)), &f.err);
-    assert_err(put(&f, "r", 3, moves, 3), &f.err, ERR_CONFLICT, "vm1 is part of plan");
+    assert_err(put(&f, "r", 3, moves, 3), &f.err, ERR_CONFLICT, "vm1 is already part of plan");
     f.p = first;
     assert_ok(approve(&f), &f.err);
-    assert_err(change(&f, S(ONGOING)), &f.err, ERR_CONFLICT, "vm1 is part of plan");
+    assert_err(change(&f, S(ONGOING)), &f.err, ERR_CONFLICT, "vm1 is already part of plan");
 }
 
 int main(void)
