@@ -16,8 +16,8 @@ former=$(sed -n '/define REFUSALS_FORMER/,/^$/s/^ *X(\([A-Z_]*\), \([A-Z_]*\)).*
 rows() { # OF_...: as Markdown
     awk -F@ -v of="$1" '
         BEGIN {
-            print "| code | meaning | what to do | lasts | found by |\n|---|---|---|---|---|"
-            lasts["FINAL"] = "until changed"; lasts["PASSES"] = "may pass"; lasts["ADVICE"] = "(advice)"
+            print "| Code | Meaning | Remedy | Duration | Reported by |\n|---|---|---|---|---|"
+            lasts["FINAL"] = "permanent"; lasts["PASSES"] = "temporary"; lasts["ADVICE"] = "advice"
             n = split("planner doctor pre-check destination checker", who, " ")
             split("BY_PLANNER BY_DOCTOR BY_PRECHECK BY_DESTINATION BY_CHECKER", by, " ")
         }
@@ -32,7 +32,7 @@ rows() { # OF_...: as Markdown
 }
 
 former_rows() {
-    printf '| formerly | today |\n|---|---|\n'
+    printf '| Former name | Current name |\n|---|---|\n'
     while read -r old new; do printf '| %s | %s |\n' "\`$old\`" "\`$new\`"; done <<<"$former"
 }
 

@@ -1,17 +1,14 @@
 # The guide's examples are what it says they are: each is extracted, checked and tested.
 . "$(dirname "$0")/lib.sh"
 
-awk -v dir="$tmp" '
-    /^```lua$/ { inside = 1; file = ""; next }
-    /^```$/ { inside = 0; next }
-    inside && file == "" && /^-- file: / { file = dir "/" $3 }
-    inside && file != "" { print > file }
-' "$src/docs/how-to/write-policies.md"
+awk -v OUT="$tmp" -f "$src/tests/e2e/lib/lua-files.awk" "$src/README.md" "$src"/docs/*/*.md
+for policy in "$tmp"/*.lua; do
+    [[ $policy == *_test.lua ]] || "$skein" policy check "$policy" >/dev/null || fail "check $(basename "$policy")"
+done
 
 n=0
 for test in "$tmp"/*_test.lua; do
     policy=${test%_test.lua}.lua
-    "$skein" policy check "$policy" >/dev/null || fail "check $(basename "$policy")"
     "$skein" policy test "$policy" || fail "test $(basename "$policy")"
     n=$((n + 1))
 done

@@ -6,6 +6,8 @@ set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh
 . "$(dirname "$0")/../lib/lab.sh"
+# shellcheck source=tests/e2e/lib/guide.sh
+. "$(dirname "$0")/../lib/guide.sh"
 
 SKEIN=${SKEIN_BUILD:-$REPO/build}/bin/skein
 export SKEIN_LAB=e2e21-$$
@@ -89,6 +91,15 @@ hangs() {
 }
 check "a host that hangs holds up nothing" hangs
 check "the same machine counts once" prints "the same machine as" "$SKEIN" survey hv1 again --timeout 60
+
+# ---- the tutorial
+terminal() { (cd "$WORK" && PATH=${SKEIN%/*}:$PATH bash -c "$1"); }
+open_pages hosts/21-survey.sh tutorials/survey.md
+check "the tutorial surveys the hosts" wait_until 20 prints "3 hosts, 3 running VMs." step "--page fleet.html"
+check "and simulates a host failure" step "--fail hv1"
+check "and a drain" prints "$web" step "--drain hv1"
+check "and tries a policy" prints balance step --policy
+check "the whole tutorial was run" all_steps_run
 
 # ---- the same fleet by its agents
 lab agent start

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# The handbook on machines as people have them (deploy/machines): its commands and configuration are taken from the page itself
-# and carried out there as written, from `apt install` to `apt purge`.
+# The manual installation guide on Debian machines (deploy/machines): its commands and configuration are taken from the pages
+# and run as written, from `apt install` to `apt purge`.
 #
 # usage: 12-handbook.sh [SUITE SUITE SUITE SUITE]   of hv1 to hv4: bookworm (default) or trixie. hv1 and hv2 have the same, and
 #                                                   none is newer
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
+. "$E2E/lib/guide.sh"
 
 suites=("" "${1:-bookworm}" "${2:-bookworm}" "${3:-bookworm}" "${4:-bookworm}")
 HOSTS="hv1 hv2 hv3"
 
 # ---- blocks of the page
 
-mkdir "$WORK/blocks"
-awk -v OUT="$WORK/blocks" -f "$E2E/lib/handbook.awk" "$REPO/docs/how-to/install.md"
+open_pages install/12-handbook.sh how-to/{san-storage,install,install-manually,uninstall}.md
 
 # What somebody has in the same terminal, exports of earlier blocks, and who looks for the number of the plan that waits.
 cat >"$WORK/person" <<'END'

@@ -5,9 +5,12 @@
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
+. "$E2E/lib/guide.sh"
 
 HOSTS="hv1 hv2 hv3"
 desk() { on desk bash -c "cd /root; $1"; }
+terminal() { desk "$1"; }
+open_pages install/13-setup.sh tutorials/three-host-cluster.md
 
 check "packages are made" packages_of bookworm
 # shellcheck disable=SC2086 # words
@@ -67,10 +70,11 @@ check "and what others would change" prints '+lock_manager' desk "skein setup hv
 on hv2 systemd-run --quiet --unit nova-compute sleep 60
 check "a host of Nova's is refused" prints "agent-only" desk "! skein setup hv1 hv2 --yes 2>&1"
 on hv2 systemctl stop nova-compute
+check "the tutorial's preview" prints "installed on: hv3" step --dry-run
 check "without consent nothing is done" fails desk "$setup"
 check "no identity is left" desk '[ ! -e skein-identity ]'
 check "no file has changed" together "$HOSTS" unchanged
-check "one command makes a cluster of three" prints "hosts    3 up" desk "$setup --yes"
+check "one command makes a cluster of three" prints "hosts    3 up" step "skein setup"
 check "it is healthy" wait_until 20 healthy hv3
 check "the doctor warns that hv1 lets in whom it did" clean hv1 LIBVIRT_OPEN
 check "and finds nothing on the others" eval 'clean hv2; clean hv3'
@@ -106,8 +110,12 @@ moves() { # TO
     admin "skein plan approve $(waiting) --yes --wait=90"
     runs "$1" web1
 }
-check "status says that one person suffices" prints "approve their own plans" admin 'skein status'
-for host in hv2 hv4 hv1; do check "the guest moves to $host by that person's word" moves $host; done
+check "status says that one person suffices" prints "approve their own plans" step "skein status"
+check "the tutorial's migration is requested" wait_until 20 step "skein migrate"
+check "and approved" step "skein plan approve"
+check "the guest runs on hv2" runs hv2 web1
+check "the whole tutorial was run" all_steps_run
+for host in hv4 hv1; do check "the guest moves to $host by that person's word" moves $host; done
 
 # ---- undone
 

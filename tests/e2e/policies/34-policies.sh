@@ -20,9 +20,7 @@ check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --poli
 check "all guests are known" wait_until 60 guests_known 8
 
 # From the guide alone: its example, checked and tested.
-awk -v dir="$SIM_FOLDER" '/^```lua$/ { inside = 1; file = ""; next } /^```$/ { inside = 0; next }
-    inside && file == "" && /^-- file: gold_apart/ { file = dir "/" $3 }
-    inside && file != "" { print > file }' "$REPO/docs/how-to/write-policies.md"
+awk -v OUT="$SIM_FOLDER" -f "$E2E/lib/lua-files.awk" "$REPO/docs/how-to/write-policies.md"
 GOLD=$SIM_FOLDER/gold_apart.lua
 chmod 644 "$SIM_FOLDER"/gold_apart*.lua
 check "the guide's policy is one" skein policy check "$GOLD"

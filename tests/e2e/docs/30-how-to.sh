@@ -1,0 +1,84 @@
+#!/usr/bin/env bash
+# The how-to guides on simulated hosts: every block that names this test is run as written, and its effect is checked.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/sim.sh"
+. "$E2E/lib/guide.sh"
+
+jq -n '{schema: "skein.snapshot/1", cluster: "dc1", taken_at: "2026-11-22T12:00:00Z", seed: 1,
+    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", failure_domain: "dc/r\(.)", arch: "x86_64",
+        cpu: {cores: 16, used_cores: 1, overcommit: 4, model: "EPYC-Milan"},
+        temperature: {inlet_celsius: 24, cpu_celsius: 45, cpu_max_celsius: 90},
+        memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
+        storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
+    vms: [["web1", "hv1"], ["db1", "hv1"], ["db2", "hv2"]] | to_entries | map({name: .value[0], host: .value[1],
+        uuid: "00000000-0000-4000-8000-00000000000\(.key)", tags: (if .key > 0 then {tier: "db", licence: "oracle"} else {} end),
+        state: "running", persistent: true, vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2, memory_used_mib: 300,
+        dirty_mib_s: 2, wset_mib: 50, storage: ["ceph"], networks: ["br0"], machine: "pc-q35-7.2"})}' >"$SIM_FOLDER/fleet.json"
+chmod 644 "$SIM_FOLDER/fleet.json"
+check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --policies thermal_relief --evaluate 1
+check "and knows its VMs" wait_until 30 guests_known 3
+echo hv1 >"$WORK/eye"
+
+# A workstation as skein setup leaves it: the identity directory, the admin's key, and self-approval.
+cluster=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}
+ln -s "$cluster/pki" "$SIM_FOLDER/skein-identity"
+terminal() {
+    (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_KEY="$PEOPLE/admin.key" \
+        SKEIN_SOCKET="$cluster/hosts/hv1/agent.sock" bash -c "$1")
+}
+check "self-approval is allowed" terminal \
+    'skein roster set --directory skein-identity --one-person yes && skein cert publish --directory skein-identity'
+
+# follow PAGE [CHECK...]: runs the page's blocks. CHECK must hold after the last one.
+followed=()
+follow() {
+    followed+=("$1.md")
+    open_pages docs/30-how-to.sh "how-to/$1.md"
+    check "$1" remaining_steps
+    [ $# = 1 ] || check "$1: has its effect" wait_until 10 "${@:2}"
+}
+# A block may be refused for a moment, until the agents have learned the effect of the previous block.
+remaining_steps() { while [ -e "$(next_block)" ]; do wait_until 5 step ""; done; all_steps_run; }
+listed() { skein "$1" list | has "$2"; }
+in_roster() { has "\"$1\"" <"$cluster/hosts/hv2/pki/skein/roster.json"; }
+serial_of() { openssl x509 -noout -serial -in "$1" | cut -d= -f2; }
+went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEEDED)" = "$2" ]; } # VM PLANS
+
+follow migrate-vm went_and_returned web1 2
+follow drain-host went_and_returned db1 4
+follow placement-rules listed rule db-apart
+follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"
+follow reports grep -q web1 "$SIM_FOLDER/moves.csv"
+follow tune-migration
+follow san-storage prints db1 skein except --list
+follow deploy-policies listed policy '^balance '
+check "the policy is retired" terminal 'skein policy revert balance'
+
+lua_files how-to/write-policies.md "$SIM_FOLDER"
+mkdir "$SIM_FOLDER/week"
+for hour in 10 11 12; do jq ".taken_at = \"2026-11-22T$hour:00:00Z\"" "$SIM_FOLDER/fleet.json" >"$SIM_FOLDER/week/$hour.json"; done
+chmod -R a+rX "$SIM_FOLDER"/{*.lua,week}
+follow test-policies test -s "$SIM_FOLDER/week.svg"
+
+follow automate-policies fails listed order thermal_relief
+check "another version of the policy is active" terminal 'skein policy promote --param limit=80 thermal_relief'
+follow upgrade listed order thermal_relief
+follow rolling-updates listed order maintenance_drain
+follow notifications listed policy alert_relief
+follow monitoring in_roster prometheus
+follow approval-rules fails in_roster databases
+follow audit test -s "$SIM_FOLDER/hv1.audit"
+follow manage-users fails in_roster bob
+
+check "a user is added" terminal 'skein cert issue --directory skein-identity --person eve --roles viewer --out people &&
+    skein cert publish --directory skein-identity'
+SERIAL=$(serial_of "$SIM_FOLDER/people/eve.pem")
+follow stolen-key fails in_roster eve
+sim agent stop hv4
+SERIAL=$(serial_of "$cluster/hosts/hv4/pki/skein/host.pem")
+follow add-remove-hosts eval 'openssl crl -noout -text -in "$cluster/hosts/hv2/pki/skein/crl.pem" | has "$SERIAL"'
+
+check "no VM was restarted or duplicated" all_guests_well
+check "every page that names this test was run" diff <(printf '%s\n' "${followed[@]}" | sort) \
+    <(cd "$REPO/docs/how-to" && grep -lF "tested: tests/e2e/docs/30-how-to.sh" -- *.md | sort)

@@ -1,0 +1,18 @@
+// Takes the documentation's screenshots. Run it through docs/site/screenshots, which starts the cluster.
+// usage: screenshots.mjs CONSOLE-URL DIRECTORY
+import { chromium } from 'playwright-core'
+
+const [url, directory] = process.argv.slice(2)
+const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--disable-gpu', '--disable-lcd-text'] })
+const page = await browser.newPage({ viewport: { width: 1200, height: 656 }, locale: 'en-GB', timezoneId: 'UTC' })
+
+await page.goto(url)
+await page.waitForSelector('#arrows .line', { state: 'attached' })
+await page.getByText('Temperature', { exact: true }).first().click()
+await page.waitForTimeout(1000) // for the colour transition
+await page.screenshot({ path: `${directory}/console-fleet.png` })
+
+await page.locator('a[href^="#/plan/"]').first().click()
+await page.waitForSelector('button.approve')
+await page.screenshot({ path: `${directory}/console-plan.png` })
+await browser.close()
