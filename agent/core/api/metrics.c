@@ -81,9 +81,10 @@ static void temperatures(struct buf *b, const Skein__HostSummary *s)
     const struct reading limits[] = {
         {s->has_inlet_max_millicelsius, "sensor=\"inlet\"", s->inlet_max_millicelsius / 1e3},
         {s->has_cpu_max_millicelsius, "sensor=\"cpu\"", s->cpu_max_millicelsius / 1e3}};
-    readings(b, "skein_host_temperature_celsius", "What the sensors say.", now, ARRAY_SIZE(now));
-    readings(b, "skein_host_temperature_limit_celsius", "At most this, by the sensors or settings.",
-             limits, ARRAY_SIZE(limits));
+    readings(b, "skein_host_temperature_celsius", "Temperature of this host, by sensor.", now,
+             ARRAY_SIZE(now));
+    readings(b, "skein_host_temperature_limit_celsius",
+             "Temperature limit of this host, by sensor.", limits, ARRAY_SIZE(limits));
 }
 
 static void pressures(struct buf *b, const Skein__HostSummary *s)
@@ -93,7 +94,8 @@ static void pressures(struct buf *b, const Skein__HostSummary *s)
         {s->has_pressure_memory_milli, "resource=\"memory\"", s->pressure_memory_milli / 1e5},
         {s->has_pressure_io_milli, "resource=\"io\"", s->pressure_io_milli / 1e5}};
     readings(b, "skein_host_pressure_ratio",
-             "Share of the last 10 s in which some task waited for it.", list, ARRAY_SIZE(list));
+             "Fraction of the last 10 s in which at least one task waited for the resource (PSI).",
+             list, ARRAY_SIZE(list));
 }
 
 static void own_host(struct buf *b, const struct view_host *host)
@@ -101,20 +103,21 @@ static void own_host(struct buf *b, const struct view_host *host)
     const Skein__HostSummary *s = host != NULL ? host->summary : NULL;
     if (s == NULL)
         return;
-    gauge_if(b, s->has_hypervisor_ok, "skein_host_hypervisor_up", "1 while the hypervisor answers.",
-             s->hypervisor_ok);
-    gauge_if(b, s->has_cores, "skein_host_cpu_cores", "Cores of this host.", s->cores);
-    gauge_if(b, s->has_used_millicores, "skein_host_cpu_used_cores", "Cores in use.",
-             s->used_millicores / 1e3);
-    gauge_if(b, s->has_memory_total_mib, "skein_host_memory_total_bytes", "Memory of this host.",
-             (double)s->memory_total_mib * MIB);
-    gauge_if(b, s->has_memory_used_mib, "skein_host_memory_used_bytes", "Memory in use.",
+    gauge_if(b, s->has_hypervisor_ok, "skein_host_hypervisor_up",
+             "1 if the hypervisor responds to the agent.", s->hypervisor_ok);
+    gauge_if(b, s->has_cores, "skein_host_cpu_cores", "Number of CPU cores of this host.",
+             s->cores);
+    gauge_if(b, s->has_used_millicores, "skein_host_cpu_used_cores",
+             "CPU usage of this host, in cores.", s->used_millicores / 1e3);
+    gauge_if(b, s->has_memory_total_mib, "skein_host_memory_total_bytes",
+             "Total memory of this host.", (double)s->memory_total_mib * MIB);
+    gauge_if(b, s->has_memory_used_mib, "skein_host_memory_used_bytes", "Used memory of this host.",
              (double)s->memory_used_mib * MIB);
-    gauge_if(b, s->has_power_milliwatts, "skein_host_power_watts", "Power drawn.",
+    gauge_if(b, s->has_power_milliwatts, "skein_host_power_watts", "Power draw of this host.",
              s->power_milliwatts / 1e3);
     temperatures(b, s);
     pressures(b, s);
-    gauge_if(b, s->has_vms, "skein_host_vms", "VMs that run here.", s->vms);
+    gauge_if(b, s->has_vms, "skein_host_vms", "Number of VMs that run on this host.", s->vms);
 }
 
 static void host_state(const struct api_context *c, struct buf *b)
@@ -132,13 +135,14 @@ static void host_state(const struct api_context *c, struct buf *b)
     Skein__HostState now = c->membership != NULL && membership_cloned(c->membership, c->step->conf)
                                ? SKEIN__HOST_STATE__HOST_QUARANTINE
                                : admin_host_state(state_admin(c->state), c->step->conf->host);
-    metrics_family(b, "skein_host_state", "gauge", "1 for the state that this host is in.");
+    metrics_family(b, "skein_host_state", "gauge",
+                   "1 for the current state of this host, 0 for the other states.");
     for (size_t i = 0; i < ARRAY_SIZE(states); i++)
         metrics_sample(b, "skein_host_state", states[i].labels, states[i].state == now);
-    metrics_single(b, "skein_host_migrations_leaving", "gauge", "Moves that leave this host now.",
-                   (double)exec_active(c->exec));
+    metrics_single(b, "skein_host_migrations_leaving", "gauge",
+                   "Number of running migrations from this host.", (double)exec_active(c->exec));
     metrics_single(b, "skein_host_reservations", "gauge",
-                   "Moves that arrive, or may, and hold resources.",
+                   "Number of incoming migrations for which this host has reserved resources.",
                    (double)reserve_count(c->reserve));
 }
 
@@ -156,32 +160,39 @@ static void mesh(const struct api_context *c, struct buf *b)
         if (!h->gone && h->summary_mono > 0)
             oldest = MAX(oldest, now - h->summary_mono);
     }
-    metrics_single(b, "skein_mesh_members", "gauge", "Hosts that live, this one too.",
+    metrics_single(b, "skein_mesh_members", "gauge",
+                   "Number of live cluster members, including this host.",
                    (double)membership_alive(c->membership));
-    metrics_single(b, "skein_mesh_links", "gauge", "Links of this host.", (double)g.links);
+    metrics_single(b, "skein_mesh_links", "gauge",
+                   "Number of connections from this agent to other agents.", (double)g.links);
     metrics_single(b, "skein_mesh_stalest_member_seconds", "gauge",
-                   "Age of what is known of the member heard of longest ago.",
+                   "Age of the oldest status update among all cluster members.",
                    (double)oldest / 1e3);
-    metrics_single(b, "skein_mesh_summaries_received_total", "counter", "Summaries that were news.",
-                   (double)g.summaries);
+    metrics_single(b, "skein_mesh_summaries_received_total", "counter",
+                   "New host status updates received.", (double)g.summaries);
     metrics_single(b, "skein_mesh_summaries_repeated_total", "counter",
-                   "Summaries that were known.", (double)g.repeats);
+                   "Duplicate host status updates received.", (double)g.repeats);
     metrics_single(b, "skein_mesh_refutations_total", "counter",
-                   "Times this host said that it lives.", (double)g.refutations);
+                   "Times that this host refuted a report that it was down.",
+                   (double)g.refutations);
     metrics_single(b, "skein_mesh_slowness", "gauge",
-                   "Own slowness, 0 to 4: it stretches suspicion.", (double)g.slow);
+                   "Slowness of this agent, from 0 to 4. A higher value makes it wait longer "
+                   "before it suspects a peer.",
+                   (double)g.slow);
 }
 
 static void raft(const struct api_context *c, struct buf *b)
 {
-    metrics_single(b, "skein_raft_voter", "gauge", "1 when this host votes.",
+    metrics_single(b, "skein_raft_voter", "gauge", "1 if this host is a voter.",
                    step_votes(c->step->conf, c->step->conf->host));
-    metrics_single(b, "skein_raft_term", "gauge", "Newest term heard of.", (double)c->term);
-    metrics_single(b, "skein_raft_applied_index", "gauge", "Newest entry applied.",
+    metrics_single(b, "skein_raft_term", "gauge", "Latest Raft term that this agent has seen.",
+                   (double)c->term);
+    metrics_single(b, "skein_raft_applied_index", "gauge",
+                   "Index of the latest Raft log entry that this agent has applied.",
                    (double)state_index(c->state));
-    metrics_single(b, "skein_planner_known", "gauge", "1 while a planner is known.",
+    metrics_single(b, "skein_planner_known", "gauge", "1 if this agent knows the current leader.",
                    c->leader[0] != '\0');
-    metrics_single(b, "skein_planner", "gauge", "1 on the host that plans.", api_leads(c));
+    metrics_single(b, "skein_planner", "gauge", "1 if this host is the leader.", api_leads(c));
 }
 
 /* ---- plans and moves ---- */
@@ -196,15 +207,14 @@ static void plans(const struct api_context *c, struct buf *b)
         helpless += plan_count(list[i], SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
     }
     metrics_family(b, "skein_plans", "gauge",
-                   "Plans in the replicated state; ended ones are kept "
-                   "for a while.");
+                   "Number of stored plans, including finished ones, by state.");
     for (size_t s = 0; s < ARRAY_SIZE(counts); s++) {
         _cleanup_(buf_done) struct buf labels = {0};
         add_label(&labels, "state", plan_state_name((Skein__PlanState)s));
         metrics_sample(b, "skein_plans", labels.data, (double)counts[s]);
     }
     metrics_single(b, "skein_actions_needing_operator", "gauge",
-                   "Actions that people must look at.", (double)helpless);
+                   "Number of plan actions that need an operator's attention.", (double)helpless);
 }
 
 /* The planner's alone: it has their ends by its own clock, and each is said once. */
@@ -212,7 +222,8 @@ static void waiting(const struct api_context *c, struct buf *b)
 {
     static const char name[] = "skein_plan_remaining_seconds";
     struct plan *const *list;
-    metrics_family(b, name, "gauge", "Time that is left to approve a plan that waits.");
+    metrics_family(b, name, "gauge",
+                   "Time until a pending plan expires. Only the leader reports this metric.");
     for (size_t i = 0, n = api_leads(c) ? state_plans(c->state, &list) : 0; i < n; i++) {
         _cleanup_(buf_done) struct buf labels = {0};
         if (!plan_state_waits(list[i]->state))
@@ -265,15 +276,16 @@ void metrics_tally(struct buf *b, const struct tally *t)
 {
     static const unsigned durations[] = TALLY_DURATIONS_MS, downtimes[] = TALLY_DOWNTIMES_MS;
     metrics_family(b, "skein_records_total", "counter",
-                   "Audit records of this host since its agent started.");
+                   "Audit records written on this host since its agent started.");
     for (size_t i = 0; i < t->n; i++)
         records(b, t->lines[i].event, t->lines[i].code, t->lines[i].count);
     not_yet_recorded(b, t);
-    histogram(b, "skein_migration_duration_seconds", "Moves that left this host and succeeded.",
-              durations, &t->durations);
-    histogram(b, "skein_migration_downtime_seconds", "How long their VMs stood still.", downtimes,
-              &t->downtimes);
-    metrics_single(b, "skein_migration_transferred_bytes_total", "counter", "What they copied.",
+    histogram(b, "skein_migration_duration_seconds",
+              "Duration of the successful migrations from this host.", durations, &t->durations);
+    histogram(b, "skein_migration_downtime_seconds",
+              "Downtime of the successful migrations from this host.", downtimes, &t->downtimes);
+    metrics_single(b, "skein_migration_transferred_bytes_total", "counter",
+                   "Data transferred by the successful migrations from this host.",
                    (double)t->transferred_mib * MIB);
 }
 
@@ -284,7 +296,8 @@ static void health(const struct api_context *c, struct buf *b)
     size_t i;
     if (api_show_status(c, NULL, &status, NULL) < 0)
         return;
-    metrics_family(b, "skein_health_alert", "gauge", "1 for each finding of skein status.");
+    metrics_family(b, "skein_health_alert", "gauge",
+                   "1 for each health finding that skein status reports.");
     json_array_foreach(json_object_get(status, "health"), i, alert)
     {
         static const char *const keys[] = {"code", "severity", "about"};

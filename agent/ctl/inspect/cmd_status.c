@@ -7,7 +7,8 @@
 static const char help[] =
     "usage: skein status [-o table|json] [--socket PATH]\n\n"
     "Show a summary of the cluster: health, leader and voters, hosts, plans, running migrations\n"
-    "and pending approvals. If nothing is migrating, the output explains why.\n\n"
+    "and pending approvals. If nothing is migrating, the output explains why.\n"
+    "The line that starts with \"planner\" names the leader.\n\n"
     "Examples:\n"
     "  skein status\n"
     "  skein status -o json | jq -r '.health[].code'\n";
