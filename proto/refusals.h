@@ -90,8 +90,14 @@ enum refusal_by {
     X(NO_DISK_LOCK, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                      \
       "a disk has no lock that is visible to other hosts, so a second copy of the VM could "       \
       "write to the disk",                                                                         \
-      "use a lease, RBD's exclusive lock or (for block devices) a lock manager with a shared "     \
+      "use a lease or (for block devices) a lock manager with a shared "                           \
       "directory, or grant an exception (skein except)")                                           \
+    X(DISK_UNSUPPORTED, OF_VM, FINAL, BY_ALL,                                                      \
+      "a disk has a feature that Skein cannot preserve in a copy or compare between hosts",        \
+      "move the disk by hand")                                                                     \
+    X(DISK_LOSS, OF_VM, FINAL, BY_ALL,                                                             \
+      "a copy of a disk would lose internal snapshots, dirty bitmaps or thin provisioning",        \
+      "remove the snapshots or bitmaps, or accept the loss (skein migrate --accept-loss)")         \
     X(DEVICE_UNNAMED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE,                                        \
       "a disk is on a shared device that has no unique identifier, or on a partition or thin "     \
       "volume of a shared device",                                                                 \
@@ -146,7 +152,7 @@ enum refusal_by {
       "the destination does not have enough vCPU capacity", "free vCPUs on the destination")       \
     X(HUGEPAGES, OF_MOVE, FINAL, BY_ALL, "the destination does not have enough free huge pages",   \
       "free huge pages on the destination")                                                        \
-    X(STORAGE_SPACE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
+    X(STORAGE_SPACE, OF_MOVE, FINAL, BY_PLANNER | BY_PRECHECK | PASSED_ON,                         \
       "the destination does not have enough free space for the VM's local disk",                   \
       "free disk space on the destination")                                                        \
     X(UNKNOWN_MEMORY, OF_MOVE, PASSES, BY_PLANNER, "the destination's memory size is unknown",     \
@@ -235,6 +241,22 @@ enum refusal_by {
       "a medium in one of the VM's drives is missing on the destination", "eject the medium")      \
     X(FILE, OF_MOVE, FINAL, BY_ALL, "a file that the VM uses is missing on the destination",       \
       "copy the file to the destination")                                                          \
+    X(FILE_DIFFERS, OF_MOVE, FINAL, BY_PLANNER | BY_DESTINATION | PASSED_ON,                       \
+      "a local backing file, read-only disk or medium has different contents on the destination",  \
+      "copy the file to the destination again, or move it to shared storage")                      \
+    X(CHECKSUM_PENDING, OF_MOVE, PASSES, BY_PLANNER | BY_DESTINATION | PASSED_ON,                  \
+      "a host is still computing the checksum of a file that the VM reads", "try again shortly")   \
+    X(DISK_EXISTS, OF_MOVE, FINAL, BY_DESTINATION,                                                 \
+      "a disk copy would overwrite a file or device on the destination",                           \
+      "move the file away, or use skein migrate --accept-loss destination-files")                  \
+    X(DISK_IN_USE, OF_MOVE, FINAL, BY_DESTINATION,                                                 \
+      "another VM, image or process on the destination uses the path of a copied disk",            \
+      "move one of the two disks to another path")                                                 \
+    X(DISK_NO_POOL, OF_MOVE, FINAL, BY_DESTINATION,                                                \
+      "the destination has no storage pool in which to create a copied disk",                      \
+      "create a pool in that directory, or create a blank image")                                  \
+    X(STORAGE_HUNG, OF_MOVE, PASSES, BY_ALL, "a shared mount does not respond",                    \
+      "check the file server and the network path to it")                                          \
     X(FIRMWARE, OF_MOVE, FINAL, BY_ALL, "the VM's firmware is missing on the destination",         \
       "install the firmware on the destination")                                                   \
     X(EMULATOR, OF_MOVE, FINAL, BY_ALL,                                                            \

@@ -46,6 +46,8 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     summary->in_flight = (uint32_t)(exec_active(node->exec) + reserve_count(node->reserve));
     summary->has_hypervisor_ok = 1;
     summary->hypervisor_ok = node->hypervisor_ok;
+    free(summary->hung_mount);
+    summary->hung_mount = node->hung_mount[0] != '\0' ? xstrdup(node->hung_mount) : NULL;
     if (!summary->has_observed_at_ms) {
         summary->has_observed_at_ms = 1;
         summary->observed_at_ms = (uint64_t)s->now.wall;
@@ -133,6 +135,10 @@ static void tell_summary(struct node *node, struct step *s, const Skein__HostSum
     node->summary_at = s->now.mono + s->conf->summary_every - early;
     news_told(&node->news, summary, urgent, s->now.mono);
     membership_tell(node->membership, s, summary, urgent);
+    /* Without observations, this host would take itself for unreachable. */
+    const struct view_host *own = view_find(node->view, s->conf->host);
+    if (!node->hypervisor_ok && own != NULL && own->summary != NULL)
+        view_summary(node->view, summary, s->now, 0);
 }
 
 /* At once what is important, the rest when it is due. */
@@ -259,6 +265,7 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
         effect_trace(s, "hypervisor %s%s%s", ok ? "answers" : "does not answer", ok ? "" : ": ",
                      ok ? "" : result->err.msg);
     node->hypervisor_ok = ok;
+    memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)
         take_detail(node, s, result);
     tell(node, s); /* now, so that nobody wakes for it */

@@ -48,14 +48,15 @@ struct node {
     Skein__Sought *sought; /* what the planner has all hosts look for; NULL: nothing */
     bool to_seek, seeking; /* a new path waits for an observation; for the end of this one */
     bool hypervisor_ok;
-    uint8_t bulletin[HASH_SIZE]; /* digest of the last that was learnt */
-    struct hv_clock clock;       /* of the hypervisors' world ... */
-    struct hv_past past;         /* ... and before its speed was changed */
-    msec clock_agreed;           /* wall: it was seen to go by that line last */
-    msec led_since;              /* mono: a planner was first known; 0: none yet */
-    bool away;                   /* it has left the mesh, to sleep */
-    struct refusals refusals;    /* of what other hosts and people ask */
-    struct skew skew;            /* of this host's clock against the planner's */
+    char hung_mount[HV_NAME_MAX]; /* "": all shared mounts respond */
+    uint8_t bulletin[HASH_SIZE];  /* digest of the last that was learnt */
+    struct hv_clock clock;        /* of the hypervisors' world ... */
+    struct hv_past past;          /* ... and before its speed was changed */
+    msec clock_agreed;            /* wall: it was seen to go by that line last */
+    msec led_since;               /* mono: a planner was first known; 0: none yet */
+    bool away;                    /* it has left the mesh, to sleep */
+    struct refusals refusals;     /* of what other hosts and people ask */
+    struct skew skew;             /* of this host's clock against the planner's */
 };
 
 /* ---- node_manager.c: all of it does nothing where no manager is configured ---- */

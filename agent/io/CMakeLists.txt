@@ -24,8 +24,9 @@ endforeach()
 # libvirt brings forty libraries, whose relocations and statics are 1 MB a process: only hosts that have it load it
 # (module.h). What the module needs of ours it has itself, but for the program's log, and the messages: their descriptors are
 # known by their addresses, and take 75 kB of relocations.
+# The checksums, mount probes and file records of host/ are shared too, because their state must exist only once.
 target_link_options(skein_agent_io INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:
-    LINKER:--export-dynamic-symbol=log_*,--export-dynamic-symbol=skein__*>)
+    LINKER:--export-dynamic-symbol=log_*,--export-dynamic-symbol=skein__*,--export-dynamic-symbol=digest_file,--export-dynamic-symbol=mounts_*,--export-dynamic-symbol=file_record*>)
 if(SKEIN_SANITIZE) # looks for the functions that it wraps (libvirt's XDR) when the program starts, and not again
     target_link_libraries(skein_agent_io INTERFACE PkgConfig::libvirt)
 endif()

@@ -26,6 +26,7 @@
 #include "agent/io/effects/jobs.h"
 #include "agent/io/effects/performer.h"
 #include "agent/io/effects/recorder.h"
+#include "agent/io/host/mounts.h"
 #include "agent/io/http/api_local.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
@@ -128,6 +129,8 @@ static void tidy(uv_timer_t *timer)
 static void hypervisor_done(void *arg, struct hv_result *result)
 {
     struct agent *a = arg;
+    if (result->kind == HV_OBSERVE) /* a hung mount often makes the observation time out */
+        mounts_hung(0, result->hung_mount, sizeof result->hung_mount);
     if (!agent_roll_examined(a, result) && (a->doctor == NULL || !doctor_result(a->doctor, result)))
         agent_step(a, &(struct event){.kind = EVENT_HV, .result = result});
     hv_result_done(result);

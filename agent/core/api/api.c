@@ -226,6 +226,7 @@ static const struct route {
     {"GET", "/v1/hosts", HERE, api_show_hosts, 0},
     {"GET", "/v1/vms", BETTER, api_show_vms, 0},
     {"GET", "/v1/vms/*/places", SHELL, NULL, 0},
+    {"GET", "/v1/leftovers", BETTER, api_show_leftovers, 0},
     {"GET", "/v1/snapshot", BETTER, api_show_snapshot, 0},
     {"GET", "/v1/plans", PLANNER, api_show_plans, 0},
     {"GET", "/v1/plans/*", PLANNER, api_show_plan, 0},

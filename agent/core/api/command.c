@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/disk_check.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
@@ -211,6 +212,13 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
     return 0;
 }
 
+static int check_disks(const Skein__VmDetail *vm, const struct migration_choice *how,
+                       const struct view_host *to, struct err *err)
+{
+    const struct disk_move move = {vm, how, to->name};
+    return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
+}
+
 /* A request for a move is answered at once where it is plain that there will be no plan. */
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
@@ -231,7 +239,8 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --accept-loss yet; upgrade their agents");
     if (how.mode == MIGRATE_STORAGE)
-        return check_copy(vote, &how, from, err);
+        return check_copy(vote, &how, from, err) < 0 ? -(int)err->code
+                                                     : check_disks(vm, &how, from, err);
     if (how.plain &&
         !admin_excepts(state_admin(c->state), vote->uuid, ADMIN_WITHOUT_TLS, c->step->now.wall))
         return err_set(err, ERR_DENIED,
@@ -243,7 +252,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     if (from == to)
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
                        vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);
-    return check_mode(vm, &how, err);
+    return check_mode(vm, &how, err) < 0 ? -(int)err->code : check_disks(vm, &how, to, err);
 }
 
 static bool is_drained(const struct admin_command *order, const char *host)

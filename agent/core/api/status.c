@@ -186,6 +186,10 @@ static void check_host(const struct api_context *c, const struct view_host *host
     if (host->cloned || s->state == SKEIN__HOST_STATE__HOST_QUARANTINE)
         add_health(health, CHECK_QUARANTINE, host->name,
                    "%s: two hosts speak in its name; nothing moves to it or from it", host->name);
+    if (s->hung_mount != NULL)
+        add_health(health, CHECK_STORAGE_HUNG, host->name,
+                   "%s: shared mount %s does not respond; no migration that uses it will start",
+                   host->name, s->hung_mount);
     if (s->has_hypervisor_ok && !s->hypervisor_ok)
         add_health(health, CHECK_HYPERVISOR_SILENT, host->name,
                    "%s: the hypervisor does not answer; its VMs are left alone", host->name);

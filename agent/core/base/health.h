@@ -16,6 +16,8 @@
       "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
       "maintenance @")                                                                             \
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
+    X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
+      "check the file server, and the network path to it from @")                                  \
     X(MANAGER_SILENT, "warning", "a VM manager is unreachable or rejects requests",                \
       "on a host listed in manager.holders, check that @ is reachable and accepts the "            \
       "credentials")                                                                               \

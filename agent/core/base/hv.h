@@ -97,7 +97,8 @@ enum hv_kind {
     HV_DISK_PIVOT, /* source: the VM goes on on the copy, which is whole. Refuses before */
     HV_DISK_ABORT, /* source: end that copy; the VM goes on where it was */
     HV_DISK_TIDY,  /* source: remove the disk's file move.left, or (where that is "") the copy,
-                    * which is not the VM's any more or yet. Refuses what anything known uses */
+                    * which is not the VM's any more or yet. Refuses what anything known uses.
+                    * Destination, without move.how: remove the files created for a VM that stayed */
     HV_STANDBY, /* this host goes to sleep; refuses while a VM is active here. OK: it was ordered,
                  * or is over */
     HV_WAKE,    /* wakes move.to, whose card is mac, by this host's means; OK: it was ordered */
@@ -226,6 +227,7 @@ struct hv_result {
     struct err err;                  /* code ERR_OK when it went well */
     Skein__HostDetail *detail;       /* OBSERVE; owned */
     struct hv_clock clock;           /* OBSERVE */
+    char hung_mount[HV_NAME_MAX];    /* OBSERVE, also if it failed; "": none */
     struct hv_seen seen;             /* LOOK, LOOK_REMOTE */
     struct hv_progress progress;     /* PROGRESS */
     struct hv_stats stats;           /* MIGRATE */

@@ -317,6 +317,15 @@ static bool left_behind(const struct action *a)
            there->present && there->state == SKEIN__VM_STATE__VM_STOPPED;
 }
 
+/* True if the migration never started, or if the VM was seen on this host after it failed. */
+static bool copies_are_obsolete(const struct action *a)
+{
+    bool not_started = a->record->state == SKEIN__JOURNAL_STATE__JOURNAL_RESERVED;
+    bool stayed = a->state == EXEC_UNDONE && a->here.known && a->here.seen.present;
+    return a->move.how.storage != MIGRATE_STORAGE_NONE && a->state != EXEC_DONE &&
+           (not_started || stayed);
+}
+
 static void release(struct action *a, struct step *s, const char *why)
 {
     if (a->record->reservation == NULL)
@@ -325,6 +334,7 @@ static void release(struct action *a, struct step *s, const char *why)
     release.id = a->record->reservation;
     release.reason = (char *)why;
     release.has_left_behind = release.left_behind = left_behind(a);
+    release.has_discard_copies = release.discard_copies = copies_are_obsolete(a);
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_RELEASE;
     request.release = &release;
@@ -418,8 +428,8 @@ void action_done(struct action *a, struct step *s, const char *message)
     struct buf b = {0};
     buf_adds(&b, message);
     if (a->move.how.storage != MIGRATE_STORAGE_NONE)
-        buf_addf(&b, "%sthe disks that were copied are still on %.200s", b.len > 0 ? "; " : "",
-                 s->conf->host);
+        buf_addf(&b, "%sskein leftovers lists any disk files that remain on %.200s",
+                 b.len > 0 ? "; " : "", s->conf->host);
     if (a->changed[0] != '\0')
         buf_addf(&b, "%snot as before: %s", b.len > 0 ? "; " : "", a->changed);
     struct err line; /* makes it one line of UTF-8 */
@@ -429,16 +439,14 @@ void action_done(struct action *a, struct step *s, const char *message)
     action_end(a, s, EXEC_DONE, SKEIN__JOURNAL_STATE__JOURNAL_DONE, &none, "succeeded");
 }
 
-/* libvirt makes the files at the destination before it copies, and leaves them when the move fails.
- */
 void action_undone(struct action *a, struct step *s, const struct err *err)
 {
     struct err why = *err;
     bool begun = action_has_started(a);
     if (begun && a->type == PLAN_MIGRATE && a->move.how.storage != MIGRATE_STORAGE_NONE)
         err_set_cause(&why, err->code, err->cause,
-                      "%s; what was copied of its disks may still be on %.200s", err->msg,
-                      a->record->to);
+                      "%s; skein leftovers lists any incomplete disk copy that remains on %.200s",
+                      err->msg, a->record->to);
     action_end(a, s, EXEC_UNDONE, SKEIN__JOURNAL_STATE__JOURNAL_UNDONE, &why,
                begun ? "undone" : "failed");
 }

@@ -437,6 +437,11 @@ void reserve_release(struct reserve *r, struct step *s, const char *from, uint64
             continue;
         if (q->left_behind && h->unknown_here && reserve_is_held(h))
             remove_leftover(s, h);
+        if (q->discard_copies && reserve_is_held(h)) {
+            struct hv_job job = {.kind = HV_DISK_TIDY};
+            snprintf(job.move.uuid, sizeof job.move.uuid, "%s", h->record->uuid);
+            effect_job(s, OWNER_RESERVE, &job);
+        }
         hold_drop(r, s, h, q->reason != NULL ? q->reason : "released");
         break;
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "agent/core/fleet/disk_check.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -57,7 +58,7 @@ static bool state_is_news(const Skein__HostSummary *a, const Skein__HostSummary 
     return a->state != b->state || a->hypervisor_ok != b->hypervisor_ok || a->term != b->term ||
            a->in_flight != b->in_flight || a->closed != b->closed ||
            a->incarnation != b->incarnation || a->has_used_millicores != b->has_used_millicores ||
-           text_differs(a->planner, b->planner);
+           text_differs(a->planner, b->planner) || text_differs(a->hung_mount, b->hung_mount);
 }
 
 static bool load_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)
@@ -124,7 +125,8 @@ static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *
 {
     if (a->n_vms != b->n_vms || state_is_news(a->summary, b->summary) ||
         heat_is_news(a->summary, b->summary) || load_is_news(a->summary, b->summary) ||
-        managed_differs(a->capability, b->capability))
+        managed_differs(a->capability, b->capability) ||
+        disk_facts_differ(a->capability, b->capability))
         return true;
     for (size_t i = 0; i < a->n_vms; i++)
         if (usage_differs(a->vms[i], b->vms[i]) || settings_differ(a->vms[i], b->vms[i]))

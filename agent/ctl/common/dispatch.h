@@ -22,6 +22,7 @@ int commands_run(const char *prefix, const struct command *table, size_t n, cons
 int cmd_status(int argc, char **argv);
 int cmd_hosts(int argc, char **argv);
 int cmd_vms(int argc, char **argv);
+int cmd_leftovers(int argc, char **argv);
 int cmd_top(int argc, char **argv);
 int cmd_plan(int argc, char **argv);
 int cmd_plan_list(int argc, char **argv);

@@ -138,7 +138,7 @@ static void check_qemu(const struct check *c)
         xasprintf("remove security_driver from %s/qemu.conf, then %s", directory, restart);
     if (lock == NULL || lock->text[0] == '\0' || strcmp(lock->text, "nop") == 0)
         finding_add(c->f, "NO_LOCK_MANAGER", manager,
-                    "%s/qemu.conf sets no lock_manager: only QEMU's image locks and RBD locks "
+                    "%s/qemu.conf sets no lock_manager: only QEMU's image locks "
                     "prevent a VM from running twice",
                     directory);
     /* Unset it is the default's, and that is on. */

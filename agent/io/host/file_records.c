@@ -82,7 +82,7 @@ int file_record_init(const char *path, const char *uuid, const char *vm, enum fi
     if (s.error != 0)
         return err_set(err, s.error == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot record %s: %s",
                        path, s.error == EINVAL ? "it is not a regular file" : strerror(s.error));
-    *ret = (struct file_record){.kind = kind, .since = clock_wall()};
+    *ret = (struct file_record){.kind = kind, .in_progress = true, .since = clock_wall()};
     snprintf(ret->path, sizeof ret->path, "%s", path);
     snprintf(ret->uuid, sizeof ret->uuid, "%s", uuid);
     snprintf(ret->vm, sizeof ret->vm, "%s", vm);
@@ -122,6 +122,8 @@ static bool parse_record(const json_t *o, struct file_record *r)
     char kind[32];
     size_t k = 0;
     *r = (struct file_record){.obsolete = json_is_true(json_object_get(o, "obsolete")),
+                              .in_progress = json_is_true(json_object_get(o, "in_progress")),
+                              .obsolete_since = clock_wall(),
                               .since = json_integer_value(json_object_get(o, "since_ms"))};
     if (!copy_text(o, "kind", kind, sizeof kind))
         return false;
@@ -146,11 +148,12 @@ static int save(struct err *err)
     json_t *list = json_array();
     _cleanup_json_ json_t *doc = json_pack("{s:s, s:o}", "schema", "skein.files/1", "files", list);
     for (const struct file_record *r = records; r < records + n_records; r++)
-        json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:s, s:I}",
+        json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I}",
                                               "path", r->path, "uuid", r->uuid, "vm", r->vm, "kind",
                                               kind_names[r->kind], "identity", r->identity,
                                               "version", r->version, "obsolete", r->obsolete,
-                                              "keep", r->keep, "since_ms", (json_int_t)r->since));
+                                              "in_progress", r->in_progress, "keep", r->keep,
+                                              "since_ms", (json_int_t)r->since));
     if (canon_dump(doc, &text, &len, err) < 0)
         return -(int)err->code;
     return file_write(store, text, len, 0600, FILE_ANY_GROUP, err);
@@ -249,6 +252,7 @@ int file_record_leftover(const char *path, const char *uuid, const char *vm, enu
     int rc = file_record_init(path, uuid, vm, kind, &record, err);
     if (rc < 0)
         return rc;
+    record.in_progress = false;
     file_record_seal(&record);
     return file_record_put(&record, err);
 }

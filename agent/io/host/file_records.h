@@ -14,6 +14,7 @@
 /* The names are stored, and shown by "skein leftovers". */
 #define FILE_KINDS(X)                                                                              \
     X(DISK_COPY, "disk-copy") /* created as the target of a copy */                                \
+    X(REUSED, "reused-file")  /* existed already, and became the target of a copy */               \
     X(OLD_DISK, "old-disk")   /* the source of a copy */                                           \
     X(BACKING, "backing-file")                                                                     \
     X(NVRAM, "nvram")                                                                              \
@@ -30,11 +31,13 @@ struct file_record {
     char path[512];
     char uuid[UUID_SIZE], vm[256];
     enum file_kind kind;
-    char identity[64]; /* inode and birth time */
-    char version[64];  /* size and modification time; "": not sealed */
-    bool obsolete;     /* the VM is known to have a newer copy, so the file can be deleted */
-    char keep[160];    /* why Skein must never delete or overwrite the file; "": no reason */
-    msec since;        /* wall clock */
+    char identity[64];   /* inode and birth time */
+    char version[64];    /* size and modification time; "": not sealed */
+    bool in_progress;    /* it belongs to the VM's latest migration, whose outcome is not known */
+    msec obsolete_since; /* wall clock; in memory only */
+    bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
+    char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
+    msec since;          /* wall clock */
 };
 
 enum file_state {

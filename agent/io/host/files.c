@@ -11,15 +11,23 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/core/base/hv_needs.h"
+#include "agent/io/host/digest.h"
+#include "agent/io/host/file_records.h"
+#include "agent/io/host/image.h"
 #include "agent/io/host/probe.h"
+#include "planner/core/constraints/needs.h"
 #include "proto/base/util.h"
+#include "proto/codec.h"
 
 #define DEPTH_MAX 3
 #define ENTRIES_MAX                                                                                \
     4096 /* looked at in all: a folder of a million files is nobody's store of media */
 
 #define OTHERS_MAX 128
-#define PATIENCE_S 1    /* with a file server, for one name */
+#define PATIENCE_S 1   /* with a file server, for one name */
+#define QEMU_LOCKS 100 /* the first of the bytes that it locks in an open image */
+#define QEMU_LOCKS_LEN 200
 #define QEMU_WRITES 101 /* the byte of an image that it locks then (block/file-posix.c) */
 
 struct search {
@@ -54,17 +62,26 @@ static bool is_named_so(const char *path)
     return false;
 }
 
+static bool is_range_locked(const char *path, off_t start, off_t len)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = start, .l_len = len};
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return true;
+    int rc = fcntl(fd, F_OFD_GETLK, &lock);
+    close(fd);
+    return rc == 0 && lock.l_type != F_UNLCK;
+}
+
+bool files_is_locked(const char *path)
+{
+    return is_range_locked(path, QEMU_LOCKS, QEMU_LOCKS_LEN);
+}
+
 /* Any other may be a seed of cloud-init's or a base image, unless a VM writes to it. */
 static bool is_at_rest(const char *path)
 {
-    struct flock lock = {
-        .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = QEMU_WRITES, .l_len = 1};
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return false;
-    int rc = fcntl(fd, F_OFD_GETLK, &lock);
-    close(fd);
-    return rc < 0 || lock.l_type == F_UNLCK;
+    return !is_range_locked(path, QEMU_WRITES, 1);
 }
 
 static void take(struct search *s, const char *path)
@@ -184,6 +201,69 @@ char *files_answer(const char *mounts, const char *path)
     if (files_name(path, text, sizeof text))
         return xasprintf("file:%s", text);
     return access(path, F_OK) < 0 && errno == ENOENT ? xasprintf("absent:%s", path) : NULL;
+}
+
+static void add_offer(Skein__HostCapability *cap, const char *line)
+{
+    if (!codec_text_ok(line, CODEC_NAME_MAX) || hv_has(cap->offers, cap->n_offers, line))
+        return;
+    cap->offers = xrealloc(cap->offers, cap->n_offers + 1, sizeof *cap->offers);
+    cap->offers[cap->n_offers++] = xstrdup(line);
+}
+
+void files_offer(const char *mounts, const char *path, Skein__HostCapability *cap)
+{
+    char digest[DIGEST_SIZE] = NEEDS_DIGEST_NONE;
+    _cleanup_(freep) char *answer = files_answer(mounts, path);
+    if (answer != NULL)
+        add_offer(cap, answer);
+    if (answer == NULL || strncmp(answer, "file:", 5) != 0)
+        return;
+    if (is_at_rest(path)) {
+        digest_file(path, digest);
+        files_report(path, cap);
+    }
+    _cleanup_(freep) char *line = xasprintf("digest:%s %s", path, digest);
+    add_offer(cap, line);
+}
+
+/* ---- files that a disk copy could overwrite ---- */
+
+Skein__DiskFile *files_describe(const char *path)
+{
+    struct stat st;
+    struct image image;
+    struct file_record record;
+    if (lstat(path, &st) < 0 && errno == ENOENT)
+        return NULL;
+    image_read(path, NULL, 0, &image);
+    Skein__DiskFile *file = xmalloc(sizeof *file);
+    skein__disk_file__init(file);
+    file->path = xstrdup(path);
+    file->format = xstrdup(image.format);
+    file->has_capacity_bytes = file->has_allocated_mib = file->has_encrypted = file->has_blank = 1;
+    file->capacity_bytes = image.capacity;
+    file->allocated_mib = image.allocated >> 20;
+    file->encrypted = image.encrypted;
+    file->blank = image_is_blank(path, &image);
+    if (image.backing[0] != '\0')
+        file->backing = xstrdup(codec_text_ok(image.backing, CODEC_NAME_MAX) ? image.backing : "?");
+    if (image.readable && image.snapshots == 0 && file_record_get(path, &record) &&
+        file_record_owns(path, record.uuid))
+        file->owner = xstrdup(record.uuid);
+    return file;
+}
+
+void files_report(const char *path, Skein__HostCapability *cap)
+{
+    for (size_t i = 0; i < cap->n_disk_files; i++)
+        if (strcmp(cap->disk_files[i]->path, path) == 0)
+            return;
+    Skein__DiskFile *file = codec_text_ok(path, CODEC_NAME_MAX) ? files_describe(path) : NULL;
+    if (file == NULL)
+        return;
+    cap->disk_files = xrealloc(cap->disk_files, cap->n_disk_files + 1, sizeof file);
+    cap->disk_files[cap->n_disk_files++] = file;
 }
 
 /* ---- files that were removed under a running VM ---- */

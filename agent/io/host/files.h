@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "proto/skein.pb-c.h"
+
 #define FILES_MAX 384
 
 /* "/usr/share/OVMF/OVMF_CODE_4M.fd 3653632": a path and how large it is, so that another file of
@@ -25,6 +27,19 @@ bool files_is_usual(const char *path);
 /* What this host says of a file that a VM of another uses: "file:PATH SIZE" or "absent:PATH"; the
  * caller frees it. NULL: it cannot tell, or would have to touch a file system that may hang. */
 char *files_answer(const char *mounts, const char *path);
+
+/* Adds that answer to cap's offers. For a file, it also adds "digest:PATH CHECKSUM" and an entry in
+ * disk_files. */
+void files_offer(const char *mounts, const char *path, Skein__HostCapability *cap);
+
+/* Describes whatever is at a local path as the possible target of a disk copy. Returns NULL only if
+ * it is certain that nothing is there. The caller frees the message. */
+Skein__DiskFile *files_describe(const char *path);
+/* Adds that description to cap->disk_files, once. */
+void files_report(const char *path, Skein__HostCapability *cap);
+
+/* Does a QEMU process have the image open? Also true if that cannot be determined. */
+bool files_is_locked(const char *path);
 
 /* It is certain that nothing is at that absolute path any more. */
 bool files_is_gone(const char *path);

@@ -240,6 +240,8 @@ void image_read(const char *path, const char *format, unsigned flags, struct ima
     bool raw = format != NULL && strcmp(format, "raw") == 0;
     if (fd < 0 || (!raw && pread(fd, h, sizeof h, 0) < 0))
         return;
+    if (format == NULL && memcmp(h, LUKS_MAGIC, 8) == 0)
+        flags |= IMAGE_LUKS;
     if (format == NULL)
         format = memcmp(h, QCOW2_MAGIC, 4) == 0 ? "qcow2" : "raw";
     ret->readable = true;

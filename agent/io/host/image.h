@@ -35,8 +35,9 @@ enum image_flags {
     IMAGE_COMPRESSED = 2 /* estimate image.compressed, which reads up to 16 clusters */
 };
 
-/* format is that of the VM's definition. NULL detects qcow2 by its header, which is only safe if
- * the result is used to refuse something: a guest can write any header to a raw disk. */
+/* format is that of the VM's definition. NULL detects qcow2 and LUKS by their headers, which is
+ * only safe if the result is used to refuse something: a guest can write any header to a raw disk.
+ */
 void image_read(const char *path, const char *format, unsigned flags, struct image *ret);
 
 /* Returns true only if it is certain that the image holds no data and no snapshot. */

@@ -13,6 +13,7 @@
 #include "agent/core/state/state.h"
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
+#include "agent/io/host/mounts.h"
 #include "agent/io/http/json.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/util.h"
@@ -183,6 +184,9 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     doctor_host(&d->conf, wall_now(), &all);
     if (own != NULL && own->capability != NULL)
         doctor_manager(own->capability->managed, &all);
+    char mount[HV_NAME_MAX];
+    for (size_t i = 0; mounts_hung(i, mount, sizeof mount); i++)
+        finding_add(&all, "STORAGE_HUNG", NULL, "shared mount %s does not respond", mount);
     if (result->err.code != ERR_OK)
         finding_add(&all, "HYPERVISOR_SILENT", "check that libvirtd is running, and read its log",
                     "%s", result->err.msg);

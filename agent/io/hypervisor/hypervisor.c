@@ -10,7 +10,6 @@
 #include "agent/io/managers/drivers.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
-#include "proto/codec.h"
 
 extern const struct hypervisor_ops hypervisor_kubevirt_ops;
 
@@ -134,14 +133,8 @@ static void answer_sought(const Skein__Sought *sought, Skein__HostCapability *ca
     if (cap == NULL || !hv_has(cap->offers, cap->n_offers, "file:"))
         return;
     _cleanup_(freep) char *mounts = probe_mounts();
-    for (size_t i = 0; mounts != NULL && i < sought->n_paths; i++) {
-        _cleanup_(freep) char *line = files_answer(mounts, sought->paths[i]);
-        if (line == NULL || !codec_text_ok(line, CODEC_NAME_MAX) ||
-            hv_has(cap->offers, cap->n_offers, line))
-            continue;
-        cap->offers = xrealloc(cap->offers, cap->n_offers + 1, sizeof *cap->offers);
-        cap->offers[cap->n_offers++] = TAKE_PTR(line);
-    }
+    for (size_t i = 0; mounts != NULL && i < sought->n_paths; i++)
+        files_offer(mounts, sought->paths[i], cap);
 }
 
 static int call_observe(struct hypervisor *hv, const Skein__Sought *sought, struct hv_result *ret)

@@ -5,6 +5,7 @@
 #include "agent/core/fleet/judge.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/codec.h"
@@ -13,7 +14,10 @@ static void first_found(void *arg, const char *code, const char *message, const 
 {
     struct err *err = arg;
     if (err->code == ERR_OK)
-        err_set_cause(err, ERR_INCOMPATIBLE, code, "%s: %s; %s", code, message, remedy);
+        err_set_cause(err,
+                      fit_code_from_name(code) == FIT_CHECKSUM_PENDING ? ERR_UNAVAILABLE
+                                                                       : ERR_INCOMPATIBLE,
+                      code, "%s: %s; %s", code, message, remedy);
 }
 
 /* Files that this host was not seen to have, as they are elsewhere, it may have all the same. */
@@ -36,6 +40,12 @@ static void look_for_files(const Skein__VmDetail *vm, Skein__HostCapability *cap
         if (line != NULL && codec_text_ok(line, CODEC_NAME_MAX))
             strings_add(&cap->offers, &cap->n_offers, line);
     }
+    for (size_t i = 0; i < vm->n_disks && mounts != NULL; i++)
+        for (size_t k = 0; k < vm->disks[i]->n_reads; k++) {
+            const Skein__DiskLayer *layer = vm->disks[i]->reads[k];
+            if (layer->path != NULL && layer->digest != NULL)
+                files_offer(mounts, layer->path, cap);
+        }
 }
 
 /* By the planner's own judge. What the host that it leaves has it says when it asks. */
@@ -58,12 +68,12 @@ static int admit_needs(Skein__HostCapability *cap, const Skein__VmDetail *vm,
     return -(int)first.code;
 }
 
-/* The disks that are copied need room in this host's own pools, under the same name. */
+/* An older agent does not describe disks, so only their total size can be checked. */
 static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail *vm,
                         const struct hv_move *move, struct err *err)
 {
     uint64_t free_mib = 0;
-    if (move->how.storage == MIGRATE_STORAGE_NONE)
+    if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks > 0)
         return 0;
     for (size_t i = 0; i < cap->n_storage; i++)
         if (!cap->storage[i]->shared && hv_has(vm->storage, vm->n_storage, cap->storage[i]->name))
@@ -125,11 +135,10 @@ static int admit_identity(virConnectPtr conn, const struct hv_move *move, const 
 static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *cap,
                  const struct hv_move *move, const Skein__VmDetail *vm, struct err *err)
 {
-    struct host_pools pools = {0};
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
     struct host_devices devices = {0};
-    if (host_resources(conn, NULL, cap, &pools, err) < 0)
+    if (disks_verify_mounts(vm, err) < 0 || host_resources(conn, NULL, cap, &pools, err) < 0)
         return -(int)err->code;
-    host_pools_done(&pools);
     host_devices_read(&devices, 0);
     host_add_devices(&devices, cap);
     host_devices_done(&devices);
@@ -140,7 +149,7 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
         return -(int)err->code;
     if (!move->how.plain && libvirt_check_tls("server", err) < 0)
         return err_wrap(err, "NO_TLS");
-    return 0;
+    return disks_prepare(conn, &pools, cap, vm, move, err);
 }
 
 /* A volume that was removed behind libvirt's back, as the one that an earlier move has left, is
@@ -168,7 +177,7 @@ int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein
     _cleanup_call_ struct libvirt_call call = {0};
     Skein__HostCapability *cap = NULL;
     int rc = libvirt_begin(lv, &call, err);
-    if (rc == 0 && move->how.storage != MIGRATE_STORAGE_NONE)
+    if (rc == 0 && move->how.storage != MIGRATE_STORAGE_NONE && vm->n_disks == 0)
         refresh_pools(call.conn, vm);
     if (rc == 0)
         rc = host_capability(call.conn, &cap, err);

@@ -5,6 +5,7 @@
 
 #include "agent/io/base/clock.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "planner/core/model/blocker.h"
@@ -78,8 +79,7 @@ static const char *lock_remedy(const struct domain_disk *disk)
 {
     return disk->device != NULL && disk->device->shared
                ? DEVICE_LOCK_REMEDY ", or except the VM (skein except)"
-               : "add a lease to the VM, use RBD with its exclusive lock, or "
-                 "have an admin except it (skein except)";
+               : "add a lease to the VM, or have an admin except it (skein except)";
 }
 
 static int check_disks(const struct domain_xml *d, const struct host_pools *pools,
@@ -215,7 +215,8 @@ int libvirt_precheck(struct hypervisor *hv, const struct hv_move *move, struct e
     _cleanup_(subject_done) struct subject subject = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 || libvirt_begin(lv, &call, err) < 0 ||
         libvirt_domain(call.conn, move->uuid, &dom, err) < 0 || check_leaving(dom, move, err) < 0 ||
-        subject_read(dom, &subject, err) < 0 || check_definition(&subject, move, err) < 0)
+        subject_read(dom, &subject, err) < 0 || check_definition(&subject, move, err) < 0 ||
+        disks_precheck(&subject, move, err) < 0)
         return -(int)err->code;
     if (!move->how.plain && libvirt_check_tls("client", err) < 0)
         return err_wrap(err, "NO_TLS");
@@ -340,6 +341,7 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (subject_read(dom, &subject, err) < 0)
         return -(int)err->code;
     examine_definition(move, &subject, ret);
+    disks_examine(&subject, ret);
     if (libvirt_check_tls("client", &refused) < 0)
         finding_add(ret, "NO_TLS", NULL, "%s", refused.msg);
     if (libvirt_compare(lv, dom, &subject, move, ret, &refused) < 0) {

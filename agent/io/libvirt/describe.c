@@ -12,6 +12,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/canon.h"
@@ -367,6 +368,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
         describe_foreign(d->vm);
     for (size_t i = 0; i < d->n_disks; i++)
         describe_disk(home, pools, d, &d->disks[i]);
+    disks_describe(dom, text, pools, d);
     libvirt_describe_mounts(pools, libvirt, d);
     libvirt_describe_tpm(pools, d);
     /* its VMs are transient; one that it has let go, or that was imported, is defined */

@@ -9,8 +9,7 @@
 #define SYSFS "/sys"
 #define DEVICES_PERIOD 600000 /* a device that took another's name is found by then */
 
-/* Where libvirt finds this volume; NULL: nowhere. The caller frees it. */
-static char *volume_path(virConnectPtr conn, const char *pool, const char *volume)
+char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume)
 {
     virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool);
     virStorageVolPtr v = p != NULL ? virStorageVolLookupByName(p, volume) : NULL;
@@ -32,7 +31,7 @@ void host_find_devices(virConnectPtr conn, struct domain_xml *d)
         struct domain_disk *disk = &d->disks[i];
         bool volume = disk->kind == DISK_VOLUME && disk->pool != NULL && disk->volume != NULL;
         _cleanup_(freep) char *of_pool =
-            volume ? volume_path(conn, disk->pool, disk->volume) : NULL;
+            volume ? host_volume_path(conn, disk->pool, disk->volume) : NULL;
         const char *path = disk->kind == DISK_BLOCK ? disk->path : of_pool;
         if (path == NULL || !device_find(SYSFS, path, &found))
             continue;
@@ -132,7 +131,7 @@ void host_add_devices(const struct host_devices *d, Skein__HostCapability *cap)
 static bool find_here(virConnectPtr conn, const Skein__BlockDisk *disk, struct device *ret)
 {
     if (disk->pool != NULL && disk->volume != NULL) {
-        _cleanup_(freep) char *path = volume_path(conn, disk->pool, disk->volume);
+        _cleanup_(freep) char *path = host_volume_path(conn, disk->pool, disk->volume);
         return path != NULL && device_find(SYSFS, path, ret);
     }
     return disk->path != NULL && strncmp(disk->path, "/dev/", 5) == 0 &&

@@ -1,16 +1,15 @@
 /* libvirt/disk.c - a running VM's disk goes to another pool of its host (blockcopy), and
  * what is left over is removed. The copy's name tells whose job it is. */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <unistd.h>
 
+#include "agent/core/fleet/disk_check.h"
+#include "agent/io/base/clock.h"
+#include "agent/io/host/image.h"
+#include "agent/io/host/mounts.h"
+#include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
-
-/* Bytes of an image that QEMU locks while it uses it (block/file-posix.c). */
-#define QEMU_LOCK_START 100
-#define QEMU_LOCK_LEN 200
 
 /* ---- pools ---- */
 
@@ -48,18 +47,11 @@ static int find_pool(const struct places *p, const char *name, const struct host
                 *ret = pool;
                 return 0;
             }
-        return err_set(err, ERR_UNSUPPORTED, "pool %s is of type %s: disks go to pools of files",
+        return err_set(err, ERR_UNSUPPORTED,
+                       "pool %s is of type %s, but a disk can only move to a dir, fs or netfs pool",
                        name, pool->xml.type);
     }
-    return err_set(err, ERR_INCOMPATIBLE, "pool \"%.128s\" is not active here", name);
-}
-
-static uint64_t free_mib(const struct places *p, const char *pool)
-{
-    for (size_t i = 0; i < p->cap->n_storage; i++)
-        if (strcmp(p->cap->storage[i]->name, pool) == 0)
-            return p->cap->storage[i]->free_mib;
-    return 0;
+    return err_set(err, ERR_INCOMPATIBLE, "pool \"%.128s\" is not active on the VM's host", name);
 }
 
 static bool is_below(const char *path, const char *directory)
@@ -90,7 +82,7 @@ static int read_disk(virDomainPtr dom, unsigned flags, const char *target, struc
 {
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, flags);
     if (text == NULL)
-        return libvirt_error(err, "the VM's definition");
+        return libvirt_error(err, "cannot read the VM's definition");
     return disk_xml_parse(text, target, ret, err);
 }
 
@@ -149,45 +141,74 @@ static void look(virDomainPtr dom, const struct disk_state *s, const char *targe
 
 /* ---- the copy ---- */
 
-static int check_room(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
-                      struct err *err)
+/* libvirt switches the persistent definition only if it names the same file as the running one. */
+static int check_definitions(virDomainPtr dom, const struct disk_state *s,
+                             const struct hv_move *move, struct err *err)
 {
-    virDomainBlockInfo size;
+    struct disk_xml defined = {0};
+    struct err ignored;
+    bool differs =
+        read_disk(dom, VIR_DOMAIN_XML_INACTIVE, move->how.disks, &defined, &ignored) == 0 &&
+        s->xml.path != NULL && (defined.path == NULL || strcmp(defined.path, s->xml.path) != 0);
+    disk_xml_done(&defined);
+    if (differs)
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "the persistent definition of VM %s has another source for disk %s; restart "
+                       "the VM first",
+                       move->vm, move->how.disks);
     if (s->xml.path != NULL && is_below(s->xml.path, s->pool->xml.path))
-        return err_set(err, ERR_EXISTS, "disk %s is in pool %s already", move->how.disks,
+        return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
-    if (virDomainGetBlockInfo(dom, move->how.disks, &size, 0) < 0)
-        return libvirt_error(err, "the size of disk %s", move->how.disks);
-    uint64_t needs = (size.allocation >> 20) + 1, room = free_mib(&s->places, move->how.pool);
-    return needs <= room
-               ? 0
-               : err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
-                               "disk %s takes %llu MiB, pool %s has %llu MiB left", move->how.disks,
-                               (unsigned long long)needs, move->how.pool, (unsigned long long)room);
+    return 0;
+}
+
+/* Repeats the leader's checks on fresh facts. On success, *ret is the XML of the copy: libvirt
+ * writes plain text unless that XML repeats the <encryption> element. */
+static int describe_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
+                         char **ret, struct err *err)
+{
+    _cleanup_(subject_done) struct subject subject = {0};
+    _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+    if (mounts_verify(s->places.pools.mounts, s->copy, err) < 0 ||
+        subject_read(dom, &subject, err) < 0 || disks_verify_mounts(subject.d.vm, err) < 0 ||
+        disk_chains_parse(subject.text, &chains, err) < 0)
+        return -(int)err->code;
+    const struct disk_move check = {subject.d.vm, &move->how, move->to};
+    const struct disk_chain *chain = disk_chains_find(&chains, move->how.disks);
+    if (chain == NULL || subject.d.vm->n_disks == 0)
+        return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s", move->vm, move->how.disks);
+    if (disk_check_move(&check, s->places.cap, NULL, 0, err) < 0)
+        return -(int)err->code;
+    *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
+                     "<source file='%s'>%s</source></disk>",
+                     s->xml.format, s->copy, chain->source_children);
+    return 0;
 }
 
 static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
                  struct err *err)
 {
+    _cleanup_(freep) char *to = NULL;
     virTypedParameterPtr params = NULL;
     int n = 0, max = 0, rc = 0;
     struct hv_disk seen;
     look(dom, s, move->how.disks, &seen);
     if (!s->active || seen.place != HV_DISK_OLD)
-        return err_set(err, ERR_CONFLICT, "disk %s: %s", move->how.disks,
-                       s->active ? "a block job runs on it" : "the VM does not run");
-    if (check_room(dom, s, move, err) < 0)
+        return err_set(err, ERR_CONFLICT, "cannot copy disk %s: %s", move->how.disks,
+                       s->active ? "a block job is running on it" : "the VM is not running");
+    if (check_definitions(dom, s, move, err) < 0 || describe_copy(dom, s, move, &to, err) < 0)
         return -(int)err->code;
     if (move->bandwidth_mib_s > 0)
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,
                                 (unsigned long long)move->bandwidth_mib_s << 20);
-    _cleanup_(freep) char *to = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
-                                          "<source file='%s'/></disk>",
-                                          s->xml.format, s->copy);
     /* The job of a VM that is defined ends with its run: the disk is then where it was. */
-    if (virDomainBlockCopy(dom, move->how.disks, to, params, n,
-                           VIR_DOMAIN_BLOCK_COPY_TRANSIENT_JOB) < 0)
-        rc = libvirt_error(err, "copying disk %s to %s", move->how.disks, s->copy);
+    unsigned attempts = 0;
+    do
+        rc = virDomainBlockCopy(dom, move->how.disks, to, params, n,
+                                VIR_DOMAIN_BLOCK_COPY_TRANSIENT_JOB);
+    while (rc < 0 && disks_retry_creation(&attempts));
+    if (rc < 0)
+        rc = libvirt_error(err, "cannot copy disk %s to %s", move->how.disks, s->copy);
     virTypedParamsFree(params, n);
     return rc;
 }
@@ -199,150 +220,70 @@ static int end_job(virDomainPtr dom, const struct disk_state *s, const char *tar
     look(dom, s, target, &seen);
     bool ours = seen.place == HV_DISK_WHOLE || (!pivot && seen.place == HV_DISK_COPYING);
     if (!ours)
-        return pivot ? err_set(err, ERR_CONFLICT, "disk %s: the copy is not whole", target) : 0;
+        return pivot ? err_set(err, ERR_CONFLICT, "the copy of disk %s is not complete", target)
+                     : 0;
     if (virDomainBlockJobAbort(dom, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
-        return libvirt_error(err, "%s the copy of disk %s", pivot ? "switching to" : "ending",
-                             target);
+        return libvirt_error(err, "%s the copy of disk %s",
+                             pivot ? "cannot switch to" : "cannot abort", target);
     return 0;
 }
 
 /* ---- what is left over ---- */
 
-/* The path stands there in quotes. */
-static bool names(const char *text, const char *path)
+/* A copy has no backing file, so a local one may now be unused. Bitmaps are not copied. */
+static void inspect_old_file(const struct disk_state *s, struct file_record *record)
 {
-    _cleanup_(freep) char *quoted = xasprintf("'%s'", path), *content = xasprintf(">%s<", path);
-    return text != NULL && (strstr(text, quoted) != NULL || strstr(text, content) != NULL);
+    struct image image;
+    struct file_record backing;
+    struct err err;
+    const char *mounts = s->places.pools.mounts;
+    if (probe_is_shared(mounts, record->path))
+        return;
+    image_read(record->path, s->xml.format, 0, &image);
+    if (image.bitmaps > 0)
+        snprintf(record->keep, sizeof record->keep, "it holds dirty bitmaps that were not copied");
+    if (image.backing[0] != '/' || probe_is_shared(mounts, image.backing) ||
+        file_record_init(image.backing, record->uuid, record->vm, FILE_KIND_BACKING, &backing,
+                         &err) < 0)
+        return;
+    snprintf(backing.keep, sizeof backing.keep, LEFTOVERS_BACKING_REASON);
+    file_record_put(&backing, &err);
 }
 
-static bool domain_names(virDomainPtr dom, const char *path)
+/* Removes the old file after a pivot, or else the incomplete copy, whose name is unique. */
+static int tidy(virConnectPtr conn, const struct disk_state *s, const struct hv_move *move,
+                struct err *err)
 {
-    _cleanup_(freep) char *now = virDomainGetXMLDesc(dom, 0);
-    _cleanup_(freep) char *next = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
-    virDomainSnapshotPtr *list = NULL;
-    bool found = now == NULL || names(now, path) || names(next, path);
-    int n = virDomainListAllSnapshots(dom, &list, 0);
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = virDomainSnapshotGetXMLDesc(list[i], 0);
-        found = found || names(text, path);
-        virDomainSnapshotFree(list[i]);
-    }
-    free(list);
-    return found;
-}
-
-static int check_domains(virConnectPtr conn, const char *path, struct err *err)
-{
-    virDomainPtr *list = NULL;
-    int n = virConnectListAllDomains(conn, &list, 0), rc = 0;
-    if (n < 0)
-        return libvirt_error(err, "which VMs there are");
-    for (int i = 0; i < n; i++) {
-        if (rc == 0 && domain_names(list[i], path))
-            rc = err_set(err, ERR_CONFLICT, "%s: VM %s names it", path, virDomainGetName(list[i]));
-        virDomainFree(list[i]);
-    }
-    free(list);
-    return rc;
-}
-
-/* Another image may have it as its backing file. */
-static int check_volumes(virStoragePoolPtr pool, const char *path, struct err *err)
-{
-    virStorageVolPtr *list = NULL;
-    int n = virStoragePoolListAllVolumes(pool, &list, 0), rc = 0;
-    if (n < 0)
-        return libvirt_error(err, "which volumes there are");
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = virStorageVolGetXMLDesc(list[i], 0);
-        const char *below = text != NULL ? strstr(text, "<backingStore>") : NULL;
-        if (rc == 0 && names(below, path))
-            rc = err_set(err, ERR_CONFLICT, "%s: volume %s rests on it", path,
-                         virStorageVolGetName(list[i]));
-        virStorageVolFree(list[i]);
-    }
-    free(list);
-    return rc;
-}
-
-static int check_all_volumes(virConnectPtr conn, const char *path, struct err *err)
-{
-    virStoragePoolPtr *list = NULL;
-    int n = virConnectListAllStoragePools(conn, &list, VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
-    int rc = n < 0 ? libvirt_error(err, "storage pools") : 0;
-    for (int i = 0; i < n; i++) {
-        rc = rc == 0 ? check_volumes(list[i], path, err) : rc;
-        virStoragePoolFree(list[i]);
-    }
-    free(list);
-    return rc;
-}
-
-/* A QEMU that nobody here knows of. */
-static int check_lock(const char *path, struct err *err)
-{
-    struct flock lock = {.l_type = F_WRLCK,
-                         .l_whence = SEEK_SET,
-                         .l_start = QEMU_LOCK_START,
-                         .l_len = QEMU_LOCK_LEN};
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-    int rc = fcntl(fd, F_OFD_GETLK, &lock);
-    close(fd);
-    return rc == 0 && lock.l_type == F_UNLCK
-               ? 0
-               : err_set(err, ERR_CONFLICT, "%s: a process holds its lock", path);
-}
-
-static const struct host_pool *pool_around(const struct places *p, const char *path)
-{
-    const struct host_pool *best = NULL;
-    for (size_t i = 0; i < p->pools.n; i++)
-        if (is_below(path, p->pools.items[i].xml.path) &&
-            (best == NULL || strlen(p->pools.items[i].xml.path) > strlen(best->xml.path)))
-            best = &p->pools.items[i];
-    return best;
-}
-
-static int remove_volume(virConnectPtr conn, const char *pool, const char *path, struct err *err)
-{
-    virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool);
-    if (p == NULL)
-        return libvirt_error(err, "pool %s", pool);
-    virStoragePoolRefresh(p, 0); /* it was made behind its back */
-    virStoragePoolFree(p);
-    virStorageVolPtr vol = virStorageVolLookupByPath(conn, path);
-    if (vol == NULL && virGetLastErrorCode() == VIR_ERR_NO_STORAGE_VOL)
-        return 0; /* gone already, or never made */
-    int rc = vol != NULL && virStorageVolDelete(vol, 0) == 0 ? 0 : libvirt_error(err, "%s", path);
-    if (vol != NULL)
-        virStorageVolFree(vol);
-    return rc;
-}
-
-/* The copy has a name that nobody else knows; of the old file on shared storage other hosts may. */
-static int tidy(const struct libvirt *lv, virConnectPtr conn, const struct disk_state *s,
-                const char *left, struct err *err)
-{
-    const char *path = left[0] != '\0' ? left : s->copy;
-    const struct host_pool *pool = pool_around(&s->places, path);
-    if (left[0] != '\0' && is_copy(s, left))
+    struct file_record record;
+    bool pivoted = move->left[0] != '\0';
+    const char *path = pivoted ? move->left : s->copy;
+    if (pivoted && is_copy(s, path))
         return 0;
-    if (left[0] != '\0' && ((pool != NULL && pool->shared) || host_shares_device(left)))
+    if (pivoted && host_shares_device(path))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s: it is on shared storage, and other hosts may use it", path);
-    if (pool == NULL || strpbrk(path, "<>&'\"") != NULL)
-        return err_set(err, ERR_UNSUPPORTED, "%s: it is in no pool of this host", path);
-    if (check_domains(conn, path, err) < 0 || check_all_volumes(conn, path, err) < 0 ||
-        (libvirt_is_local(lv) && access(path, F_OK) == 0 && check_lock(path, err) < 0))
+    int rc = file_record_init(path, move->uuid, move->vm,
+                              pivoted ? FILE_KIND_OLD_DISK : FILE_KIND_DISK_COPY, &record, err);
+    if (rc == -(int)ERR_NOT_FOUND) {
+        *err = (struct err){0};
+        return 0;
+    }
+    if (rc < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
-    return remove_volume(conn, pool->xml.name, path, err);
+    record.in_progress = false;
+    record.obsolete = true;
+    record.obsolete_since = clock_wall();
+    file_record_seal(&record);
+    if (pivoted)
+        inspect_old_file(s, &record);
+    rc = leftovers_remove(conn, &s->places.pools, &record, err);
+    leftovers_unlock();
+    return rc;
 }
 
 /* ---- */
 
-static int call_disk(struct libvirt *lv, virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
+static int call_disk(virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
                      const struct hv_move *move, struct hv_disk *ret, struct err *err)
 {
     _cleanup_(state_done) struct disk_state s = {0};
@@ -354,12 +295,12 @@ static int call_disk(struct libvirt *lv, virConnectPtr conn, virDomainPtr dom, e
     if (kind == HV_DISK_PIVOT || kind == HV_DISK_ABORT)
         return end_job(dom, &s, target, kind == HV_DISK_PIVOT, err);
     if (kind == HV_DISK_TIDY)
-        return tidy(lv, conn, &s, move->left, err);
+        return tidy(conn, &s, move, err);
     look(dom, &s, target, ret);
     return ret->place != HV_DISK_NEW || is_defined_so(dom, &s, target)
                ? 0
-               : err_set(err, ERR_CONFLICT, "disk %s: the VM's definition still names another",
-                         target);
+               : err_set(err, ERR_CONFLICT,
+                         "the persistent definition still names the old file of disk %s", target);
 }
 
 int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
@@ -368,7 +309,11 @@ int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move 
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin(lv, &call, err) < 0 || libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
+    if (libvirt_begin(lv, &call, err) < 0)
         return -(int)err->code;
-    return call_disk(lv, call.conn, dom, kind, move, ret, err);
+    if (kind == HV_DISK_TIDY && move->how.mode != MIGRATE_STORAGE)
+        return disks_discard(call.conn, move->uuid, err);
+    if (libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
+        return -(int)err->code;
+    return call_disk(call.conn, dom, kind, move, ret, err);
 }

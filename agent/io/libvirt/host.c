@@ -322,8 +322,8 @@ void host_free_pages(virConnectPtr conn, Skein__HostCapability *cap)
         Skein__HugePages *h = cap->hugepages[i];
         unsigned size = h->size_kib;
         unsigned long long count = 0;
-        h->has_free =
-            virNodeGetFreePages(conn, 1, &size, -1, 1, &count, 0) == 1 && count <= h->total;
+        h->has_free = virNodeGetFreePages(conn, 1, &size, -1, 1, &count, 0) == 1;
+        h->total = MAX(h->total, (uint64_t)count); /* pages were added since the total was read */
         h->free = h->has_free ? count : 0;
     }
 }
@@ -366,6 +366,13 @@ int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapabili
         qsort(cap->storage, cap->n_storage, sizeof *cap->storage, compare_pools);
     *ret = pools;
     return 0;
+}
+
+int host_pools_read(virConnectPtr conn, struct host_pools *ret, struct err *err)
+{
+    _cleanup_(skein_capability_drop) Skein__HostCapability *cap = xmalloc(sizeof *cap);
+    skein__host_capability__init(cap);
+    return host_storage(conn, NULL, cap, ret, err);
 }
 
 int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapability *cap,
@@ -475,15 +482,15 @@ void host_disk_place(const struct host_pools *pools, const struct domain_disk *d
 }
 
 /* QEMU locks image files and block devices itself; but of a block device only this host's kernel
- * knows. Of network disks only RBD brings a lock. */
+ * knows. Network disks have no lock: RBD's exclusive lock is handed back and forth between live
+ * clients, so it does not stop a second writer. */
 bool host_disk_locked(const struct domain_xml *d, const struct domain_disk *disk)
 {
     if (disk->readonly || disk->shareable || d->locked_by_lease)
         return true;
     if (disk->device != NULL && disk->device->shared)
         return disk->device_locked;
-    return disk->kind != DISK_NETWORK ||
-           (disk->source != NULL && strncmp(disk->source, "rbd:", 4) == 0);
+    return disk->kind != DISK_NETWORK;
 }
 
 bool host_disk_unnamed(const struct domain_disk *disk)

@@ -36,6 +36,12 @@ char *host_name(virConnectPtr conn);
 int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapability *cap,
                  struct host_pools *ret, struct err *err);
 
+/* The same without a capability. */
+int host_pools_read(virConnectPtr conn, struct host_pools *ret, struct err *err);
+
+/* The path of a volume, or NULL. The caller frees it. */
+char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume);
+
 /* Adds to cap the shared file systems of this table of mounts. */
 void host_add_mounts(const char *mounts, Skein__HostCapability *cap);
 

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "agent/io/base/clock.h"
+#include "agent/io/host/file_records.h"
 #include "proto/base/log.h"
 
 #define KEEPALIVE_INTERVAL 2 /* seconds; of a silent libvirtd we know after 2 * (3 + 1) */
@@ -487,6 +488,8 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
     if (strstr(peer, "HOST") == NULL)
         return err_set(err, ERR_INVALID, "hypervisor: \"%s\" lacks HOST", peer);
     pthread_once(&once, event_start);
+    if (conf->state_dir != NULL)
+        file_records_open(conf->state_dir);
     struct libvirt *lv = xcalloc(1, sizeof *lv);
     lv->base.ops = &hypervisor_libvirt_ops;
     lv->uri = xstrdup(uri);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/io/base/clock.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/log.h"
@@ -310,7 +311,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
                                : "is shut off: only an offline move is for that");
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
-        libvirt_copied_disks(dom, move, &disks, err) < 0 ||
+        libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(dom, move, err) < 0 ||
         migrate_params(move, &disks, &params, err) < 0)
         return -(int)err->code;
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
@@ -342,6 +343,10 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     int rc = migrate(lv, dom, move, &self, err);
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
+    if (rc == 0)
+        disks_left(call.conn, move);
+    else
+        disks_stayed(dom, move);
     *ret = self.stats;
     ret->elapsed_ms = (uint64_t)took;
     return rc;

@@ -12,7 +12,9 @@
 #include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/cpu_rate.h"
+#include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/hash.h"
@@ -41,6 +43,7 @@ struct known {
     unsigned snapshots;
     uint64_t round;     /* of the last observation that saw it */
     uint64_t xml_round; /* when its XML was fetched */
+    uint64_t stamp;     /* see disks_outdated() */
     struct cpu_rate cpu;
     msec dirty_at;    /* when how fast it writes was last measured; 0: never */
     char warned[256]; /* the last warning about its metadata that was logged */
@@ -68,6 +71,7 @@ struct observer {
     struct host_pools pools;
     struct host_devices devices;
     struct pacemaker pacemaker;
+    struct leftovers_cache leftovers;
     msec dirty_at; /* of any VM: one at a time */
     msec capability_at, resources_at;
 };
@@ -111,6 +115,7 @@ void observer_unref(struct observer *o)
     host_pools_done(&o->pools);
     host_devices_done(&o->devices);
     pacemaker_done(&o->pacemaker);
+    leftovers_cache_done(&o->leftovers);
     pthread_cond_destroy(&o->ended);
     pthread_mutex_destroy(&o->lock);
     free(o);
@@ -379,6 +384,8 @@ static void known_refresh(struct observer *o, struct known *k, virDomainPtr dom,
     /* no event tells that a snapshot was deleted, as the remedy asks */
     if (k->snapshots > 0 && o->round % SNAPSHOT_ROUNDS == 0 && virDomainSnapshotNum(dom, 0) == 0)
         k->fetch = true;
+    if (!o->pools.far && disks_outdated(virDomainGetName(dom), k->xml.vm, &k->stamp))
+        k->fetch = true;
     if (k->fetch || o->round - k->xml_round >= XML_ROUNDS + spread)
         known_fetch(o, k, dom);
     if (anew)
@@ -430,6 +437,7 @@ static void fill_disks(const struct observer *o, const struct known *k, Skein__V
     strings_sort(vm->storage, vm->n_storage);
     vm->has_local_disk_mib = 1;
     vm->local_disk_mib = local;
+    disks_refresh(&o->pools, vm);
 }
 
 /* QEMU counts only when it is told to; what somebody else told it long ago is no news. A VM whose
@@ -458,7 +466,10 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
     if (virTypedParamsGetUInt(r->params, r->nparams, "vcpu.current", &vcpus) == 1 && vcpus > 0 &&
         vm->has_vcpus)
         vm->vcpus = vcpus;
-    if (virTypedParamsGetULLong(r->params, r->nparams, "balloon.rss", &kib) == 1) {
+    if (vm->hugepages_kib > 0 && vm->state != SKEIN__VM_STATE__VM_STOPPED) {
+        vm->has_memory_used_mib = 1; /* huge pages are reserved in full, and are not in the RSS */
+        vm->memory_used_mib = vm->memory_mib;
+    } else if (virTypedParamsGetULLong(r->params, r->nparams, "balloon.rss", &kib) == 1) {
         vm->has_memory_used_mib = 1;
         vm->memory_used_mib = MAX(kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB;
     }
@@ -612,6 +623,8 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
         0) /* what was asked since then has no answer, and looks absent */
         return err_set(err, ERR_UNAVAILABLE, "libvirtd went away while the host was observed");
     detail->capability = (Skein__HostCapability *)codec_copy(&o->current->base);
+    if (libvirt_is_local(lv))
+        leftovers_observe(conn, &o->pools, &o->leftovers, detail);
     if (lv->sensors != NULL)
         sensors_tell_curve(lv->sensors, detail);
     if (lv->far_mounts != NULL)
@@ -626,6 +639,9 @@ int libvirt_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_cl
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
     (void)ret_clock;
+    _cleanup_(freep) char *mounts = libvirt_is_local(lv) ? probe_mounts() : NULL;
+    if (mounts != NULL)
+        mounts_poll(mounts);
     int rc = libvirt_begin(lv, &call, err);
     if (rc < 0)
         return rc;

@@ -432,6 +432,10 @@ static enum fit_code check_storage(const struct model_vm *vm, const struct model
     while (*item < vm->storage.n) {
         const char *name = vm->storage.items[(*item)++];
         const struct model_storage *s = find_same(h, from, name);
+        if (s != NULL && needs_storage_hangs(h, s->name))
+            return fit_refuse(ret, FIT_STORAGE_HUNG,
+                              "storage %s, which %s needs, does not respond on %s", s->name,
+                              vm_label(vm), h->name);
         if (is_local(from, name) || (s != NULL && s->shared != TRI_NO))
             continue;
         enum fit_code c =

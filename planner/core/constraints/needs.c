@@ -98,6 +98,43 @@ static bool has_shared_storage(const struct model_host *h, const char *name)
     return !h->storage_known;
 }
 
+bool needs_storage_hangs(const struct model_host *h, const char *storage)
+{
+    return lists(h, "hung:", storage);
+}
+
+enum fit_code needs_compare_digests(const char *here, const char *there)
+{
+    if (there == NULL)
+        return FIT_OK;
+    if (strcmp(here, NEEDS_DIGEST_PENDING) == 0 || strcmp(there, NEEDS_DIGEST_PENDING) == 0)
+        return FIT_CHECKSUM_PENDING;
+    return strcmp(here, there) == 0 && strcmp(here, NEEDS_DIGEST_NONE) != 0 ? FIT_OK
+                                                                            : FIT_FILE_DIFFERS;
+}
+
+static bool is_same_file(const struct model_need *need)
+{
+    return strncmp(need->offer, "same:", 5) == 0 && strchr(need->offer, ' ') != NULL;
+}
+
+/* Whether a missing medium matters is decided by the "file" needs. */
+static enum fit_code compare_file(const struct model_need *need, const struct model_host *h)
+{
+    const char *value = need->offer + strlen("same:"), *digest = strrchr(value, ' ') + 1;
+    size_t n = (size_t)(digest - value);
+    for (int i = 0; i < h->offers.n; i++) {
+        const char *have = h->offers.items[i];
+        if (strncmp(have, "digest:", 7) == 0 && strncmp(have + 7, value, n) == 0 &&
+            strchr(have + 7 + n, ' ') == NULL)
+            return needs_compare_digests(digest, have + 7 + n);
+        if (strncmp(have, "absent:", 7) == 0 && strncmp(have + 7, value, n - 1) == 0 &&
+            have[7 + n - 1] == '\0' && strcmp(need->kind, "same/backing") == 0)
+            return FIT_FILE_DIFFERS;
+    }
+    return FIT_OK;
+}
+
 /* Is it there, or does the host not say anything of the kind? */
 static bool is_met(const struct model_need *need, const struct model_host *h)
 {
@@ -118,6 +155,8 @@ static bool is_met(const struct model_need *need, const struct model_host *h)
         if (strcmp(need->kind, "storage") == 0)
             return has_shared_storage(h, need->offer + kind);
     }
+    if (is_same_file(need))
+        return compare_file(need, h) == FIT_OK;
     if (strcmp(need->kind, "vacant") == 0)
         return !lists(h, "busy:", need->offer + kind);
     if (strcmp(need->kind, "present") == 0)
@@ -173,12 +212,13 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
                             const struct model_need *need, struct fit_refusal *ret)
 {
     char said[FIT_TEXT_MAX], remedy[FIT_TEXT_MAX], quoted[256];
-    const struct kind *kind = find_kind(need->kind);
+    bool pending = is_same_file(need) && compare_file(need, h) == FIT_CHECKSUM_PENDING;
+    const struct kind *kind = find_kind(pending ? "same/pending" : need->kind);
     const char *value = need->offer + strcspn(need->offer, ":") + 1;
     /* a file's size stands behind its path: it tells it from others, and is nothing to read */
-    bool file = strncmp(need->kind, "file", 4) == 0 || is_digest(need->kind);
+    bool file = strncmp(need->kind, "file", 4) == 0 || is_digest(need->kind) || is_same_file(need);
     bool next = is_of_next_start(need);
-    enum fit_code code = needs_code(need);
+    enum fit_code code = pending ? kind->code : needs_code(need);
     size_t len =
         file && strrchr(value, ' ') != NULL ? (size_t)(strrchr(value, ' ') - value) : strlen(value);
     _cleanup_(freep) char *shown = xasprintf("%.*s", (int)len, value);

@@ -19,6 +19,10 @@
 
 #define NEED_NEXT_START '+'
 
+/* "same:PATH DIGEST" is met unless the host lists "digest:PATH" with another checksum. */
+#define NEEDS_DIGEST_PENDING "?" /* still being computed */
+#define NEEDS_DIGEST_NONE "-"    /* the file is unreadable, or a VM writes to it */
+
 /* kind, code, what is said, the remedy: {vm}, {host}, {of} and {value} stand for the names. */
 #define NEED_KINDS(X)                                                                              \
     X("address", LISTEN_ADDRESS, "{vm} listens at {value} ({of}), an address that {host} lacks",   \
@@ -37,6 +41,13 @@
       "make it there, or copy it to the same path")                                                \
     X("file/backing", FILE, "{host} lacks {value}, on which disk {of} of {vm} is based",           \
       "copy it there, or make the disk whole: virsh blockpull {vm} {of} --wait")                   \
+    X("same", FILE_DIFFERS, "{value}, which {vm} reads as {of}, has different contents on {host}", \
+      "copy the file to {host} again, or move it to shared storage")                               \
+    X("same/backing", FILE_DIFFERS,                                                                \
+      "{host} has no identical copy of {value}, a backing file of disk {of} of {vm}",              \
+      "copy the file to {host}, or merge it into the disk: virsh blockpull {vm} {of} --wait")      \
+    X("same/pending", CHECKSUM_PENDING,                                                            \
+      "the checksum of {value}, which {vm} reads ({of}), is not ready yet", "try again shortly")   \
     X("file/firmware", FIRMWARE, "{host} lacks firmware {value}, with which {vm} was started",     \
       "install the same firmware there (Debian: ovmf)")                                            \
     X("emulator", EMULATOR, "{host} lacks {value}, by which {vm} runs",                            \
@@ -100,6 +111,12 @@
 
 /* The code with which a host that does not meet the need is refused. */
 enum fit_code needs_code(const struct model_need *need);
+
+/* FIT_OK, FIT_FILE_DIFFERS or FIT_CHECKSUM_PENDING. there is NULL if the destination has not
+ * reported the file; it then compares the checksums when the VM is to arrive. */
+enum fit_code needs_compare_digests(const char *here, const char *there);
+/* Does the host report that this storage does not respond? */
+bool needs_storage_hangs(const struct model_host *h, const char *storage);
 
 /* The first need from *item on that is not met; *item is then behind it. */
 enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h, int *item,

@@ -93,14 +93,63 @@ enum inventory_handling {
     X(JOBS, "jobs", "A running backup, dump, snapshot or block job", REFUSED, REFUSED, NONE,       \
       REFUSED, JOB_RUNS, false,                                                                    \
       "A new request is refused, and an approved migration waits for the end of the job.", "-")    \
-    X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \
-      NONE, REFUSED, OK, true, "-", "-")                                                           \
-    X(BITMAPS, "bitmaps", "Dirty bitmaps inside a qcow2 image", NONE, LIBVIRT, NONE, REFUSED, OK,  \
-      true, "-", "-")                                                                              \
+    X(DISK_CONTENTS, "disk-contents", "The data of a writable disk in a raw or qcow2 file",        \
+      VERIFIED, LIBVIRT, VERIFIED, LIBVIRT, LOCAL_DISK, false,                                     \
+      "After a copy, the old file is deleted if it is local, in a pool and unused. Otherwise "     \
+      "skein leftovers lists it.",                                                                 \
+      "A disk that is not copied must be on the same shared storage. An incomplete copy is "       \
+      "deleted.")                                                                                  \
+    X(DESTINATION_FILES, "destination-files",                                                      \
+      "Existing files and devices at the paths of copied disks", NONE, REFUSED, NONE, NONE,        \
+      DISK_EXISTS, true, "If the loss is accepted, the old file is kept.",                         \
+      "A blank image or an unchanged leftover of the same VM is used. A file that another VM or "  \
+      "image uses is never overwritten.")                                                          \
+    X(BACKING_FILES, "backing-files", "The lower layers of a disk", VERIFIED, LIBVIRT, VERIFIED,   \
+      LIBVIRT, FILE_DIFFERS, false, "Backing files are never deleted.",                            \
+      "A full copy merges all layers. A local backing file must have the same checksum if the "    \
+      "disk is not copied, if the copy is incremental, or if the definition names the file.")      \
+    X(READ_ONLY_FILES, "read-only-files",                                                          \
+      "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, VERIFIED, VERIFIED,      \
+      LIBVIRT, FILE_DIFFERS, false, "The files stay, except in a pool move.",                      \
+      "A local file must have the same path and checksum.")                                        \
+    X(ENCRYPTION, "encryption", "LUKS encryption of a raw or qcow2 image", NONE, SKEIN, NONE,      \
+      SKEIN, DISK_UNSUPPORTED, false,                                                              \
+      "Other formats, other ciphers, additional key slots, and an encrypted backing file below "   \
+      "an unencrypted image are refused.",                                                         \
+      "The copy is encrypted with the same secret.")                                               \
     X(THIN_PROVISIONING, "thin-provisioning", "Unallocated regions of a disk image", NONE, SKEIN,  \
-      NONE, SKEIN, OK, true, "-", "-")                                                             \
-    X(DESTINATION_FILES, "destination-files", "Existing files at the paths of copied disks", NONE, \
-      REFUSED, NONE, NONE, OK, true, "-", "-")
+      NONE, LIBVIRT, DISK_LOSS, true,                                                              \
+      "A sparse raw image with LUKS encryption is refused, because its copy is fully allocated.",  \
+      "The copy is sparse. Free space must cover the data of all layers, uncompressed.")           \
+    X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \
+      NONE, REFUSED, DISK_LOSS, true, "If the loss is accepted, the old file is kept.",            \
+      "A file with snapshots is not replaced without destination-files.")                          \
+    X(BITMAPS, "bitmaps", "Dirty bitmaps inside a qcow2 image that belong to no checkpoint", NONE, \
+      REFUSED, NONE, REFUSED, DISK_LOSS, true, "If the loss is accepted, the old file is kept.",   \
+      "-")                                                                                         \
+    X(IMAGE_OPTIONS, "image-options",                                                              \
+      "The format, cluster size and subclusters of an image, and its security labels", NONE,       \
+      SKEIN, NONE, LIBVIRT, DISK_UNSUPPORTED, false,                                               \
+      "Formats other than raw and qcow2, and unknown qcow2 features, are refused.",                \
+      "The copy uses qcow2 version 3, and is not compressed.")                                     \
+    X(DATA_FILES, "data-files", "The external data file of a qcow2 image", VERIFIED, REFUSED,      \
+      VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "A data file must be on shared storage.", "-")   \
+    X(SOURCE_OPTIONS, "source-options",                                                            \
+      "Slices, reservations, passed file descriptors, SCSI passthrough, and any unknown part of "  \
+      "a disk's definition",                                                                       \
+      LIBVIRT, REFUSED, LIBVIRT, REFUSED, DISK_UNSUPPORTED, false,                                 \
+      "A disk with such a setting is neither copied nor deleted.", "-")                            \
+    X(SHAREABLE_DISKS, "shareable-disks", "Disks that several VMs write to", VERIFIED, REFUSED,    \
+      VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "The disk must be on shared storage.", "-")      \
+    X(BLOCK_DEVICES, "block-devices", "Disks that are block devices", VERIFIED, LIBVIRT, VERIFIED, \
+      LIBVIRT, DEVICE_DIFFERS, false, "A device is never deleted.",                                \
+      "A shared device must have the same identity and size. A copy to a local device requires "   \
+      "destination-files.")                                                                        \
+    X(NETWORK_DISKS, "network-disks",                                                              \
+      "Disks that QEMU reaches over the network, such as RBD, iSCSI and NBD", LIBVIRT, LIBVIRT,    \
+      LIBVIRT, REFUSED, NO_DISK_LOCK, false,                                                       \
+      "The VM needs a lease or an exception. RBD's exclusive lock does not stop a second writer.", \
+      "The secrets and configuration files must exist.")
 
 enum inventory_item {
 

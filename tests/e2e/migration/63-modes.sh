@@ -149,7 +149,7 @@ sees_disk() { skein_on hv3 vms -o json | jq -e '.vms[] | select(.name == "plain"
 check "the local disk is seen" wait_until 15 sees_disk
 check "a copied disk" eval 'ask plain hv1 --copy-storage --disks vdb && ended 90'
 check "plain runs on hv1, from its own copy" eval 'guest_is plain hv1 && lab exec hv1 test -s /var/lib/libvirt/images/own.qcow2'
-check "it is said that the old one is still on hv2" reported '.moves[0].message | contains("still on hv2")'
+check "the old file on hv2 is deleted" fails lab exec hv2 test -e /var/lib/libvirt/images/own.qcow2
 check "only the chosen disk was copied" reported '.moves[0] | .disks == ["vdb"] and (.virsh | contains("--migrate-disks vdb"))'
 
 # ---- a disk goes to another pool, and its VM runs on

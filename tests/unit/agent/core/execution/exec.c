@@ -643,7 +643,7 @@ static void a_destination_that_is_gone_ends_the_attempt(void **state)
                 continue;
             assert_int_equal(item.state, unlocked ? EXEC_NEEDS_OPERATOR : EXEC_UNDONE);
             assert_int_equal(strstr(item.message, "no lock guards its disks") != NULL, unlocked);
-            assert_int_equal(strstr(item.message, "copied of its disks may still be on") != NULL,
+            assert_int_equal(strstr(item.message, "incomplete disk copy that remains on") != NULL,
                              !unlocked);
             assert_non_null(strstr(item.evidence, "hv1: running, defined;"));
             assert_non_null(strstr(item.evidence, "not known ("));

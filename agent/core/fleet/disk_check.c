@@ -1,0 +1,356 @@
+#include "agent/core/fleet/disk_check.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "agent/core/base/hv_needs.h"
+#include "planner/core/constraints/needs.h"
+#include "proto/base/util.h"
+#include "proto/codec.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define ACCEPT_FILES "--accept-loss destination-files"
+
+/* Messages come from other hosts, so every string in them can be absent. */
+static const char *text(const char *s)
+{
+    return s != NULL ? s : "";
+}
+
+static bool equal(const char *a, const char *b)
+{
+    return strcmp(text(a), text(b)) == 0;
+}
+
+static bool is_named(const char *list, const char *target)
+{
+    size_t len = strlen(target);
+    for (const char *at = list; len > 0 && (at = strstr(at, target)) != NULL; at += len)
+        if ((at == list || at[-1] == ',') && (at[len] == ',' || at[len] == '\0'))
+            return true;
+    return false;
+}
+
+bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
+    if (how->mode == MIGRATE_STORAGE)
+        return equal(how->disks, disk->target);
+    return how->storage != MIGRATE_STORAGE_NONE && !disk->shared && !disk->read_only &&
+           !disk->shareable && (how->disks[0] == '\0' || is_named(how->disks, text(disk->target)));
+}
+
+bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
+{
+    for (size_t i = 0; i < vm->n_disks; i++) {
+        const Skein__DiskImage *disk = vm->disks[i];
+        if (equal(disk->path, path))
+            return true;
+        for (size_t k = 0; k < disk->n_reads; k++)
+            if (equal(disk->reads[k]->path, path))
+                return true;
+    }
+    return false;
+}
+
+const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
+                                          const struct migration_choice *how)
+{
+    return how->storage == MIGRATE_STORAGE_INCREMENTAL && disk->n_reads > 0 ? disk->reads[0] : NULL;
+}
+
+/* Encrypted zeros are data, and a raw image has no other way to record an unused block. */
+static bool fills_capacity(const Skein__DiskImage *disk)
+{
+    return disk->encrypted && equal(disk->format, "raw");
+}
+
+uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
+    uint64_t capacity = disk->capacity_bytes / MIB + (disk->capacity_bytes % MIB != 0);
+    uint64_t data = disk->allocated_mib + disk->compressed_mib;
+    if (disk_copy_backing(disk, how) == NULL)
+        data += disk->backing_mib;
+    if (fills_capacity(disk) || !disk->has_allocated_mib)
+        data = capacity;
+    /* qcow2 tables and a LUKS header come on top of the capacity. */
+    return MAX(MIN(data, MAX(capacity, disk->allocated_mib)), UINT64_C(1));
+}
+
+__attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fit_code code,
+                                                        const struct disk_move *move,
+                                                        const Skein__DiskImage *disk,
+                                                        const char *fmt, ...)
+{
+    char why[ERR_MSG_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(why, sizeof why, fmt, ap);
+    va_end(ap);
+    const char *name = fit_code_name(code);
+    return err_set_cause(err, code == FIT_CHECKSUM_PENDING ? ERR_UNAVAILABLE : ERR_INCOMPATIBLE,
+                         name, "%s: cannot copy disk %s of VM %s: %s", name, text(disk->target),
+                         text(move->vm->name), why);
+}
+
+static bool accepts(const struct disk_move *move, enum inventory_item item)
+{
+    return inventory_has(move->how->accepted, item);
+}
+
+/* ---- the source ---- */
+
+static int check_losses(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
+{
+    bool pool_move = move->how->mode == MIGRATE_STORAGE;
+    bool sparse = disk->has_allocated_mib && disk->allocated_mib + 1 < disk->capacity_bytes / MIB;
+    if (disk->snapshots > 0 && !accepts(move, ITEM_INTERNAL_SNAPSHOTS))
+        return refuse(err, FIT_DISK_LOSS, move, disk,
+                      "the copy would lack the image's internal snapshots (%u); delete them, or "
+                      "use --accept-loss internal-snapshots, which keeps the old file",
+                      disk->snapshots);
+    if (pool_move && disk->checkpoints && !accepts(move, ITEM_CHECKPOINTS))
+        return refuse(err, FIT_DISK_LOSS, move, disk,
+                      "a move to another pool loses the bitmaps of the disk's backup checkpoints; "
+                      "delete the checkpoints (virsh checkpoint-delete), or use --accept-loss "
+                      "checkpoints");
+    if (disk->bitmaps > 0 && !accepts(move, ITEM_BITMAPS))
+        return refuse(err, FIT_DISK_LOSS, move, disk,
+                      "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint "
+                      "(%u); remove them, or use --accept-loss bitmaps, which keeps the old file",
+                      disk->bitmaps);
+    if (fills_capacity(disk) && sparse && !accepts(move, ITEM_THIN_PROVISIONING))
+        return refuse(err, FIT_DISK_LOSS, move, disk,
+                      "the copy of a sparse LUKS-encrypted raw image is fully allocated (%" PRIu64
+                      " MiB instead of %" PRIu64 " MiB); use --accept-loss thin-provisioning",
+                      disk_copy_mib(disk, move->how), disk->allocated_mib);
+    return 0;
+}
+
+static int check_supported(const struct disk_move *move, const Skein__DiskImage *disk,
+                           struct err *err)
+{
+    const Skein__DiskLayer *backing = disk_copy_backing(disk, move->how);
+    const char *feature = disk->unsupported;
+    if (feature == NULL && move->how->mode == MIGRATE_STORAGE)
+        feature = disk->unsupported_in_pool_move;
+    if (feature == NULL && backing != NULL && (backing->path == NULL || backing->format == NULL))
+        feature = "a network backing store in an incremental copy";
+    if (feature == NULL && disk->path == NULL)
+        feature = "a source that is not a file or a block device";
+    if (feature == NULL)
+        return 0;
+    return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                  "Skein does not copy a disk with %s; move the disk by hand", feature);
+}
+
+int disk_check_source(const struct disk_move *move, struct err *err)
+{
+    for (size_t i = 0; i < move->vm->n_disks; i++) {
+        const Skein__DiskImage *disk = move->vm->disks[i];
+        if (disk_is_copied(disk, move->how) &&
+            (check_supported(move, disk, err) < 0 || check_losses(move, disk, err) < 0))
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* ---- the destination ---- */
+
+static bool fits(const struct disk_move *move, const Skein__DiskImage *disk,
+                 const Skein__DiskFile *file)
+{
+    const Skein__DiskLayer *backing = disk_copy_backing(disk, move->how);
+    bool same_backing = file->backing == NULL
+                            ? backing == NULL
+                            : disk->n_reads > 0 && equal(file->backing, disk->reads[0]->path);
+    return equal(file->format, disk->format) && file->capacity_bytes == disk->capacity_bytes &&
+           file->encrypted == disk->encrypted && same_backing;
+}
+
+/* An incremental copy leaves the other clusters of its target as they are, so it needs a blank
+ * target. A full copy overwrites every byte. */
+static int check_file(const struct disk_move *move, const Skein__DiskImage *disk,
+                      const struct disk_target *target, enum disk_preparation *ret, struct err *err)
+{
+    const Skein__DiskFile *file = target->file;
+    bool own = file->owner != NULL && equal(file->owner, move->vm->uuid);
+    bool may_destroy = own || accepts(move, ITEM_DESTINATION_FILES);
+    bool full = disk_copy_backing(disk, move->how) == NULL;
+    *ret = DISK_REUSE;
+    if (file->blank && fits(move, disk, file) && (file->owner == NULL || own))
+        return 0;
+    if (!may_destroy && !file->blank)
+        return refuse(err, FIT_DISK_EXISTS, move, disk,
+                      "%s already exists on %s and would be overwritten; move that file away, or "
+                      "use " ACCEPT_FILES " to overwrite it",
+                      disk->path, move->to);
+    if (may_destroy && target->in_pool) {
+        *ret = DISK_REPLACE;
+        return 0;
+    }
+    if (may_destroy && full && fits(move, disk, file))
+        return 0;
+    return refuse(err, FIT_DISK_EXISTS, move, disk,
+                  "%s already exists on %s, but is not a blank %s%s image of %" PRIu64
+                  " bytes%s; delete that file, or create it again",
+                  disk->path, move->to, disk->encrypted ? "encrypted " : "", text(disk->format),
+                  disk->capacity_bytes, full ? "" : " with the same backing file");
+}
+
+int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
+                      const struct disk_target *target, enum disk_preparation *ret, struct err *err)
+{
+    if (target->used_by != NULL)
+        return refuse(err, FIT_DISK_IN_USE, move, disk,
+                      "%s on %s is in use by %s; move one of the two disks to another path (skein "
+                      "migrate --storage)",
+                      disk->path, move->to, target->used_by);
+    if (disk->device) {
+        *ret = DISK_REUSE;
+        return accepts(move, ITEM_DESTINATION_FILES)
+                   ? 0
+                   : refuse(err, FIT_DISK_EXISTS, move, disk,
+                            "the copy would overwrite the block device %s on %s; check that the "
+                            "device holds no data, then use " ACCEPT_FILES,
+                            disk->path, move->to);
+    }
+    if (target->file != NULL)
+        return check_file(move, disk, target, ret, err);
+    *ret = DISK_CREATE;
+    return target->in_pool
+               ? 0
+               : refuse(err, FIT_DISK_NO_POOL, move, disk,
+                        "%s has no active storage pool in the directory of %s; create a pool there "
+                        "(virsh pool-create-as), or create a blank %s image of %" PRIu64 " bytes",
+                        move->to, disk->path, text(disk->format), disk->capacity_bytes);
+}
+
+static int check_layer(const struct disk_move *move, const Skein__DiskImage *disk,
+                       const Skein__DiskLayer *layer, const Skein__HostCapability *to,
+                       struct err *err)
+{
+    _cleanup_(freep) char *absent = xasprintf("absent:%s", layer->path);
+    _cleanup_(freep) char *same = xasprintf("digest:%s %s", layer->path, text(layer->digest));
+    size_t prefix = strlen(same) - strlen(text(layer->digest));
+    const char *there = NULL;
+    for (size_t i = 0; i < to->n_offers; i++)
+        if (strncmp(to->offers[i], same, prefix) == 0 && !strchr(to->offers[i] + prefix, ' '))
+            there = to->offers[i] + prefix;
+    enum fit_code code = FIT_FILE_DIFFERS;
+    if (layer->digest != NULL && !hv_has(to->offers, to->n_offers, absent))
+        code = needs_compare_digests(layer->digest, there);
+    if (code == FIT_CHECKSUM_PENDING)
+        return refuse(err, code, move, disk,
+                      "the checksum of its backing file %s is not ready; try again shortly",
+                      layer->path);
+    if (code != FIT_OK)
+        return refuse(err, code, move, disk,
+                      "an incremental copy needs an identical backing file %s on %s; copy that "
+                      "file first, or use --copy-storage=all",
+                      layer->path, move->to);
+    return 0;
+}
+
+int disk_check_backing(const struct disk_move *move, const Skein__HostCapability *to,
+                       struct err *err)
+{
+    for (size_t i = 0; i < move->vm->n_disks; i++) {
+        const Skein__DiskImage *disk = move->vm->disks[i];
+        if (!disk_is_copied(disk, move->how) || disk_copy_backing(disk, move->how) == NULL)
+            continue;
+        for (size_t k = 0; k < disk->n_reads; k++)
+            if (!disk->reads[k]->shared && disk->reads[k]->path != NULL &&
+                check_layer(move, disk, disk->reads[k], to, err) < 0)
+                return -(int)err->code;
+    }
+    return 0;
+}
+
+/* ---- before approval ---- */
+
+static bool is_in_directory(const char *path, const char *directory)
+{
+    size_t n = strlen(directory);
+    return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
+}
+
+static int check_reported(const struct disk_move *move, const Skein__DiskImage *disk,
+                          const Skein__HostCapability *to, Skein__VmDetail *const *vms,
+                          size_t n_vms, struct err *err)
+{
+    _cleanup_(freep) char *user = NULL;
+    struct disk_target target = {0};
+    enum disk_preparation preparation;
+    for (size_t i = 0; i < n_vms && user == NULL; i++)
+        if (!equal(vms[i]->uuid, move->vm->uuid) && disk_uses_path(vms[i], disk->path))
+            target.used_by = user = xasprintf("another VM, %s", text(vms[i]->name));
+    for (size_t i = 0; i < to->n_disk_files; i++)
+        if (equal(to->disk_files[i]->path, disk->path))
+            target.file = to->disk_files[i];
+    for (size_t i = 0; i < to->n_pool_directories; i++)
+        target.in_pool = target.in_pool || is_in_directory(disk->path, to->pool_directories[i]);
+    /* A host reports only some of the files outside its pools. It checks the others itself. */
+    if (target.file == NULL && accepts(move, ITEM_DESTINATION_FILES))
+        target.in_pool = true;
+    if (!to->checks_disks && user == NULL && !accepts(move, ITEM_DESTINATION_FILES))
+        return refuse(err, FIT_DISK_EXISTS, move, disk,
+                      "the agent on %s is too old to check whether %s already exists; upgrade that "
+                      "agent, or check the path yourself and use " ACCEPT_FILES,
+                      move->to, disk->path);
+    return disk_check_target(move, disk, &target, &preparation, err);
+}
+
+/* The planner checks the space for a copy to another host. */
+static int check_pool_move(const struct disk_move *move, const Skein__HostCapability *host,
+                           struct err *err)
+{
+    const Skein__DiskImage *disk = NULL;
+    for (size_t i = 0; i < move->vm->n_disks; i++)
+        if (disk_is_copied(move->vm->disks[i], move->how))
+            disk = move->vm->disks[i];
+    if (disk == NULL)
+        return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s; try: virsh domblklist",
+                       text(move->vm->name), move->how->disks);
+    for (size_t i = 0; i < host->n_storage; i++) {
+        const Skein__Pool *pool = host->storage[i];
+        uint64_t needed = disk_copy_mib(disk, move->how);
+        if (equal(pool->name, move->how->pool) && pool->has_free_mib && pool->free_mib < needed)
+            return refuse(err, FIT_STORAGE_SPACE, move, disk,
+                          "the copy needs %" PRIu64 " MiB, but pool %s has %" PRIu64 " MiB free",
+                          needed, pool->name, pool->free_mib);
+    }
+    _cleanup_(freep) char *hung = xasprintf("hung:%s", move->how->pool);
+    if (hv_has(host->offers, host->n_offers, hung))
+        return refuse(err, FIT_STORAGE_HUNG, move, disk,
+                      "pool %s does not respond; check its file server", move->how->pool);
+    return 0;
+}
+
+int disk_check_move(const struct disk_move *move, const Skein__HostCapability *to,
+                    Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
+{
+    if (disk_check_source(move, err) < 0)
+        return -(int)err->code;
+    if (to == NULL || move->vm->n_disks == 0) /* older agents and the simulator list no disks */
+        return 0;
+    if (move->how->mode == MIGRATE_STORAGE)
+        return check_pool_move(move, to, err);
+    for (size_t i = 0; i < move->vm->n_disks; i++)
+        if (disk_is_copied(move->vm->disks[i], move->how) &&
+            check_reported(move, move->vm->disks[i], to, vms, n_vms, err) < 0)
+            return -(int)err->code;
+    return disk_check_backing(move, to, err);
+}
+
+bool disk_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
+{
+    if (a == NULL || b == NULL || !b->checks_disks)
+        return false;
+    bool differ = a->n_disk_files != b->n_disk_files || a->n_offers != b->n_offers ||
+                  a->n_leftovers != b->n_leftovers;
+    for (size_t i = 0; i < a->n_disk_files && !differ; i++)
+        differ = !codec_equal(&a->disk_files[i]->base, &b->disk_files[i]->base);
+    for (size_t i = 0; i < a->n_offers && !differ; i++)
+        differ = strcmp(a->offers[i], b->offers[i]) != 0;
+    return differ;
+}

@@ -1,0 +1,53 @@
+/* disk_check.h - decides whether a disk can be copied, and to which file. Pure.
+ *
+ * The leader applies these checks before it makes a plan. The source and the destination apply the
+ * same checks to fresh facts before the copy starts. A refusal begins with its reason code. */
+#ifndef SKEIN_AGENT_CORE_FLEET_DISK_CHECK_H
+#define SKEIN_AGENT_CORE_FLEET_DISK_CHECK_H
+
+#include "planner/core/model/migration.h"
+#include "proto/skein.pb-c.h"
+
+/* One migration of one VM. */
+struct disk_move {
+    const Skein__VmDetail *vm;
+    const struct migration_choice *how;
+    const char *to; /* the destination's name */
+};
+
+/* What the destination has at the path of a copied disk. */
+struct disk_target {
+    const Skein__DiskFile *file; /* NULL: no file */
+    const char *used_by;         /* another VM that uses the path; or NULL */
+    bool in_pool;                /* libvirt can create and delete files in the directory */
+};
+
+enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
+
+/* Does the migration copy this disk, to another host or to another pool? */
+bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
+/* Does the VM have path as a layer of one of its disks? */
+bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
+/* The backing file that the copy must have, or NULL for a self-contained copy. */
+const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
+                                          const struct migration_choice *how);
+/* The space that the copy occupies, at least 1. */
+uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
+
+/* Refuses if a copy would lose something that the request does not accept. */
+int disk_check_source(const struct disk_move *move, struct err *err);
+/* Refuses unless writing to the target destroys nothing but an old copy of this disk. */
+int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
+                      const struct disk_target *target, enum disk_preparation *ret,
+                      struct err *err);
+/* For an incremental copy, refuses unless the destination offers identical backing files. */
+int disk_check_backing(const struct disk_move *move, const Skein__HostCapability *to,
+                       struct err *err);
+/* All of the above, from what the destination and its VMs last reported. to may be NULL. */
+int disk_check_move(const struct disk_move *move, const Skein__HostCapability *to,
+                    Skein__VmDetail *const *vms, size_t n_vms, struct err *err);
+
+/* Has anything changed that these checks or the list of leftovers depend on? */
+bool disk_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b);
+
+#endif

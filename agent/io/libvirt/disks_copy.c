@@ -1,0 +1,357 @@
+/* libvirt/disks_copy.c - both ends of a migration that copies disks to another host. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent/core/fleet/disk_check.h"
+#include "agent/io/base/clock.h"
+#include "agent/io/host/files.h"
+#include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
+#include "planner/core/model/blocker.h"
+#include "proto/base/log.h"
+
+#define CREATION_ATTEMPTS 40 /* each failure takes some milliseconds */
+
+bool disks_retry_creation(unsigned *attempts)
+{
+    return strstr(virGetLastErrorMessage(), "Unable to get accurate CPU usage") != NULL &&
+           ++*attempts < CREATION_ATTEMPTS;
+}
+
+/* The outcome of a new migration says nothing about the files of an earlier one. */
+static void close_earlier_records(const char *uuid)
+{
+    struct err err;
+    size_t n;
+    _cleanup_(freep) struct file_record *records = file_records_list(&n);
+    for (struct file_record *r = records; r < records + n; r++) {
+        if (!r->in_progress || strcmp(r->uuid, uuid) != 0)
+            continue;
+        r->in_progress = false;
+        file_record_put(r, &err);
+    }
+}
+
+/* ---- the source ---- */
+
+int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err)
+{
+    const struct disk_move check = {s->d.vm, &move->how, move->to};
+    if (disks_verify_mounts(s->d.vm, err) < 0)
+        return -(int)err->code;
+    return disk_check_source(&check, err);
+}
+
+/* A refusal has the same form as a blocker. */
+static void add_finding(struct hv_findings *f, const struct err *err)
+{
+    struct blocker b;
+    blocker_read(err->msg, "", &b);
+    finding_add(f, b.code, b.remedy, "%s", b.said);
+}
+
+void disks_examine(struct subject *s, struct hv_findings *f)
+{
+    static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
+    struct err err;
+    if (disks_verify_mounts(s->d.vm, &err) < 0)
+        add_finding(f, &err);
+    if (s->d.active && disk_check_source(&(struct disk_move){s->d.vm, &full_copy, ""}, &err) < 0)
+        add_finding(f, &err);
+}
+
+/* A path that is not a regular file needs no record, because Skein never deletes it. */
+static int record_file(const Skein__VmDetail *vm, const char *path, enum file_kind kind,
+                       const char *keep, struct err *err)
+{
+    struct file_record record;
+    struct err ignored;
+    if (path == NULL || file_record_init(path, vm->uuid, vm->name, kind, &record, &ignored) < 0)
+        return 0;
+    snprintf(record.keep, sizeof record.keep, "%s", keep);
+    return file_record_put(&record, err);
+}
+
+static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk, struct err *err)
+{
+    const char *keep = "";
+    if (disk->snapshots > 0 || disk->bitmaps > 0)
+        keep = "it holds internal snapshots or bitmaps that were not copied";
+    for (size_t i = 0; i < disk->n_reads; i++)
+        if (!disk->reads[i]->shared && record_file(vm, disk->reads[i]->path, FILE_KIND_BACKING,
+                                                   LEFTOVERS_BACKING_REASON, err) < 0)
+            return -(int)err->code;
+    return record_file(vm, disk->path, FILE_KIND_OLD_DISK, keep, err);
+}
+
+int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
+{
+    _cleanup_(subject_done) struct subject s = {0};
+    if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
+        return 0;
+    if (subject_read(dom, &s, err) < 0 || disks_precheck(&s, move, err) < 0)
+        return -(int)err->code;
+    if (leftovers_lock(err) < 0)
+        return -(int)err->code;
+    int rc = 0;
+    close_earlier_records(move->uuid);
+    for (size_t i = 0; i < s.d.vm->n_disks && rc == 0; i++)
+        if (disk_is_copied(s.d.vm->disks[i], &move->how))
+            rc = record_disk(s.d.vm, s.d.vm->disks[i], err);
+    leftovers_unlock();
+    return rc;
+}
+
+void disks_stayed(virDomainPtr dom, const struct hv_move *move)
+{
+    size_t n;
+    int state, reason;
+    if (virDomainGetState(dom, &state, &reason, 0) < 0 || state != VIR_DOMAIN_RUNNING)
+        return;
+    _cleanup_(freep) struct file_record *records = file_records_list(&n);
+    for (const struct file_record *r = records; r < records + n; r++)
+        if (r->in_progress && strcmp(r->uuid, move->uuid) == 0)
+            file_record_forget(r->path);
+}
+
+/* Marks the files of this kind from the VM's latest migration as obsolete. leftovers_observe()
+ * deletes them if this attempt does not. */
+static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, struct err *err)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    struct err kept;
+    size_t n;
+    if (host_pools_read(conn, &pools, err) < 0 || leftovers_lock(err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) struct file_record *records = file_records_list(&n);
+    for (struct file_record *r = records; r < records + n; r++) {
+        if (r->kind != kind || strcmp(r->uuid, uuid) != 0 || !r->in_progress)
+            continue;
+        r->obsolete = true;
+        r->obsolete_since = clock_wall();
+        r->in_progress = false;
+        if (leftovers_remove(conn, &pools, r, &kept) < 0)
+            log_info("VM %s: a file is kept: %s", r->vm, kept.msg);
+    }
+    leftovers_unlock();
+    return 0;
+}
+
+/* If existing files were overwritten on request, nothing proves that the destination's file is not
+ * this very file, on shared storage of a type that Skein does not recognize. */
+void disks_left(virConnectPtr conn, const struct hv_move *move)
+{
+    struct err err;
+    if (move->how.storage != MIGRATE_STORAGE_NONE &&
+        !inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) &&
+        retire(conn, move->uuid, FILE_KIND_OLD_DISK, &err) < 0)
+        log_warn("VM %s: its old disk files are kept: %s", move->vm, err.msg);
+}
+
+int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
+{
+    return retire(conn, uuid, FILE_KIND_DISK_COPY, err);
+}
+
+/* ---- the destination ---- */
+
+struct copy {
+    const Skein__DiskImage *disk;
+    const struct host_pool *pool; /* NULL: none */
+    enum disk_preparation preparation;
+    uint64_t freed_mib; /* occupied by the file that is at the path now */
+    bool created;       /* that file was created by Skein for this VM */
+};
+
+static void file_drop(Skein__DiskFile **file)
+{
+    if (*file != NULL)
+        skein__disk_file__free_unpacked(*file, NULL);
+}
+
+static int check_device(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
+{
+    struct device here;
+    if (!device_find("/sys", disk->path, &here) || here.shared)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "DEVICE_ABSENT",
+                             "DEVICE_ABSENT: cannot copy disk %s of VM %s: %s is not a local block "
+                             "device on %s; create the device first",
+                             disk->target, move->vm->name, disk->path, move->to);
+    return 0;
+}
+
+static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
+                     const struct disk_move *move, struct copy *copy, struct err *err)
+{
+    const Skein__DiskImage *disk = copy->disk;
+    struct file_record record;
+    _cleanup_(freep) char *user = NULL;
+    if (disk->path[0] != '/' || probe_is_shared(pools->mounts, disk->path))
+        return err_set_cause(err, ERR_INCOMPATIBLE, "DISK_EXISTS",
+                             "DISK_EXISTS: cannot copy disk %s of VM %s: %s is not on local "
+                             "storage on %s; use the same mounts on both hosts",
+                             disk->target, move->vm->name, disk->path, move->to);
+    if (leftovers_find_user(conn, pools, disk->path, move->vm->uuid, &user, err) < 0)
+        return -(int)err->code;
+    _cleanup_(file_drop) Skein__DiskFile *file = files_describe(disk->path);
+    bool own = file != NULL && file->owner != NULL && strcmp(file->owner, move->vm->uuid) == 0 &&
+               file_record_get(disk->path, &record);
+    copy->created = own && record.kind == FILE_KIND_DISK_COPY;
+    copy->pool = leftovers_pool_of(pools, disk->path);
+    copy->freed_mib = file != NULL ? file->allocated_mib : 0;
+    /* Deriving a LUKS key takes seconds, so an earlier attempt may have timed out after it created
+     * the image. Creating it again would time out again. */
+    if (copy->created && file->encrypted && record.version[0] == '\0' && !record.obsolete &&
+        disk_copy_backing(disk, move->how) == NULL)
+        file->blank = true;
+    const struct disk_target target = {file, user, copy->pool != NULL};
+    if (disk_check_target(move, disk, &target, &copy->preparation, err) < 0)
+        return -(int)err->code;
+    return disk->device ? check_device(move, disk, err) : 0;
+}
+
+static bool file_system_of(const struct copy *copy, struct statvfs *ret)
+{
+    return !copy->disk->device &&
+           statvfs(copy->pool != NULL ? copy->pool->xml.path : copy->disk->path, ret) == 0;
+}
+
+/* Several pools can be on one file system. */
+static int check_space(const struct disk_move *move, const struct copy *copies, size_t n,
+                       struct err *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct statvfs fs, other;
+        if (!file_system_of(&copies[i], &fs))
+            continue;
+        uint64_t needed = 0, available = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+        for (size_t k = 0; k < n; k++)
+            if (file_system_of(&copies[k], &other) && other.f_fsid == fs.f_fsid) {
+                needed += disk_copy_mib(copies[k].disk, move->how);
+                available += copies[k].freed_mib;
+            }
+        if (needed > available)
+            return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
+                                 "the disks of VM %s need %" PRIu64 " MiB on the file system of "
+                                 "%s, but %s has %" PRIu64 " MiB free there",
+                                 move->vm->name, needed, copies[i].disk->path, move->to, available);
+    }
+    return 0;
+}
+
+static void add_escaped(struct buf *b, const char *before, const char *text, const char *after)
+{
+    _cleanup_(freep) char *escaped = disk_xml_escape(text != NULL ? text : "");
+    buf_addf(b, "%s%s%s", before, escaped, after);
+}
+
+/* qcow2 version 3 is needed to store zeros without allocating them, and to store bitmaps. */
+static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *backing)
+{
+    struct buf b = {0};
+    add_escaped(&b, "<volume><name>", strrchr(disk->path, '/') + 1, "</name>");
+    buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>0</allocation>",
+             disk->capacity_bytes);
+    add_escaped(&b, "<target><format type='", disk->format, "'/>");
+    if (disk->cluster_bytes != 0)
+        buf_addf(&b, "<compat>1.1</compat><clusterSize>%u</clusterSize><features>%s%s</features>",
+                 disk->cluster_bytes, disk->lazy_refcounts ? "<lazy_refcounts/>" : "",
+                 disk->extended_l2 ? "<extended_l2/>" : "");
+    if (disk->encrypted) {
+        bool by_uuid = disk->secret_uuid != NULL;
+        buf_adds(&b, "<encryption format='luks'><secret type='passphrase' ");
+        add_escaped(&b, by_uuid ? "uuid='" : "usage='",
+                    by_uuid ? disk->secret_uuid : disk->secret_usage, "'/></encryption>");
+    }
+    buf_adds(&b, "</target>");
+    if (backing != NULL) {
+        add_escaped(&b, "<backingStore><path>", backing->path, "</path>");
+        add_escaped(&b, "<format type='", backing->format, "'/></backingStore>");
+    }
+    buf_adds(&b, "</volume>");
+    return buf_take(&b);
+}
+
+/* libvirt refuses to create a volume over an existing file. */
+static int create_volume(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
+                         struct err *err)
+{
+    const Skein__DiskImage *disk = copy->disk;
+    _cleanup_(freep) char *xml = volume_xml(disk, disk_copy_backing(disk, move->how));
+    virStoragePoolPtr pool = virStoragePoolLookupByName(conn, copy->pool->xml.name);
+    if (pool == NULL)
+        return libvirt_error(err, "cannot find pool %s", copy->pool->xml.name);
+    virStoragePoolRefresh(pool, 0); /* libvirt may still list a file that was deleted by hand */
+    virStorageVolPtr volume;
+    unsigned attempts = 0;
+    do
+        volume = virStorageVolCreateXML(pool, xml, 0);
+    while (volume == NULL && disks_retry_creation(&attempts));
+    int rc = 0;
+    if (volume == NULL)
+        rc = libvirt_error(err, "cannot create %s on %s", disk->path, move->to);
+    else
+        virStorageVolFree(volume);
+    virStoragePoolFree(pool);
+    return rc;
+}
+
+static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
+                        struct err *err)
+{
+    const char *path = copy->disk->path;
+    bool reused = copy->preparation == DISK_REUSE;
+    struct file_record record;
+    if (copy->disk->device)
+        return 0;
+    if (copy->preparation == DISK_REPLACE &&
+        leftovers_delete_volume(conn, copy->pool, path, err) < 0)
+        return -(int)err->code;
+    if (!reused && create_volume(conn, move, copy, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *real = realpath(path, NULL);
+    enum file_kind kind = reused && !copy->created ? FILE_KIND_REUSED : FILE_KIND_DISK_COPY;
+    if (file_record_init(path, move->vm->uuid, move->vm->name, kind, &record, err) < 0)
+        return reused && real != NULL && strcmp(real, path) != 0 ? 0 : -(int)err->code;
+    return file_record_put(&record, err);
+}
+
+/* Changes nothing until every disk has passed its checks. */
+static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
+                       const struct disk_move *move, struct err *err)
+{
+    _cleanup_(freep) struct copy *copies = xcalloc(move->vm->n_disks, sizeof *copies);
+    size_t n = 0;
+    for (size_t i = 0; i < move->vm->n_disks; i++) {
+        if (!disk_is_copied(move->vm->disks[i], move->how))
+            continue;
+        copies[n].disk = move->vm->disks[i];
+        if (plan_copy(conn, pools, move, &copies[n++], err) < 0)
+            return -(int)err->code;
+    }
+    int rc = check_space(move, copies, n, err);
+    if (rc == 0)
+        close_earlier_records(move->vm->uuid);
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = prepare_copy(conn, move, &copies[i], err);
+    return rc;
+}
+
+int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
+                  const Skein__HostCapability *cap, const Skein__VmDetail *vm,
+                  const struct hv_move *move, struct err *err)
+{
+    const struct disk_move check = {vm, &move->how, move->to};
+    if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks == 0)
+        return 0;
+    if (vm->name == NULL)
+        return err_set(err, ERR_INVALID, "the description of VM %s has no name", move->uuid);
+    if (disk_check_source(&check, err) < 0 || disk_check_backing(&check, cap, err) < 0 ||
+        leftovers_lock(err) < 0)
+        return -(int)err->code;
+    int rc = prepare_all(conn, pools, &check, err);
+    leftovers_unlock();
+    return rc;
+}

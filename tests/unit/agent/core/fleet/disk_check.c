@@ -1,0 +1,226 @@
+/* Which disks may be copied, and onto which files. */
+#include "tests/lib/test.h"
+
+#include "agent/core/fleet/disk_check.h"
+#include "proto/base/util.h"
+
+#define UUID "00000000-0000-4000-8000-000000000001"
+#define PATH "/images/web.qcow2"
+#define MIB (UINT64_C(1) << 20)
+
+/* A VM with one local disk of 100 MiB that holds 5 MiB, and a destination without files. */
+struct fixture {
+    Skein__DiskImage disk, *disks[1];
+    Skein__DiskLayer base, *reads[1];
+    Skein__DiskFile file, *files[1];
+    Skein__VmDetail vm;
+    Skein__HostCapability to;
+    struct migration_choice how;
+    char *directory, *offer;
+};
+
+static void init(struct fixture *f)
+{
+    *f = (struct fixture){.disk = SKEIN__DISK_IMAGE__INIT,
+                          .base = SKEIN__DISK_LAYER__INIT,
+                          .file = SKEIN__DISK_FILE__INIT,
+                          .vm = SKEIN__VM_DETAIL__INIT,
+                          .to = SKEIN__HOST_CAPABILITY__INIT,
+                          .how = {.storage = MIGRATE_STORAGE_ALL},
+                          .disks = {&f->disk},
+                          .reads = {&f->base},
+                          .files = {&f->file},
+                          .directory = (char *)"/images"};
+    f->disk.target = (char *)"vda";
+    f->disk.path = f->file.path = (char *)PATH;
+    f->disk.format = f->file.format = f->base.format = (char *)"qcow2";
+    f->disk.capacity_bytes = f->file.capacity_bytes = 100 * MIB;
+    f->disk.has_allocated_mib = 1;
+    f->disk.allocated_mib = 5;
+    f->disk.reads = f->reads;
+    f->base.path = (char *)"/images/base";
+    f->base.digest = (char *)"aa";
+    f->vm.uuid = (char *)UUID;
+    f->vm.name = (char *)"web";
+    f->vm.disks = f->disks;
+    f->vm.n_disks = 1;
+    f->to.checks_disks = 1;
+    f->to.pool_directories = &f->directory;
+    f->to.n_pool_directories = 1;
+    f->to.disk_files = f->files;
+    f->to.offers = &f->offer;
+}
+
+/* Returns the reason code, or "". */
+static const char *check_with(const struct fixture *f, Skein__VmDetail *other)
+{
+    static struct err err;
+    err = (struct err){0};
+    int rc = disk_check_move(&(struct disk_move){&f->vm, &f->how, "hv2"}, &f->to, &other,
+                             other != NULL, &err);
+    assert_int_equal(rc < 0, err.cause[0] != '\0');
+    return err.cause;
+}
+
+static const char *check(const struct fixture *f)
+{
+    return check_with(f, NULL);
+}
+
+static enum disk_preparation preparation(const struct fixture *f, bool in_pool)
+{
+    struct err err;
+    enum disk_preparation result;
+    const struct disk_target target = {f->to.n_disk_files > 0 ? &f->file : NULL, NULL, in_pool};
+    assert_int_equal(disk_check_target(&(struct disk_move){&f->vm, &f->how, "hv2"}, &f->disk,
+                                       &target, &result, &err),
+                     0);
+    return result;
+}
+
+static void only_blank_own_or_named_files_are_overwritten(void **state)
+{
+    struct fixture f;
+    (void)state;
+    init(&f);
+    assert_int_equal(preparation(&f, true), DISK_CREATE);
+    f.to.n_disk_files = 1;
+    assert_string_equal(check(&f), "DISK_EXISTS"); /* the same path, format and size */
+    f.file.owner = (char *)"00000000-0000-4000-8000-000000000002";
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    f.file.owner = (char *)UUID;
+    assert_int_equal(preparation(&f, true), DISK_REPLACE);
+    assert_int_equal(preparation(&f, false), DISK_REUSE);
+    f.file.owner = NULL;
+    f.file.blank = 1;
+    assert_int_equal(preparation(&f, true), DISK_REUSE);
+    f.file.capacity_bytes = 50 * MIB;
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    f.how.accepted = inventory_bit(ITEM_DESTINATION_FILES);
+    assert_int_equal(preparation(&f, true), DISK_REPLACE);
+}
+
+static void the_disk_of_another_vm_is_never_overwritten(void **state)
+{
+    struct fixture f, other;
+    (void)state;
+    init(&f);
+    init(&other);
+    f.how.accepted = inventory_bit(ITEM_DESTINATION_FILES);
+    assert_string_equal(check_with(&f, &other.vm), ""); /* an old definition of the same VM */
+    other.vm.uuid = (char *)"00000000-0000-4000-8000-000000000002";
+    assert_string_equal(check_with(&f, &other.vm), "DISK_IN_USE");
+    other.disk.path = (char *)"/images/overlay";
+    other.base.path = (char *)PATH;
+    other.disk.n_reads = 1;
+    assert_string_equal(check_with(&f, &other.vm), "DISK_IN_USE");
+}
+
+static void unknown_destinations_are_refused(void **state)
+{
+    struct fixture f;
+    (void)state;
+    init(&f);
+    f.directory = (char *)"/image";
+    assert_string_equal(check(&f), "DISK_NO_POOL");
+    init(&f);
+    f.disk.device = 1;
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    init(&f);
+    f.to.checks_disks = 0;
+    assert_string_equal(check(&f), "DISK_EXISTS");
+}
+
+static void each_loss_must_be_accepted_by_name(void **state)
+{
+    struct fixture f;
+    (void)state;
+    init(&f);
+    f.disk.snapshots = f.disk.bitmaps = 1;
+    f.how.accepted = inventory_bit(ITEM_INTERNAL_SNAPSHOTS);
+    assert_string_equal(check(&f), "DISK_LOSS");
+    f.how.accepted |= inventory_bit(ITEM_BITMAPS);
+    assert_string_equal(check(&f), "");
+    f.disk.encrypted = 1;
+    assert_string_equal(check(&f), "");
+    f.disk.format = (char *)"raw";
+    assert_string_equal(check(&f), "DISK_LOSS");
+    f.how.accepted |= inventory_bit(ITEM_THIN_PROVISIONING);
+    assert_string_equal(check(&f), "");
+    f.disk.unsupported = (char *)"the element <slices> in <source>";
+    f.how.accepted = UINT32_MAX;
+    assert_string_equal(check(&f), "DISK_UNSUPPORTED");
+    f.disk.shared = 1; /* so it is not copied */
+    assert_string_equal(check(&f), "");
+}
+
+static void an_incremental_copy_needs_the_same_backing_file(void **state)
+{
+    static const char *const cases[][2] = {{"digest:/images/base aa", ""},
+                                           {"digest:/images/base bb", "FILE_DIFFERS"},
+                                           {"absent:/images/base", "FILE_DIFFERS"},
+                                           {"digest:/images/base ?", "CHECKSUM_PENDING"}};
+    struct fixture f;
+    (void)state;
+    init(&f);
+    f.disk.n_reads = f.to.n_offers = 1;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        f.offer = (char *)cases[i][0];
+        f.how.storage = MIGRATE_STORAGE_INCREMENTAL;
+        assert_string_equal(check(&f), cases[i][1]);
+        f.how.storage = MIGRATE_STORAGE_ALL;
+        assert_string_equal(check(&f), "");
+    }
+}
+
+static void space_is_what_the_copy_occupies(void **state)
+{
+    struct fixture f;
+    (void)state;
+    init(&f);
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 5);
+    f.disk.n_reads = 1;
+    f.disk.compressed_mib = 10;
+    f.disk.backing_mib = 30;
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 45);
+    f.disk.backing_mib = 300;
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 100);
+    f.how.storage = MIGRATE_STORAGE_INCREMENTAL;
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 15);
+}
+
+static void pool_moves(void **state)
+{
+    struct fixture f;
+    Skein__Pool pool = SKEIN__POOL__INIT, *pools = &pool;
+    (void)state;
+    init(&f);
+    f.how = (struct migration_choice){.mode = MIGRATE_STORAGE, .disks = "vda", .pool = "fast"};
+    pool.name = (char *)"fast";
+    pool.has_free_mib = 1;
+    pool.free_mib = 4;
+    f.to.storage = &pools;
+    f.to.n_storage = 1;
+    assert_string_equal(check(&f), "STORAGE_SPACE");
+    pool.free_mib = 5;
+    assert_string_equal(check(&f), "");
+    f.offer = (char *)"hung:fast";
+    f.to.n_offers = 1;
+    assert_string_equal(check(&f), "STORAGE_HUNG");
+    f.disk.checkpoints = 1;
+    assert_string_equal(check(&f), "DISK_LOSS");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_blank_own_or_named_files_are_overwritten),
+        cmocka_unit_test(the_disk_of_another_vm_is_never_overwritten),
+        cmocka_unit_test(unknown_destinations_are_refused),
+        cmocka_unit_test(each_loss_must_be_accepted_by_name),
+        cmocka_unit_test(an_incremental_copy_needs_the_same_backing_file),
+        cmocka_unit_test(space_is_what_the_copy_occupies),
+        cmocka_unit_test(pool_moves),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
