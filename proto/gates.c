@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "proto/base/pattern.h"
+#include "proto/base/tidy.h"
 
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define APPROVALS_DEFAULT 1
 #define OVERRUN_MINUTES_MAX 1440
 #define SECONDS_MAX (7 * 86400)
@@ -177,9 +179,7 @@ static bool hook_ok(const char *hook)
 {
     if (strncmp(hook, "https://", 8) == 0 || strncmp(hook, "http://", 7) == 0)
         return true;
-    return hook[0] != '.' &&
-           hook[strspn(hook, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                             "0123456789._-")] == '\0';
+    return hook[0] != '.' && hook[strspn(hook, NAME_CHARACTERS)] == '\0';
 }
 
 static int read_hook(const json_t *o, struct gate_rule *r, struct err *err)
@@ -310,16 +310,56 @@ bool gate_rule_names_person(const struct gate_rule *rule, const char *person)
     return is_in(rule->people, person);
 }
 
+bool gate_pattern_matches(const char *pattern, const char *host)
+{
+    size_t len = strlen(pattern);
+    bool prefix = pattern[len - 1] == '*';
+    return prefix ? strncmp(pattern, host, len - 1) == 0 : strcmp(pattern, host) == 0;
+}
+
 bool gate_rule_names_host(const struct gate_rule *rule, const char *host)
 {
-    for (size_t i = 0; rule->hosts != NULL && rule->hosts[i] != NULL; i++) {
-        const char *pattern = rule->hosts[i];
-        size_t len = strlen(pattern);
-        bool prefix = pattern[len - 1] == '*';
-        if (prefix ? strncmp(pattern, host, len - 1) == 0 : strcmp(pattern, host) == 0)
+    for (size_t i = 0; rule->hosts != NULL && rule->hosts[i] != NULL; i++)
+        if (gate_pattern_matches(rule->hosts[i], host))
             return true;
-    }
     return rule->hosts == NULL;
+}
+
+static bool has_outer_space(const char *text)
+{
+    _cleanup_(freep) char *copy = text_trim(xstrdup(text));
+    return strcmp(copy, text) != 0;
+}
+
+static int lint_tags(const struct gate_rule *r, const struct gate_tag *tags, size_t n,
+                     struct err *err)
+{
+    for (size_t i = 0; i < n; i++)
+        if (has_outer_space(tags[i].key) || has_outer_space(tags[i].value))
+            return err_set(
+                err, ERR_INVALID,
+                "approval rule %s: the tag \"%s\": \"%s\" begins or ends with a space, so "
+                "it would match nothing; remove the space",
+                r->name, tags[i].key, tags[i].value);
+    return 0;
+}
+
+int gate_rules_lint(const struct gate_rules *rules, struct err *err)
+{
+    for (const struct gate_rule *r = rules->rules; r < rules->rules + rules->n; r++) {
+        for (size_t i = 0; r->hosts != NULL && r->hosts[i] != NULL; i++) {
+            const char *rest = r->hosts[i] + strspn(r->hosts[i], NAME_CHARACTERS);
+            if (rest[0] != '\0' && strcmp(rest, "*") != 0)
+                return err_set(err, ERR_INVALID,
+                               "approval rule %s: \"%s\" cannot match a host name; list each host "
+                               "as a string of its own, and use * only at the end",
+                               r->name, r->hosts[i]);
+        }
+        if (lint_tags(r, r->tags, r->n_tags, err) < 0 ||
+            lint_tags(r, r->host_tags, r->n_host_tags, err) < 0)
+            return -ERR_INVALID;
+    }
+    return 0;
 }
 
 bool gate_rule_takes_ticket(const struct gate_rule *rule, const char *ticket)

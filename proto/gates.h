@@ -84,10 +84,14 @@ struct gate_rules {
 
 /* A list of rules; NULL reads as none. ERR_INVALID names the rule and the member. */
 int gate_rules_read(const json_t *list, struct gate_rules **ret, struct err *err);
+/* ERR_INVALID if a host pattern or tag can never match. For new rules only: a roster that was
+ * signed earlier must stay readable. */
+int gate_rules_lint(const struct gate_rules *rules, struct err *err);
 void gate_rules_free(struct gate_rules *rules);
 DEFINE_CLEANUP(struct gate_rules, gate_rules_free)
 
 bool gate_rule_names_class(const struct gate_rule *rule, const char *class);
+bool gate_pattern_matches(const char *pattern, const char *host); /* NAME or PREFIX* */
 bool gate_rule_names_host(const struct gate_rule *rule, const char *host);
 bool gate_rule_names_person(const struct gate_rule *rule, const char *person);
 /* "": no ticket. Any ticket does where the rule asks for none. */

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/tidy.h"
+#include "proto/codec.h"
 
 #define ROOM_CELSIUS 22.0
 #define HEAT_SECONDS 60.0
@@ -379,8 +381,9 @@ static int copy_guest(struct world *w, const struct model *m, const struct model
                        vm_label(from));
     if (world_find_host(w, m->hosts[from->host].name, &host, err) < 0)
         return -(int)err->code;
+    _cleanup_(freep) char *name = text_label(vm_label(from), CODEC_NAME_MAX);
     struct api_client *g =
-        make_guest(w, w->hosts[host], from->uuid, vm_label(from), vm_state(from, w->hosts[host]));
+        make_guest(w, w->hosts[host], from->uuid, name, vm_state(from, w->hosts[host]));
     copy_definition(from, g->detail);
     copy_use(from, w->conf.daily, g);
     domain_find(w->hosts[host], g->uuid)->persistent = g->detail->persistent;

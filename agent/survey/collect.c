@@ -10,6 +10,7 @@
 #include "agent/core/state/state.h"
 #include "agent/io/base/clock.h"
 #include "agent/survey/look.h"
+#include "proto/base/log.h"
 
 #define AT_ONCE 48  /* each takes some MiB and, for a moment, a processor */
 #define AT_LEAST 12 /* at once, however busy this machine is */
@@ -72,6 +73,10 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
     s->state = SKEIN__HOST_STATE__HOST_UP;
     s->incarnation = s->sequence = 1;
     s->cpu_overcommit_milli = OVERCOMMIT;
+    for (size_t k = 0; k < detail->n_vms; k++)
+        if (detail->vms[k]->metadata_warning != NULL && detail->vms[k]->name != NULL)
+            log_warn("VM %s on %s: %s", detail->vms[k]->name, s->host,
+                     detail->vms[k]->metadata_warning);
     view_detail(f->view, detail, (struct moment){.mono = clock_mono(), .wall = clock_wall()},
                 false);
     return 0;

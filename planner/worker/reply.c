@@ -51,9 +51,14 @@ static bool value_is_plain(const json_t *v, int depth)
         return text_is_plain(json_string_value(v)) &&
                strlen(json_string_value(v)) == json_string_length(v);
     case JSON_OBJECT:
-        json_object_foreach((json_t *)v, key,
-                            item) if (!text_is_plain(key) ||
-                                      !value_is_plain(item, depth + 1)) return false;
+        json_object_foreach((json_t *)v, key, item)
+        {
+            /* A VM's name comes from the snapshot, may hold anything, and is escaped on output. */
+            bool name = strcmp(key, "vm") == 0 && json_is_string(item) &&
+                        json_string_length(item) <= TEXT_MAX;
+            if (!name && (!text_is_plain(key) || !value_is_plain(item, depth + 1)))
+                return false;
+        }
         return true;
     case JSON_ARRAY:
         json_array_foreach(v, i, item) if (!value_is_plain(item, depth + 1)) return false;

@@ -5,6 +5,9 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "proto/base/tidy.h"
+#include "proto/base/util.h"
+
 static const char *log_name = "skein";
 static enum log_level log_limit = LOG_LEVEL_INFO;
 static int log_journal;
@@ -22,11 +25,12 @@ static void log_line(enum log_level level, const char *suffix, const char *fmt, 
     static const int priorities[] = {3, 4, 6, 7}; /* syslog(3) */
     if (level > log_limit)
         return;
-    char text[2048], when[40] = "";
-    vsnprintf(text, sizeof text, fmt, ap);
-    for (char *p = text; *p != '\0'; p++) /* one event, one line */
+    char raw[2048], when[40] = "";
+    vsnprintf(raw, sizeof raw, fmt, ap);
+    for (char *p = raw; *p != '\0'; p++) /* one event, one line */
         if ((unsigned char)*p < 0x20)
             *p = ' ';
+    _cleanup_(freep) char *text = text_escape(raw);
     if (log_journal) {
         fprintf(stderr, "<%d>%s%s\n", priorities[level], text, suffix);
         return;

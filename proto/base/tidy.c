@@ -20,6 +20,8 @@ static uint32_t character_at(const unsigned char *s, size_t *ret_len)
     size_t len = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : s[0] >= 0xc0 ? 2 : 1;
     uint32_t c = len == 1 ? s[0] : s[0] & (0x7fu >> len);
     *ret_len = 1;
+    if (s[0] >= 0xf8)
+        return s[0];
     for (size_t i = 1; i < len; i++) {
         if ((s[i] & 0xc0) != 0x80)
             return s[0];
@@ -53,6 +55,75 @@ bool text_tidy(char *text)
     }
     *to = '\0';
     return found;
+}
+
+static char *escape(const char *text, bool (*must_escape)(uint32_t c, size_t len))
+{
+    struct buf out = {0};
+    for (size_t len; *text != '\0'; text += len) {
+        uint32_t c = character_at((const unsigned char *)text, &len);
+        if (!must_escape(c, len))
+            buf_add(&out, text, len);
+        else if (c < 0x10000)
+            buf_addf(&out, "\\u%04x", c);
+        else /* a UTF-16 surrogate pair, as JSON requires */
+            buf_addf(&out, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10), 0xdc00 + (c & 0x3ff));
+    }
+    return buf_take(&out);
+}
+
+static bool breaks_messages(uint32_t c, size_t len)
+{
+    static const uint32_t least[] = {0, 0x20, 0x80, 0x800, 0x10000}; /* by length; RFC 3629 */
+    return c < least[len] || (len == 1 && c >= 0x7f) || (c >= 0xd800 && c < 0xe000) || c > 0x10ffff;
+}
+
+static bool is_unfit_to_show(uint32_t c, size_t len)
+{
+    return is_hidden(c) || breaks_messages(c, len);
+}
+
+static bool is_unfit_in_lines(uint32_t c, size_t len)
+{
+    return c != '\n' && is_unfit_to_show(c, len);
+}
+
+char *text_escape(const char *text)
+{
+    return escape(text, is_unfit_to_show);
+}
+
+char *text_escape_lines(const char *text)
+{
+    return escape(text, is_unfit_in_lines);
+}
+
+char *text_label(const char *text, size_t max)
+{
+    char *label = escape(text, breaks_messages);
+    text_cut(label, max);
+    return label;
+}
+
+static bool is_space(uint32_t c)
+{
+    return c == ' ' || (c >= '\t' && c <= '\r') || c == 0xa0 || c == 0x202f || c == 0xfeff;
+}
+
+char *text_trim(char *text)
+{
+    const char *first = NULL, *end = text;
+    size_t len;
+    for (const char *at = text; *at != '\0'; at += len) {
+        if (is_space(character_at((const unsigned char *)at, &len)))
+            continue;
+        first = first != NULL ? first : at;
+        end = at + len;
+    }
+    len = first != NULL ? (size_t)(end - first) : 0;
+    memmove(text, first != NULL ? first : text, len);
+    text[len] = '\0';
+    return text;
 }
 
 bool text_cut(char *text, size_t max)

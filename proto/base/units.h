@@ -38,6 +38,7 @@ static inline int64_t sat_mul(int64_t a, int64_t b)
 }
 
 /* RFC 3339 in UTC, "2026-11-22T01:30:00Z"; milliseconds since 1970 (a fraction is kept to ms). */
+#define TIME_MAX ((msec)253402300799999) /* the end of the year 9999: RFC 3339 has four digits */
 #define TIME_TEXT_SIZE 32
 int time_parse(const char *text, msec *ret_wall, struct err *err);
 void time_format(msec wall, char ret[TIME_TEXT_SIZE]); /* seconds; ms shown only when not 0 */

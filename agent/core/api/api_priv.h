@@ -186,4 +186,7 @@ size_t api_host_vms(const struct api_context *c, const char *host);
  * why). Takes own. */
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why);
 
+/* api/status_guards.c: adds findings about rules and VM metadata that do not work as written. */
+void api_check_guards(const struct api_context *c, json_t *health);
+
 #endif

@@ -490,6 +490,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_plans(c, o, health);
     put_orders(c, o, health);
     put_roll(c, o, health);
+    api_check_guards(c, health);
     if (api_leads(c)) {
         check_copies(c, health);
         put_managed(c, o);

@@ -41,6 +41,15 @@
       "for details, run: skein report @")                                                          \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
       "fix the policy, or run: skein policy revert @")                                             \
+    X(APPROVAL_RULE_UNMATCHED, "warning",                                                          \
+      "an approval rule names hosts or tags that do not exist",                                    \
+      "correct the rule with skein roster set --gates, then run: skein cert publish")              \
+    X(PLACEMENT_RULE_UNMATCHED, "warning",                                                         \
+      "a placement rule names hosts, VMs or tags that do not exist",                               \
+      "correct the tags, or replace the rule: skein rule remove @")                                \
+    X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \
+      "on the VM's host, correct the metadata: virsh metadata @ https://skein.dev/domain/1 "       \
+      "--edit --key skein --live --config")                                                        \
     X(BREAKER_OPEN, "error", "too many migrations have failed",                                    \
       "for the causes, run: skein report")                                                         \
     X(BACKING_OFF, "warning", "a VM's migration has failed", "for the cause, run: skein report")   \

@@ -25,6 +25,8 @@ static void look_at_vm(json_t *list, const struct plan_move *m, const struct vie
         err_set(&text, ERR_NOT_FOUND, "VM %s is on no host that is known", m->vm);
     else if (strcmp(host->name, m->from) != 0)
         err_set(&text, ERR_CONFLICT, "VM %s is on %s, not on %s", m->vm, host->name, m->from);
+    else if (vm->name != NULL && strcmp(vm->name, m->vm) != 0)
+        err_set(&text, ERR_CONFLICT, "VM %s (%s) has been renamed to %s", m->vm, m->uuid, vm->name);
     if (text.code != ERR_OK)
         add(list, text.msg);
 }

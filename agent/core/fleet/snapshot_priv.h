@@ -35,7 +35,7 @@ static inline void put_text(json_t *o, const char *key, const char *value)
 static inline void put_time(json_t *o, const char *key, bool has, uint64_t wall)
 {
     char text[TIME_TEXT_SIZE];
-    if (!has || wall == 0 || wall > QUANTITY_MAX / 10)
+    if (!has || wall == 0 || wall > (uint64_t)TIME_MAX)
         return;
     time_format((msec)wall, text);
     json_object_set_new(o, key, json_string(text));

@@ -176,7 +176,7 @@ static void put_hold(json_t *o, const Skein__VmDetail *vm, const struct moved *m
         until = MAX(until, in_world(now, hold->until_ms));
     if (moved != NULL && moved->human_ms != 0)
         until = MAX(until, moved->human_ms + SNAPSHOT_HUMAN_MS);
-    put_time(o, "hold_until", true, until);
+    put_time(o, "hold_until", true, MIN(until, (uint64_t)TIME_MAX));
 }
 
 /* What the drain of its host orders of this VM alone. */

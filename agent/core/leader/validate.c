@@ -6,6 +6,7 @@
  * starts. */
 #include <stdio.h>
 
+#include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/check/recheck.h"
@@ -367,8 +368,15 @@ static bool waits_for_job(const struct drive *v)
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY)
+    struct err misspelt;
+    if (misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &misspelt) < 0) {
+        hold_back(v, RECHECK_WAIT, misspelt.msg);
+        return false;
+    }
+    if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
+        v->run->invalid.code = ERR_OK;
         return true;
+    }
     if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) || !knows_the_fleet(v))
         return false;
     if (m->type == PLAN_MIGRATE && waits_for_job(v))

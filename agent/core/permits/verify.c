@@ -76,7 +76,7 @@ static int check_hold(const struct step *s, const struct plan_body *body, const 
     if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class) ||
         (msec)MIN(vm->hold_until_ms, (uint64_t)INT64_MAX) <= moment_world(&s->now))
         return 0;
-    time_format((msec)vm->hold_until_ms, until);
+    time_format((msec)MIN(vm->hold_until_ms, (uint64_t)TIME_MAX), until);
     return err_set(err, ERR_DENIED, "plan %s: VM %s is held until %s", body->id,
                    vm->name != NULL ? vm->name : vm->uuid, until);
 }

@@ -6,6 +6,7 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
@@ -349,7 +350,9 @@ static int publish_and_follow(const struct cli *cli, const struct args *args, st
 {
     int64_t number;
     int rc = publish(cli, a, &number, err);
-    return rc < 0 ? rc : follow(cli, args, number, false, err);
+    if (rc == 0 && (rc = follow(cli, args, number, false, err)) == 0)
+        finding_warn(cli, "SKEIN_APPROVAL_RULE_UNMATCHED", NULL);
+    return rc;
 }
 
 static int retire(const struct cli *cli, const struct args *args, struct authority *a,

@@ -137,6 +137,9 @@ static int read_gates(const char *path, json_t **ret, struct err *err)
     int rc = read_json(path, ret, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(*ret); i++)
         rc = args_classes(json_object_get(json_array_get(*ret, i), "classes"), path, err);
+    _cleanup_(gate_rules_freep) struct gate_rules *rules = NULL;
+    if (rc == 0 && (rc = gate_rules_read(*ret, &rules, err)) == 0)
+        rc = gate_rules_lint(rules, err);
     return rc;
 }
 

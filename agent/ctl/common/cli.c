@@ -236,8 +236,7 @@ int cli_plan_id(const struct cli *cli, const char *id)
 
 int cli_failed(const struct err *err)
 {
-    _cleanup_(freep) char *message = xstrdup(err->msg); /* an agent's words */
-    text_tidy(message);
+    _cleanup_(freep) char *message = text_escape(err->msg); /* an agent's words */
     fflush(stdout);
     fprintf(stderr, "error: %s: %s\n", err_name(err->code), message);
     return err->code == ERR_UNSUPPORTED ? 3 : 1;
@@ -315,6 +314,7 @@ int cli_param(const struct cli *cli, const char *text, json_t **params)
 
 void cli_print_json(const json_t *doc)
 {
-    json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
-    putchar('\n');
+    _cleanup_(freep) char *text = json_dumps(doc, JSON_INDENT(2) | JSON_SORT_KEYS);
+    _cleanup_(freep) char *escaped = text_escape_lines(text != NULL ? text : "");
+    puts(escaped);
 }

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 #include "tls/signed/envelope.h"
@@ -127,9 +128,10 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
     uint8_t nonce[ENVELOPE_NONCE_SIZE];
     if (getrandom(nonce, sizeof nonce, 0) != sizeof nonce)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
-    if (signer->reason != NULL &&
-        json_object_set_new(owned, "reason", json_string(signer->reason)) < 0)
-        return err_set(err, ERR_INVALID, "--reason is not UTF-8");
+    if (signer->reason != NULL) {
+        _cleanup_(freep) char *reason = text_label(signer->reason, SIZE_MAX / 2);
+        json_object_set_new(owned, "reason", json_string(reason));
+    }
     return envelope_sign(owned, signer->identity, &signer->cluster, args_now(), signer->lifetime,
                          nonce, ret, err);
 }

@@ -23,11 +23,13 @@ int vm_find(const json_t *list, const char *word, const json_t **ret, struct err
 {
     size_t i, n = 0;
     const json_t *vm;
+    _cleanup_(freep) char *wanted = text_escape(word); /* typed as it is, or as it is shown */
     _cleanup_(buf_done) struct buf uuids = {0};
     json_array_foreach(list, i, vm)
     {
         const char *uuid = text_or(vm, "uuid", "");
-        if (strcmp(uuid, word) != 0 && strcmp(text_or(vm, "name", ""), word) != 0)
+        _cleanup_(freep) char *name = text_escape(text_or(vm, "name", ""));
+        if (strcmp(uuid, word) != 0 && strcmp(name, wanted) != 0)
             continue;
         *ret = vm;
         n++;

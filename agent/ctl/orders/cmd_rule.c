@@ -2,6 +2,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/host_order.h"
@@ -110,10 +111,23 @@ struct rule_args {
     bool should, dry_run;
 };
 
+/* A comma-separated list, without the spaces around its items. */
+static json_t *words_of(const char *text)
+{
+    _cleanup_json_ json_t *raw = args_list(text);
+    json_t *words = json_array();
+    for (size_t i = 0; i < json_array_size(raw); i++) {
+        _cleanup_(freep) char *word = text_trim(xstrdup(json_string_value(json_array_get(raw, i))));
+        if (word[0] != '\0')
+            json_array_append_new(words, json_string(word));
+    }
+    return words;
+}
+
 /* Names as the agent knows them now, into UUIDs. */
 static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *words = args_list(text), *uuids = json_array();
+    _cleanup_json_ json_t *doc = NULL, *words = words_of(text), *uuids = json_array();
     const json_t *word, *vm;
     size_t i;
     int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
@@ -131,7 +145,7 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
 
 static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *words = args_list(text), *tags = json_object();
+    _cleanup_json_ json_t *words = words_of(text), *tags = json_object();
     const json_t *word;
     size_t i;
     json_array_foreach(words, i, word)
@@ -139,9 +153,15 @@ static int tags_of(const char *option, const char *text, json_t **ret, struct er
         const char *tag = json_string_value(word), *equals = strchr(tag, '=');
         if (equals == NULL || equals == tag)
             return err_set(err, ERR_INVALID, "%s \"%s\" is not KEY=VALUE", option, tag);
-        _cleanup_(freep) char *key = xasprintf("%.*s", (int)(equals - tag), tag);
-        json_object_set_new(tags, key, json_string(equals + 1));
+        _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)(equals - tag), tag));
+        _cleanup_(freep) char *value = text_trim(xstrdup(equals + 1));
+        if (json_object_get(tags, key) != NULL)
+            return err_set(err, ERR_INVALID, "%s names the tag \"%s\" twice; a tag has one value",
+                           option, key);
+        json_object_set_new(tags, key, json_string(value));
     }
+    if (json_object_size(tags) == 0)
+        return err_set(err, ERR_INVALID, "%s needs at least one KEY=VALUE", option);
     *ret = json_incref(tags);
     return 0;
 }
@@ -173,7 +193,7 @@ static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **re
         return rc;
     json_object_set_new(rule, a->vms != NULL ? "vms" : "select", which);
     if (a->hosts != NULL)
-        json_object_set_new(rule, "hosts", args_list(a->hosts));
+        json_object_set_new(rule, "hosts", words_of(a->hosts));
     if (a->select_hosts != NULL) {
         if ((rc = tags_of("--select-hosts", a->select_hosts, &which, err)) < 0)
             return rc;
@@ -228,6 +248,7 @@ static int cmd_rule_add(int argc, char **argv)
         return cli_failed(&err);
     if (cli.format == CLI_JSON)
         cli_print_json(answer);
+    finding_warn(&cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", cli.operands[0]);
     return 0;
 }
 

@@ -1,6 +1,6 @@
 /* skein plan approve, reject, cancel, pause, resume: a person's signature over a plan's digest.
  * What is signed is what was shown: the digest is recomputed here, from the body that is printed,
- * and a body whose text a terminal would not show as it is, is refused. */
+ * and characters that a terminal would hide or obey are printed as escapes. */
 #include <getopt.h>
 #include <unistd.h>
 
@@ -87,7 +87,7 @@ static bool is_drain(const json_t *doc)
     return strcmp(text_or(doc, "body.class", ""), "drain") == 0;
 }
 
-/* The plan asked for, unaltered, and nothing that a terminal would hide. */
+/* The plan asked for, unaltered. Afterwards *doc is safe to print. */
 static int check_plan(const char *asked, json_t **doc, char ret_digest[HASH_HEX_SIZE],
                       struct err *err)
 {
@@ -105,14 +105,6 @@ static int check_plan(const char *asked, json_t **doc, char ret_digest[HASH_HEX_
                        asked, ret_digest, stated);
     if (strncmp(ret_digest, asked, strlen(asked)) != 0)
         return err_set(err, ERR_CONFLICT, "plan %.64s was asked for, %.12s was given", asked,
-                       ret_digest);
-    json_incref(body);
-    bool hidden = text_tidy_json(&body);
-    json_decref(body);
-    if (hidden)
-        return err_set(err, ERR_INVALID,
-                       "plan %.12s: its text has control characters, which a terminal does not "
-                       "show; nothing was signed; try: skein plan show -o json",
                        ret_digest);
     text_tidy_json(doc);
     return 0;

@@ -12,8 +12,8 @@
 static void put_line(FILE *to, struct buf *line)
 {
     _cleanup_(freep) char *text = buf_take(line);
-    text_tidy(text);
-    fprintf(to, "%s\n", text);
+    _cleanup_(freep) char *escaped = text_escape(text);
+    fprintf(to, "%s\n", escaped);
 }
 
 static const char *destination_of(const struct plan_action *a)

@@ -335,6 +335,8 @@ static void view_approvals(FILE *to, const json_t *doc)
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
         fprintf(to, "gate: %s\n", gate);
+    else if (gate != NULL && json_is_true(json_at(doc, "gate.open")))
+        fprintf(to, "waiting: %s\n", gate);
 }
 
 /* What whoever approves it should know. */

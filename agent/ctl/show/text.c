@@ -119,8 +119,8 @@ static json_t *tidy_object(const json_t *doc, bool *found)
     const char *key;
     json_object_foreach((json_t *)(uintptr_t)doc, key, value)
     {
-        _cleanup_(freep) char *name = xstrdup(key);
-        *found = text_tidy(name) || *found;
+        _cleanup_(freep) char *name = text_escape(key);
+        *found = strcmp(name, key) != 0 || *found;
         json_object_set_new(copy, name, tidy_copy(value, found));
     }
     return copy;
@@ -133,8 +133,9 @@ static json_t *tidy_string(const json_t *doc, bool *found)
     for (size_t i = 0; i < len; i++)
         if (text[i] == '\0')
             text[i] = '\x01'; /* a NUL inside ends nothing */
-    *found = text_tidy(text) || *found;
-    return json_string(text);
+    _cleanup_(freep) char *escaped = text_escape(text);
+    *found = strcmp(escaped, text) != 0 || *found;
+    return json_string(escaped);
 }
 
 static json_t *tidy_copy(const json_t *doc, bool *found)

@@ -33,7 +33,7 @@ msec time_at(const json_t *doc, const char *path); /* RFC 3339; wall */
 
 /* ---- safe to print ---- */
 
-/* text_tidy of every string and key of the document: *doc is replaced by a tidy copy. */
+/* text_escape of every string and key of the document: *doc is replaced by a tidy copy. */
 bool text_tidy_json(json_t **doc);
 
 /* ---- lines ---- */

@@ -4,6 +4,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "planner/core/model/model.h"
 #include "proto/base/hash.h"
+#include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 /* ---- disks ---- */
@@ -232,7 +233,8 @@ uint32_t xml_hugepages_kib(node_t domain)
 static int read_identity(Skein__VmDetail *vm, node_t root, struct err *err)
 {
     vm->uuid = xml_clean_content(xml_child(root, "uuid"));
-    vm->name = xml_clean_content(xml_child(root, "name"));
+    _xml_text_ name = xml_content(xml_child(root, "name"));
+    vm->name = name != NULL && name[0] != '\0' ? text_label(name, CODEC_NAME_MAX) : NULL;
     if (vm->uuid == NULL || !uuid_is_valid(vm->uuid))
         return err_set(err, ERR_INVALID, "domain: no valid <uuid>");
     if (vm->name == NULL)

@@ -1,12 +1,14 @@
 /* definition/xml_metadata.c - what a definition says of the VM's owner and limits, and who runs it.
  */
 #include <stdio.h>
+#include <strings.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/reach.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/endpoint.h"
+#include "proto/base/tidy.h"
 #include "proto/base/units.h"
 #include "proto/codec.h"
 
@@ -14,26 +16,36 @@
 
 static void warn(struct domain_xml *d, const char *element, const char *why)
 {
-    if (d->warning[0] == '\0')
-        snprintf(d->warning, sizeof d->warning, "metadata <%s>: %s", element, why);
+    if (d->warning[0] != '\0')
+        return;
+    snprintf(d->warning, sizeof d->warning, "metadata <%s>: %s", element, why);
+    d->vm->metadata_warning = xstrdup(d->warning);
+}
+
+/* Without the white space around it, and fit for messages. NULL stays NULL. To be freed. */
+static char *trimmed(const char *text)
+{
+    _cleanup_(freep) char *copy = text != NULL ? text_trim(xstrdup(text)) : NULL;
+    return copy != NULL ? text_label(copy, CODEC_NAME_MAX) : NULL;
 }
 
 static void metadata_tag(struct domain_xml *d, node_t n)
 {
-    _cleanup_(freep) char *name = xml_clean_attr(n, "name");
-    _xml_text_ value = xml_attr(n, "value");
-    if (name == NULL || value == NULL || !codec_text_ok(value, CODEC_NAME_MAX)) {
-        warn(d, "tag", "it wants a name and a value, without control characters");
+    _xml_text_ raw_name = xml_attr(n, "name");
+    _xml_text_ raw_value = xml_attr(n, "value");
+    _cleanup_(freep) char *name = trimmed(raw_name), *value = trimmed(raw_value);
+    if (name == NULL || name[0] == '\0' || value == NULL) {
+        warn(d, "tag", "a tag needs the attributes name and value; it is ignored");
         return;
     }
     Skein__VmDetail *vm = d->vm;
     for (size_t i = 0; i < vm->n_tags; i++)
         if (strcmp(vm->tags[i]->key, name) == 0) {
-            warn(d, "tag", "one name stands twice; the first counts");
+            warn(d, "tag", "two tags have the same name; the second is ignored");
             return;
         }
     if (vm->n_tags >= TAGS_MAX) {
-        warn(d, "tag", "more than 64");
+        warn(d, "tag", "tags after the 64th are ignored");
         return;
     }
     vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
@@ -48,24 +60,84 @@ static void metadata_answers(struct domain_xml *d, const char *text)
     if (!endpoint_is_valid(text))
         warn(d, "answers", "not an address and port like 192.0.2.7:22");
     else if (d->n_answers == REACH_MAX)
-        warn(d, "answers", "more than 8");
+        warn(d, "answers", "addresses after the 8th are ignored");
     else
         strings_add(&d->answers, &d->n_answers, text);
 }
 
 static bool yes_or_no(const char *text, protobuf_c_boolean *ret)
 {
-    bool yes = strcmp(text, "yes") == 0 || strcmp(text, "true") == 0;
+    bool yes = strcasecmp(text, "yes") == 0 || strcasecmp(text, "true") == 0;
     *ret = yes;
-    return yes || strcmp(text, "no") == 0 || strcmp(text, "false") == 0;
+    return yes || strcasecmp(text, "no") == 0 || strcasecmp(text, "false") == 0;
+}
+
+/* "50", "50ms", "50 ms" */
+static bool read_milliseconds(const char *text, uint64_t *ret)
+{
+    _cleanup_(freep) char *number = xstrdup(text);
+    size_t len = strlen(number);
+    if (len > 2 && strcasecmp(number + len - 2, "ms") == 0)
+        number[len - 2] = '\0';
+    return xml_number(text_trim(number), 3600000, ret);
+}
+
+/* RFC 3339, also with a space for the T and without seconds. A time without a zone is UTC. A date
+ * alone means the end of that day. */
+static bool read_time(const char *text, msec *ret)
+{
+    enum { DATE = 10, MINUTES = 5 };
+
+    if (strlen(text) < DATE || (text[DATE] != '\0' && strchr("Tt ", text[DATE]) == NULL))
+        return false;
+    const char *clock = text[DATE] == '\0' ? "23:59:59" : text + DATE + 1;
+    int len = (int)strspn(clock, "0123456789:.");
+    const char *zone = clock + len + strspn(clock + len, " ");
+    if (zone[0] == '\0' || strcasecmp(zone, "UTC") == 0)
+        zone = "Z";
+    _cleanup_(freep) char *full =
+        xasprintf("%.*sT%.*s%s%s", DATE, text, len, clock, len == MINUTES ? ":00" : "", zone);
+    return time_parse(full, ret, NULL) == 0 && *ret >= 0;
+}
+
+/* The owner wanted the VM held, so a hold that cannot be understood does not end. */
+static void hold_indefinitely(struct domain_xml *d, const char *element, const char *why)
+{
+    d->vm->has_hold_until_ms = 1;
+    d->vm->hold_until_ms = (uint64_t)TIME_MAX / 1000 * 1000;
+    warn(d, element, why);
+}
+
+static void metadata_hold(struct domain_xml *d, const char *text)
+{
+    msec at;
+    if (!read_time(text, &at)) {
+        hold_indefinitely(d, "hold_until",
+                          "not a time like 2030-12-24T22:00:00Z; the VM is held until this is "
+                          "corrected");
+        return;
+    }
+    d->vm->has_hold_until_ms = 1;
+    d->vm->hold_until_ms = MAX(d->vm->hold_until_ms, (uint64_t)MIN(at, TIME_MAX));
+}
+
+static void metadata_unknown(struct domain_xml *d, const char *name)
+{
+    const char *shown = codec_text_ok(name, 64) ? name : "?";
+    if (strncasecmp(name, "hold", 4) == 0)
+        hold_indefinitely(d, shown,
+                          "unknown element, did you mean <hold_until>? The VM is held until this "
+                          "is corrected");
+    else
+        warn(d, shown, "unknown element; it is ignored");
 }
 
 static void metadata_element(struct domain_xml *d, node_t n)
 {
     Skein__VmDetail *vm = d->vm;
-    _xml_text_ text = xml_content(n);
+    _xml_text_ content = xml_content(n);
+    _cleanup_(freep) char *text = trimmed(content != NULL ? content : "");
     uint64_t value;
-    msec at;
     if (xml_is(n, "tag")) {
         metadata_tag(d, n);
     } else if (xml_is(n, "answers")) {
@@ -74,34 +146,26 @@ static void metadata_element(struct domain_xml *d, node_t n)
         free(vm->owner);
         vm->owner = xml_clean(text);
         if (vm->owner == NULL)
-            warn(d, "owner", "not a name");
+            warn(d, "owner", "the name is empty");
     } else if (xml_is(n, "priority")) {
         vm->has_priority = xml_number(text, 1000, &value);
         vm->priority = vm->has_priority ? (uint32_t)value : 0;
         if (!vm->has_priority)
-            warn(d, "priority", "not a number up to 1000");
+            warn(d, "priority", "not a whole number from 0 to 1000; it is ignored");
     } else if (xml_is(n, "max_downtime_ms")) {
-        vm->has_max_downtime_ms = xml_number(text, 3600000, &value);
+        vm->has_max_downtime_ms = read_milliseconds(text, &value);
         vm->max_downtime_ms =
             vm->has_max_downtime_ms ? (uint32_t)MIN(value, (uint64_t)MIGRATION_PAUSE_MAX_MS) : 0;
         if (!vm->has_max_downtime_ms)
-            warn(d, "max_downtime_ms", "not a number of milliseconds");
+            warn(d, "max_downtime_ms", "not a whole number of milliseconds; it is ignored");
     } else if (xml_is(n, "postcopy_allowed")) {
         vm->has_postcopy_allowed = yes_or_no(text, &vm->postcopy_allowed);
         if (!vm->has_postcopy_allowed)
-            warn(d, "postcopy_allowed", "neither yes nor no");
+            warn(d, "postcopy_allowed", "neither yes nor no; post-copy is not allowed");
     } else if (xml_is(n, "hold_until")) {
-        vm->has_hold_until_ms = time_parse(text, &at, NULL) == 0 && at >= 0;
-        vm->hold_until_ms = vm->has_hold_until_ms ? (uint64_t)at : 0;
-        if (!vm->has_hold_until_ms) {
-            /* someone wanted it held: what cannot be read must not set it free */
-            vm->has_hold_until_ms = 1;
-            vm->hold_until_ms = UINT64_C(253402300799000); /* the year 9999 */
-            warn(d, "hold_until", "not a time; the VM is held");
-        }
+        metadata_hold(d, text);
     } else {
-        warn(d, codec_text_ok((const char *)n->name, 64) ? (const char *)n->name : "?",
-             "not known");
+        metadata_unknown(d, (const char *)n->name);
     }
 }
 

@@ -189,7 +189,7 @@ static void test_text_is_tidied(void **unused _unused_)
     can_plan(plan_json(body_json("\x1b[2Jhot\xc2\x9b"), "PENDING_APPROVAL", digest), digest, path);
     _cleanup_(freep) char *line = xasprintf("plan show %.12s", digest);
     assert_int_equal(skein(line), 0);
-    assert_says("why: ?[2Jhot?\n");
+    assert_says("why: \\u001b[2Jhot\\u009b\n");
     char text[] = "a\x1b\x7f\xc2\x85\xe2\x80\xae\xe2\x81\xa6\xc3\xa9";
     assert_true(text_tidy(text));
     assert_string_equal(text, "a?????\xc3\xa9");

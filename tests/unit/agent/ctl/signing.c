@@ -99,11 +99,6 @@ static void test_approve_refuses(void **unused _unused_)
     expect_error(line, 1, "was asked for");
     assert_null(posted);
 
-    can_plan(plan_json(body_json("\x1b[8mhidden"), "PENDING_APPROVAL", digest), digest, path);
-    _cleanup_(freep) char *hidden = xasprintf("plan approve %.12s --yes --key @anna.key", digest);
-    expect_error(hidden, 1, "control characters");
-    assert_null(posted);
-
     _cleanup_(freep) char *ask = xasprintf("plan approve %.12s --key @anna.key", digest);
     expect_error(ask, 2, "there is no terminal to ask on: say --yes");
     expect_error("plan approve abc --yes", 2, "--key (or SKEIN_KEY) is missing");

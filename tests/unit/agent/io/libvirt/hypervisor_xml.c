@@ -184,8 +184,7 @@ static void bad_metadata_is_a_warning(void **state)
         {META("<s:priority>99999999999999999999</s:priority>"), "<priority>"},
         {META("<s:tag name='a'/>"), "<tag>"},
         {META("<s:tag name='' value='x'/>"), "<tag>"},
-        {META("<s:tag name='a' value='x&#10;y'/>"), "<tag>"},
-        {META("<s:tag name='a' value='1'/><s:tag name='a' value='2'/>"), "twice"},
+        {META("<s:tag name='a' value='1'/><s:tag name='a' value='2'/>"), "the same name"},
         {META("<s:owner/>"), "<owner>"},
         {META("<s:postcopy_allowed>maybe</s:postcopy_allowed>"), "<postcopy_allowed>"},
         {META("<s:max_downtime_ms>1e9</s:max_downtime_ms>"), "<max_downtime_ms>"},
@@ -200,6 +199,60 @@ static void bad_metadata_is_a_warning(void **state)
         assert_non_null(strstr(d.warning, samples[i].warning));
         domain_xml_done(&d);
     }
+}
+
+static void metadata_is_read_as_people_type_it(void **state _unused_)
+{
+    static const struct {
+        const char *text;
+        uint64_t until_s;
+    } holds[] = {
+        {META("<s:hold_until> 2030-12-24T22:00:00Z\n</s:hold_until>"), 1924380000},
+        {META("<s:hold_until>2030-12-24 22:00</s:hold_until>"), 1924380000},
+        {META("<s:hold_until>2030-12-24 23:00 +01:00</s:hold_until>"), 1924380000},
+        {META("<s:hold_until>2030-12-24</s:hold_until>"), 1924387199},
+        {META("<s:hold_until>9999-12-31T00:00:00Z</s:hold_until>"), 253402214400},
+        {META("<s:hold_until>24.12.2030</s:hold_until>"), 253402300799},
+        {META("<s:hold_until/>"), 253402300799},
+        {META("<s:hold-until>2020-01-01</s:hold-until>"), 253402300799},
+    };
+
+    struct err err;
+    struct domain_xml d;
+    for (size_t i = 0; i < ARRAY_SIZE(holds); i++) {
+        assert_ok(domain_xml_parse(holds[i].text, &d, &err), &err);
+        assert_int_equal(d.vm->hold_until_ms, holds[i].until_s * 1000);
+        assert_int_equal(d.vm->metadata_warning != NULL, i >= 5);
+        domain_xml_done(&d);
+    }
+    assert_ok(domain_xml_parse(META("<s:max_downtime_ms> 50ms</s:max_downtime_ms>"
+                                    "<s:priority> 70 </s:priority><s:owner>\n  shop\n</s:owner>"
+                                    "<s:postcopy_allowed>Yes</s:postcopy_allowed>"
+                                    "<s:tag name=' ha' value='a '/>"),
+                               &d, &err),
+              &err);
+    assert_null(d.vm->metadata_warning);
+    assert_int_equal(d.vm->max_downtime_ms, 50);
+    assert_int_equal(d.vm->priority, 70);
+    assert_string_equal(d.vm->owner, "shop");
+    assert_true(d.vm->postcopy_allowed);
+    assert_string_equal(d.vm->tags[0]->key, "ha");
+    assert_string_equal(d.vm->tags[0]->value, "a");
+    domain_xml_done(&d);
+}
+
+static void a_name_may_contain_a_tab(void **state _unused_)
+{
+    struct err err;
+    struct domain_xml d;
+    assert_ok(domain_xml_parse("<domain type='kvm'><name>a&#9;b</name>"
+                               "<uuid>0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01</uuid>"
+                               "<memory unit='MiB'>64</memory><vcpu>1</vcpu></domain>",
+                               &d, &err),
+              &err);
+    assert_string_equal(d.vm->name, "a\\u0009b");
+    assert_int_equal(d.vm->memory_mib, 64);
+    domain_xml_done(&d);
 }
 
 static void unreadable_hold_holds(void **state)
@@ -226,7 +279,7 @@ static void bad_domains_are_refused(void **state)
         {"<network/>", "<domain> expected"},
         {"<!DOCTYPE d [<!ENTITY a 'b'>]><domain><name>&a;</name></domain>", "document type"},
         {"<domain><name>x</name><uuid>zz</uuid></domain>", "no valid <uuid>"},
-        {"<domain><name>x&#9;y</name><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid></domain>",
+        {"<domain><name/><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid></domain>",
          "its name"},
         {"<domain><name>x</name><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid>"
          "<memory unit='parsec'>1</memory></domain>",
@@ -596,6 +649,8 @@ int main(void)
         cmocka_unit_test(baseline_is_read),
         cmocka_unit_test(bad_metadata_is_a_warning),
         cmocka_unit_test(unreadable_hold_holds),
+        cmocka_unit_test(metadata_is_read_as_people_type_it),
+        cmocka_unit_test(a_name_may_contain_a_tab),
         cmocka_unit_test(bad_domains_are_refused),
         cmocka_unit_test(huge_xml_is_refused),
         cmocka_unit_test(spoilt_xml_is_survived),

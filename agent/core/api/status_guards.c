@@ -1,0 +1,59 @@
+/* api/status_guards.c - health findings about rules and VM metadata that do not work as written. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/base/health.h"
+#include "agent/core/fleet/idle_guards.h"
+#include "agent/core/fleet/snapshot.h"
+#include "proto/canon.h"
+
+#define METADATA_FINDINGS_MAX 20
+
+/* Only the leader receives the VMs of all hosts. A host in standby runs none. */
+static bool knows_all_vms(const struct api_context *c)
+{
+    for (size_t i = 0; api_leads(c) && i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        if (h->detail_mono == 0 && !snapshot_sleeps(h, c->state, c->step))
+            return false;
+    }
+    return api_leads(c);
+}
+
+static void check_metadata(const struct api_context *c, json_t *health)
+{
+    size_t n = 0;
+    for (size_t i = 0; api_leads(c) && i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        for (size_t k = 0; k < h->n_vms && n < METADATA_FINDINGS_MAX; k++) {
+            const Skein__VmDetail *vm = h->vms[k];
+            struct err line;
+            if (vm->metadata_warning == NULL || vm->name == NULL || vm->uuid == NULL)
+                continue;
+            err_set(&line, ERR_INVALID, "VM %s on %s: %s", vm->name, h->name, vm->metadata_warning);
+            json_array_append_new(health,
+                                  health_finding(CHECK_VM_METADATA, vm->uuid, api_text(line.msg)));
+            n++;
+        }
+    }
+}
+
+void api_check_guards(const struct api_context *c, json_t *health)
+{
+    /* This host's own copy of the roster is the first to have newly published rules. */
+    const struct gate_rules *gates = trust_gates(c->step->conf->trust);
+    bool complete = knows_all_vms(c);
+    Skein__Rule *const *rules;
+    struct err err;
+    for (size_t i = 0; gates != NULL && i < gates->n; i++)
+        if (idle_gate_rule(&gates->rules[i], c->view, complete, &err) < 0)
+            json_array_append_new(health, health_finding(CHECK_APPROVAL_RULE_UNMATCHED,
+                                                         gates->rules[i].name, api_text(err.msg)));
+    size_t n = api_leads(c) ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
+    for (size_t i = 0; i < n; i++) {
+        _cleanup_json_ json_t *rule =
+            json_loadb((const char *)rules[i]->rule.data, rules[i]->rule.len, 0, NULL);
+        if (idle_placement_rule(rule, c->view, complete, &err) < 0)
+            json_array_append_new(health, health_finding(CHECK_PLACEMENT_RULE_UNMATCHED,
+                                                         rules[i]->name, api_text(err.msg)));
+    }
+    check_metadata(c, health);
+}

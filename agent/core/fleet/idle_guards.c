@@ -1,0 +1,151 @@
+#include "agent/core/fleet/idle_guards.h"
+
+#include <strings.h>
+
+#include "agent/core/orders/gate.h"
+
+/* ---- approval rules ---- */
+
+static bool pattern_has_host(const char *pattern, const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++)
+        if (gate_pattern_matches(pattern, view_at(view, i)->name))
+            return true;
+    return false;
+}
+
+static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++)
+        if (gate_rule_host_tags(rule, view_at(view, i)->capability))
+            return true;
+    return false;
+}
+
+static bool gate_has_tagged_vm(const struct gate_rule *rule, const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++)
+        for (size_t k = 0; k < view_at(view, i)->n_vms; k++)
+            if (gate_rule_tags(rule, view_at(view, i)->vms[k]))
+                return true;
+    return false;
+}
+
+int idle_gate_rule(const struct gate_rule *rule, const struct view *view, bool complete,
+                   struct err *err)
+{
+    for (size_t i = 0; rule->hosts != NULL && rule->hosts[i] != NULL; i++)
+        if (!pattern_has_host(rule->hosts[i], view))
+            return err_set(err, ERR_NOT_FOUND,
+                           "approval rule %s names host \"%s\", which matches no host of the "
+                           "cluster",
+                           rule->name, rule->hosts[i]);
+    if (complete && rule->n_host_tags > 0 && !gate_has_tagged_host(rule, view))
+        return err_set(err, ERR_NOT_FOUND, "the host_tags of approval rule %s match no host",
+                       rule->name);
+    if (complete && rule->n_tags > 0 && !gate_has_tagged_vm(rule, view))
+        return err_set(err, ERR_NOT_FOUND, "the tags of approval rule %s match no VM", rule->name);
+    return 0;
+}
+
+static bool nearly_matches(const char *pattern, const char *host)
+{
+    size_t p = strlen(pattern), h = strlen(host), n = MIN(p, h);
+    if (pattern[p - 1] == '*')
+        return strncasecmp(pattern, host, p - 1) == 0;
+    const char *longer = p > h ? pattern : host;
+    return strncasecmp(pattern, host, n) == 0 && (p == h || longer[n] == '.');
+}
+
+static int check_spelling(const struct gate_rule *rule, const struct view *view, const char *host,
+                          struct err *err)
+{
+    for (size_t i = 0; !gate_rule_names_host(rule, host) && rule->hosts[i] != NULL; i++)
+        if (nearly_matches(rule->hosts[i], host) && !pattern_has_host(rule->hosts[i], view))
+            return err_set(err, ERR_DENIED,
+                           "approval rule %s names \"%s\", but the host is called %s; an admin "
+                           "must correct the rule (skein roster set --gates)",
+                           rule->name, rule->hosts[i], host);
+    return 0;
+}
+
+int misspelt_gate_rule(const struct gate_rules *rules, const struct view *view,
+                       const struct plan_body *body, const struct plan_move *move, struct err *err)
+{
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        const struct gate_rule *r = &rules->rules[i];
+        if (!r->asked && gate_rule_names_class(r, body->class) &&
+            (check_spelling(r, view, move->from, err) < 0 ||
+             check_spelling(r, view, move->to, err) < 0))
+            return -ERR_DENIED;
+    }
+    return 0;
+}
+
+/* ---- placement rules ---- */
+
+static bool selects(json_t *selector, Skein__Tag *const *tags, size_t n)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < n; i++) {
+        const char *wanted = tags[i]->key != NULL
+                                 ? json_string_value(json_object_get(selector, tags[i]->key))
+                                 : NULL;
+        found += wanted != NULL && tags[i]->value != NULL && strcmp(wanted, tags[i]->value) == 0;
+    }
+    return found >= json_object_size(selector);
+}
+
+static bool selects_a_host(json_t *selector, const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++) {
+        const Skein__HostCapability *c = view_at(view, i)->capability;
+        if (c != NULL && selects(selector, c->tags, c->n_tags))
+            return true;
+    }
+    return false;
+}
+
+static bool selects_a_vm(json_t *selector, const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        for (size_t k = 0; k < h->n_vms; k++)
+            if (selects(selector, h->vms[k]->tags, h->vms[k]->n_tags))
+                return true;
+    }
+    return false;
+}
+
+int idle_placement_rule(const json_t *rule, const struct view *view, bool complete, struct err *err)
+{
+    const char *name = json_string_value(json_object_get(rule, "name"));
+    json_t *hosts = json_object_get(rule, "hosts"), *vms = json_object_get(rule, "vms");
+    json_t *select = json_object_get(rule, "select");
+    json_t *select_hosts = json_object_get(rule, "select_hosts");
+    if (name == NULL)
+        return 0;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        if (host != NULL && view_find(view, host) == NULL)
+            return err_set(err, ERR_NOT_FOUND,
+                           "placement rule %s names host \"%s\", which is not in the cluster", name,
+                           host);
+    }
+    if (!complete)
+        return 0;
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const char *uuid = json_string_value(json_array_get(vms, i));
+        if (uuid != NULL && view_vm(view, uuid, NULL) == NULL)
+            return err_set(err, ERR_NOT_FOUND,
+                           "placement rule %s names VM %s, which is on no host; a VM that was "
+                           "created again has a new UUID",
+                           name, uuid);
+    }
+    if (select != NULL && !selects_a_vm(select, view))
+        return err_set(err, ERR_NOT_FOUND, "the tags of placement rule %s match no VM", name);
+    if (select_hosts != NULL && !selects_a_host(select_hosts, view))
+        return err_set(err, ERR_NOT_FOUND, "the host tags of placement rule %s match no host",
+                       name);
+    return 0;
+}
