@@ -31,10 +31,10 @@
 ---@field class? "safety"|"drain"|"thermal"|"user"|"optimise" who goes first (default: optimise)
 ---@field params? table<string, skein.Param>
 ---@field needs? string[] like "host.temp.cpu": the policy abstains while no host reports it
----@field schedule? skein.Window|skein.Window[] when c.window is open (default: always)
+---@field schedule? skein.Window|skein.Window[]|fun(params: table): skein.Window|skein.Window[] when c.window is open (default: always)
 ---@field scope? table<string, string> tags that a VM must have to be moved
 ---@field cooldown? seconds no second move of a VM within (default: "30m")
----@field guards? boolean its filter is asked about the plans of all policies that optimise, too
+---@field guards? boolean its filter also applies to all policies that optimise, and its `rules` to all policies
 ---@field agreement? integer evaluations in a row that want moves before they become a plan (default: 1)
 ---@field hold? seconds for how long they must have been wanted (default: 0)
 ---@field min_gain? number a plan must save so many times what its moves cost (default: as the cluster asks)
@@ -50,6 +50,7 @@
 ---@field filter? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): skein.Verdict|boolean|nil nil accepts
 ---@field score? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): number, string?, ...: any 0 (bad) to 100 (good), and why: text, or a format and its values
 ---@field objective? fun(c: skein.Context): skein.Objective what the search weighs
+---@field rules? fun(c: skein.Context): skein.TagRule[] should rules that are derived from the tags of VMs
 ---@field accept? fun(c: skein.Context, plan: skein.Plan): boolean|skein.Verdict, string? is the plan worth it
 ---@field permit? fun(c: skein.Context, move: skein.Move): skein.Verdict|boolean|nil nil allows
 ---@field migration? fun(c: skein.Context, move: skein.Move): skein.Migration|nil
@@ -426,7 +427,39 @@ function List:all(spec) end
 ---@field relief? fun(host: skein.Host): number? how much of it must leave (goal "relieve")
 ---@field gain? fun(host: skein.Host): number? how much of a VM's load counts there (1 = all)
 
+---No move takes a destination above a limit, counting all moves of the plan. Give `of` and `max`, or `load` and `room`.
+---@class skein.Limit
+---@field of? "cpu"|"mem"|"mem.used"|"temp" percent of the cores in use, of the memory committed, or of the memory needed; CPU temperature
+---@field max? number|fun(host: skein.Host): number? the highest value of `of` that a destination may reach
+---@field load? fun(vm: skein.Vm): number? how much of a custom resource the VM uses
+---@field room? fun(host: skein.Host): number? how much more the host can take; negative if the host is above its limit
+---@field unit? string of a custom resource, for messages
+---@field code? string reason code of a refusal, like "CPU_LIMIT" (default: "LOAD")
+---@field optional? boolean an unknown value does not block a move (default: it does)
+---@field comfort? boolean the limit gives way if an `urgent` host cannot be relieved within it
+
+---The cost of one host at a load in percent. Each function is sampled once, from 0 to 200 %. A move costs about 1000.
+---@class skein.HostCost
+---@field cpu? fun(percent: number): number by the cores in use
+---@field mem? fun(percent: number): number by the memory committed to VMs
+
+---One should rule for each value of the tag, named like "ha=db", about the VMs that have this value.
+---@class skein.TagRule
+---@field type "anti-affinity"|"affinity"
+---@field tag string an empty name derives no rules
+---@field scope? "host"|"domain" (default: host)
+---@field weight? number (default: 1)
+
 ---@class skein.Objective
+---@field limits? skein.Limit[] at most 8
+---@field host_cost? skein.HostCost the search minimises the sum over all hosts
+---@field exclude? fun(host: skein.Host): skein.Verdict? reject(...) if the host takes no VM; called once for each host
+---@field tier? fun(vm: skein.Vm): number? if not all VMs can leave, higher tiers go first (goal "drain"; default: vm.priority)
+---@field host_tier? fun(host: skein.Host): number? sources of higher tiers get moves and capacity first (goal "relieve")
+---@field urgent? skein.Host|skein.Host[]|skein.Hosts sources whose VMs ignore cooldowns, moves_per_hour and `comfort` limits
+---@field no_return? number seconds in which a VM does not return to its previous host, like duration("6h"); gives way as `comfort` limits do
+---@field make_room? boolean VMs on hosts that are not sources may move to make room
+---@field exchange? boolean sources may receive VMs from other sources (goal "drain")
 ---@field weights? skein.Weights
 ---@field resource? skein.Resource
 ---@field max_moves? integer of one plan; 0 is no bound

@@ -5,7 +5,7 @@
 local native, globals, load_lists = ...
 local HOOKS <const> = {
     "trigger", "sources", "select", "filter", "score", "objective", "accept", "permit",
-    "migration", "unplaceable", "verify",
+    "migration", "unplaceable", "verify", "rules",
 }
 local FIELDS <const> = { "name", "api", "goal", "class", "params", "needs", "schedule", "scope",
                          "cooldown", "agreement", "hold", "min_gain", "moves_per_hour", "description", "guards" }
@@ -387,6 +387,7 @@ globals.policy = function(decl)
         error("policy: description must be text", 2)
     end
     if decl.guards ~= nil and type(decl.guards) ~= "boolean" then error("policy: guards is true or false", 2) end
+    local params = frozen_record(values, "parameter")
     local d = {
         name = name,
         api = 1,
@@ -394,9 +395,9 @@ globals.policy = function(decl)
         goal = one_of("goal", decl.goal or "balance", GOALS, 2),
         description = decl.description,
         told_params = told,
-        params = frozen_record(values, "parameter"),
+        params = params,
         needs = text_list("needs", decl.needs, 2),
-        schedule = parse_schedule(decl.schedule, 2),
+        schedule = parse_schedule(type(decl.schedule) == "function" and decl.schedule(params) or decl.schedule, 2),
         scope = check_scope(decl.scope, 2),
         cooldown_ms = milliseconds("cooldown", decl.cooldown or "30m", 365, 2),
         agreement = check_agreement(decl.agreement, 2),

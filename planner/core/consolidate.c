@@ -1,41 +1,36 @@
 /* consolidate.c - fewest hosts in use, by few moves.
  *
- * The hosts with the fewest VMs for the power that they draw idle are to be emptied, as many as the
- * free capacity of the others allows in sum; their VMs are packed largest first, each where it
- * leaves least room. VMs that find none are made room for by passing one on; where even that fails,
- * a host that was to be emptied is kept in use after all. So no VM moves that need not, and none
- * twice. */
+ * donors.h proposes sets of hosts to empty. Their VMs are packed largest first, each on the host
+ * where it leaves the least room. If a VM fits nowhere, other VMs make room for it (room.h). If
+ * that fails too, its host stays in use. The set that frees the most hosts wins, and among equals
+ * the set that needs the fewest moves. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "planner/core/solve.h"
+#include "planner/core/donors.h"
+#include "planner/core/room.h"
 #include "proto/base/util.h"
 
-/* Looks at pairs for passing VMs on, in all: a second of work. */
-#define PASSING_ON 10000000
-
-struct donor {
-    int host, n_vms;
-    int64_t cost; /* of moving all */
-    milli watts;  /* that it draws idle, by its power curve; 1 where not all of them are known */
-};
+/* Hosts that room_make() may examine: for one VM and for one set of donors, per host in use. */
+#define ROOM_EACH 400
+#define ROOM_ALL 2000
+#define ROOM_HOSTS_MAX 100 /* larger fleets get no more */
 
 struct packing {
     struct solve *x;
     struct state *s;
     const struct instance *in;
-    struct donor *donors; /* those to be emptied first */
-    int n_donors;
+    const struct donors *donors;
     bool *emptied; /* [host] */
+    bool *takes;   /* [host] it is a receiver */
     bool *full;    /* [host] a receiver that has room for none of the VMs */
     int *receivers, n_receivers;
     int *vms, n_vms; /* blocks to be placed */
     int scarcest;
-    int64_t widest;                          /* most of it that a host has at all */
-    int64_t tries;                           /* of passing on, left */
-    int64_t least[INSTANCE_RESOURCES_MAX];   /* that any of the VMs needs */
-    double scarcity[INSTANCE_RESOURCES_MAX]; /* share of all capacity that is demanded */
+    int64_t widest;                        /* most of it that a host has at all */
+    int64_t least[INSTANCE_RESOURCES_MAX]; /* that any of the VMs needs */
+    const double *scarcity;
 };
 
 static int64_t capacity(const struct instance *in, int host, int r)
@@ -52,85 +47,6 @@ static int64_t room(const struct packing *p, int host, int r)
 static int64_t demand(const struct packing *p, int vm, int r)
 {
     return p->in->demand[(size_t)vm * (size_t)p->in->n_resources + (size_t)r];
-}
-
-/* ---- who could be emptied ---- */
-
-/* The fewest moves for each watt that is saved come first. */
-static int by_effort(const void *a, const void *b)
-{
-    const struct donor *x = a, *y = b;
-    int64_t left = sat_mul(x->n_vms, y->watts), right = sat_mul(y->n_vms, x->watts);
-    if (left != right)
-        return left < right ? -1 : 1;
-    if (x->n_vms != y->n_vms)
-        return x->n_vms - y->n_vms;
-    if (x->cost != y->cost)
-        return x->cost < y->cost ? -1 : 1;
-    return x->host - y->host;
-}
-
-static void weigh_donors(struct packing *p)
-{
-    bool known = true;
-    for (int i = 0; i < p->n_donors; i++) {
-        p->donors[i].watts = host_watts_at(&p->x->l->m->hosts[p->donors[i].host], 0);
-        known = known && p->donors[i].watts > 0;
-    }
-    for (int i = 0; i < p->n_donors && !known; i++)
-        p->donors[i].watts = 1;
-}
-
-static void find_donors(struct packing *p)
-{
-    for (int h = 0; h < p->in->n_hosts; h++) {
-        int64_t cost;
-        if (p->s->n_on[h] > 0 && lower_may_empty(p->x->l, h, &cost))
-            p->donors[p->n_donors++] = (struct donor){h, p->s->n_on[h], cost, 1};
-    }
-    weigh_donors(p);
-    if (p->n_donors > 0)
-        qsort(p->donors, (size_t)p->n_donors, sizeof *p->donors, by_effort);
-}
-
-static bool is_limited(const struct packing *p, int r)
-{
-    return r != LOWER_LOAD && (r != LOWER_CPU || capacity(p->in, 0, r) < (int64_t)1 << 50);
-}
-
-/* As many donors as the others could take in sum, resource by resource, and as many as the moves
- * allowed can empty: one that is emptied in part is not worth any. */
-static int most_donors(struct packing *p)
-{
-    int64_t free[INSTANCE_RESOURCES_MAX] = {0}, need[INSTANCE_RESOURCES_MAX] = {0};
-    int64_t moves = solve_moves_left(p->x);
-    int most = 0;
-    for (int h = 0; h < p->in->n_hosts; h++)
-        for (int r = 0; r < p->in->n_resources; r++)
-            if (!p->in->closed[h] && p->s->n_on[h] > 0)
-                free[r] = sat_add(free[r], MAX(room(p, h, r), 0));
-    for (int i = 0; i < p->n_donors; i++) {
-        int h = p->donors[i].host;
-        bool fits = p->donors[i].n_vms <= moves;
-        p->x->limited = p->x->limited || !fits;
-        moves -= p->donors[i].n_vms;
-        for (int r = 0; r < p->in->n_resources; r++) {
-            size_t at = (size_t)h * (size_t)p->in->n_resources + (size_t)r;
-            need[r] = sat_add(need[r], p->s->use[at]);
-            if (!p->in->closed[h])
-                free[r] = sat_sub(free[r], MAX(room(p, h, r), 0));
-            fits = fits && (!is_limited(p, r) || need[r] <= free[r]);
-        }
-        if (!fits)
-            break;
-        most = i + 1;
-    }
-    for (int r = 0; r < p->in->n_resources; r++) {
-        p->scarcity[r] = free[r] > 0 && is_limited(p, r) ? (double)need[r] / (double)free[r] : 0;
-        if (p->scarcity[r] > p->scarcity[p->scarcest])
-            p->scarcest = r;
-    }
-    return most;
 }
 
 /* ---- packing ---- */
@@ -196,12 +112,14 @@ static double least_waste(const struct packing *p, int vm, int host)
 
 static bool can_enter(const struct packing *p, int vm, int host)
 {
-    if (p->in->joined[vm])
-        return solve_block_delta(p->x, vm, host) != STATE_INFEASIBLE;
-    if (!state_has_room(p->s, vm, host, NULL) || p->s->at[vm] == host)
-        return false;
+    struct verdicts *verdicts = p->x->l->verdicts;
     p->s->evaluations++;
-    return state_broken_rule(p->s, vm, host) < 0 && p->in->allowed(p->in->allowed_ctx, vm, host);
+    verdicts->deferred = true;
+    bool fits = p->in->joined[vm] ? solve_block_delta(p->x, vm, host) != STATE_INFEASIBLE
+                                  : state_broken_rule(p->s, vm, host) < 0 &&
+                                        p->in->allowed(p->in->allowed_ctx, vm, host);
+    verdicts->deferred = false;
+    return fits && solve_policy_accepts(p->x, vm, host);
 }
 
 /* Receivers are sorted by the room they have left of the scarcest resource. */
@@ -219,12 +137,19 @@ static void settle(struct packing *p, int at)
     p->receivers[at] = h;
 }
 
+static int by_room(const void *a, const void *b, void *ctx)
+{
+    const struct packing *p = ctx;
+    int g = *(const int *)a, h = *(const int *)b;
+    int64_t x = room(p, g, p->scarcest), y = room(p, h, p->scarcest);
+    return x != y ? (x < y ? -1 : 1) : g - h;
+}
+
 static void sort_receivers(struct packing *p)
 {
-    int n = p->n_receivers;
-    for (p->n_receivers = 1; p->n_receivers <= n; p->n_receivers++)
-        settle(p, p->n_receivers - 1);
-    p->n_receivers = n;
+    qsort_r(p->receivers, (size_t)p->n_receivers, sizeof *p->receivers, by_room, p);
+    for (int i = 0; i < p->n_receivers; i++)
+        settle(p, i);
 }
 
 /* The first receiver with that much room of it. */
@@ -248,6 +173,7 @@ static bool place(struct packing *p, int vm)
 {
     int best = -1, weighed = 0;
     double least = 0;
+    verdicts_enter(p->x->l->verdicts, p->s->at);
     for (int i = first_with(p, demand(p, vm, p->scarcest)); i < p->n_receivers && weighed < WEIGHED;
          i++) {
         int h = p->receivers[i];
@@ -271,29 +197,11 @@ static bool place(struct packing *p, int vm)
     return true;
 }
 
-/* A VM that moves anyway is passed on from a receiver, so that vm finds room there. */
-static bool place_by_passing_on(struct packing *p, int vm, const int *moved, int n_moved)
+static void add_receiver(struct packing *p, int host)
 {
-    for (int i = 0; i < n_moved; i++) {
-        int w = moved[i], from = p->s->at[w];
-        if (w == vm || p->emptied[from] || p->in->joined[w] || p->tries < 0)
-            continue;
-        for (int k = first_with(p, demand(p, w, p->scarcest)); k < p->n_receivers; k++) {
-            int to = p->receivers[k];
-            p->tries--;
-            if (to == from || !can_enter(p, w, to))
-                continue;
-            state_move(p->s, w, to);
-            if (can_enter(p, vm, from)) {
-                solve_move_block(p->x, vm, from);
-                sort_receivers(p);
-                return true;
-            }
-            state_move(p->s, w, from);
-            break; /* where it goes does not matter to the room it leaves */
-        }
-    }
-    return false;
+    p->takes[host] = !p->in->closed[host];
+    if (p->takes[host])
+        p->receivers[p->n_receivers++] = host;
 }
 
 /* A host that was to be emptied stays in use: its VMs come home, and it takes others. */
@@ -304,48 +212,49 @@ static void keep_host(struct packing *p, int host)
         if (p->in->initial[h->vms[i]] >= 0)
             state_move(p->s, h->vms[i], host);
     p->emptied[host] = false;
-    if (!p->in->closed[host])
-        p->receivers[p->n_receivers++] = host;
-    sort_receivers(p);
-}
-
-static int place_some(struct packing *p, const int *vms, int n, int *left)
-{
-    int n_left = 0;
-    for (int i = 0; i < n; i++)
-        if (p->emptied[p->s->at[vms[i]]] && !place(p, vms[i]))
-            left[n_left++] = vms[i];
-    return n_left;
+    add_receiver(p, host);
 }
 
 static void pack(struct packing *p)
 {
-    _cleanup_(freep) int *left = xcalloc((size_t)p->n_vms + 1, sizeof *left);
-    int n = place_some(p, p->vms, p->n_vms, left);
-    int n_left = 0;
-    for (int i = 0; i < n; i++)
-        if (!place_by_passing_on(p, left[i], p->vms, p->n_vms))
-            left[n_left++] = left[i];
-    while (n_left > 0) { /* the home of the first that has none is kept; then the rest may fit */
-        keep_host(p, p->s->at[left[0]]);
-        n_left = place_some(p, left, n_left, left);
+    int64_t scale = MIN(p->n_receivers, ROOM_HOSTS_MAX), budget = ROOM_ALL * scale;
+    for (int i = 0; i < p->n_vms; i++) {
+        int vm = p->vms[i], home = p->s->at[vm];
+        if (!p->emptied[home])
+            continue;
+        bool may_move = solve_may_move(p->x, vm);
+        if (may_move && place(p, vm))
+            continue;
+        if (!may_move || !room_make(p->x, p->takes, vm, ROOM_EACH * scale, &budget))
+            keep_host(p, home);
+        sort_receivers(p);
     }
 }
 
-static void prepare(struct packing *p, int n_donors)
+/* Of the chosen hosts, those that the allowed moves can empty: a partly emptied host saves nothing.
+ * If `reserve` is set, the others receive no VMs, because a later plan will empty them. */
+static void prepare(struct packing *p, const bool *chosen, bool reserve)
 {
-    for (int i = 0; i < n_donors; i++)
-        p->emptied[p->donors[i].host] = true;
-    for (int h = 0; h < p->in->n_hosts; h++)
-        p->widest = MAX(p->widest, capacity(p->in, h, p->scarcest));
-    for (int h = 0; h < p->in->n_hosts; h++)
-        if (p->s->n_on[h] > 0 && !p->emptied[h] && !p->in->closed[h])
-            p->receivers[p->n_receivers++] = h;
-    for (int i = 0; i < n_donors; i++) {
-        const struct model_host *h = &p->x->l->m->hosts[p->donors[i].host];
+    const struct donors *d = p->donors;
+    int64_t moves = solve_moves_left(p->x);
+    p->n_vms = p->n_receivers = 0;
+    memset(p->emptied, 0, (size_t)p->in->n_hosts * sizeof *p->emptied);
+    memset(p->takes, 0, (size_t)p->in->n_hosts * sizeof *p->takes);
+    for (const struct donor *donor = d->by_moves; donor < d->by_moves + d->n; donor++) {
+        const struct model_host *h = &p->x->l->m->hosts[donor->host];
+        p->x->limited = p->x->limited || (chosen[donor->host] && donor->n_vms > moves);
+        if (!chosen[donor->host] || donor->n_vms > moves)
+            continue;
+        moves -= donor->n_vms;
+        p->emptied[donor->host] = true;
         for (int k = 0; k < h->n_vms; k++)
             if (p->in->initial[h->vms[k]] >= 0 && p->x->l->block[h->vms[k]] == h->vms[k])
                 p->vms[p->n_vms++] = h->vms[k];
+    }
+    for (int h = 0; h < p->in->n_hosts; h++) {
+        p->widest = MAX(p->widest, capacity(p->in, h, p->scarcest));
+        if (p->s->n_on[h] > 0 && !p->emptied[h] && !(reserve && chosen[h]))
+            add_receiver(p, h);
     }
     for (int i = 0; i < p->n_vms; i++)
         for (int r = 0; r < p->in->n_resources; r++)
@@ -355,30 +264,104 @@ static void prepare(struct packing *p, int n_donors)
     sort_receivers(p);
 }
 
+/* ---- the best of several sets ---- */
+
+struct outcome {
+    int *at;
+    int freed, moves;
+};
+
+/* Pack one set, and keep the result if it is the best so far. Returns whether every host that the
+ * allowed moves can empty was emptied. */
+static bool attempt(struct packing *p, const bool *chosen, bool reserve, struct outcome *best)
+{
+    int planned = 0, freed = 0;
+    prepare(p, chosen, reserve);
+    for (int h = 0; h < p->in->n_hosts; h++)
+        planned += p->emptied[h];
+    pack(p);
+    for (int h = 0; h < p->in->n_hosts; h++)
+        freed += p->emptied[h];
+    if (freed > best->freed || (freed == best->freed && p->s->n_moved < best->moves)) {
+        memcpy(best->at, p->s->at, (size_t)p->in->n_vms * sizeof *best->at);
+        best->freed = freed;
+        best->moves = p->s->n_moved;
+    }
+    state_assign(p->s, p->in->initial);
+    return freed == planned && planned > 0;
+}
+
+static bool attempt_set(struct packing *p, int n, enum donors_order order, struct outcome *best)
+{
+    _cleanup_(freep) bool *chosen = xcalloc((size_t)p->in->n_hosts + 1, sizeof *chosen);
+    donors_choose(p->donors, n, order, chosen);
+    return attempt(p, chosen, true, best);
+}
+
+/* The sums ignore rules and filters. So finally try the hosts with the fewest VMs, whatever their
+ * size, while all others receive. */
+static void attempt_lightest(struct packing *p, struct outcome *best)
+{
+    _cleanup_(freep) bool *chosen = xcalloc((size_t)p->in->n_hosts + 1, sizeof *chosen);
+    for (int i = 0; i < p->donors->most; i++)
+        chosen[p->donors->by_moves[i].host] = true;
+    attempt(p, chosen, false, best);
+}
+
+static void search(struct packing *p)
+{
+    _cleanup_(freep) int *at = xmemdup(p->s->at, (size_t)MAX(p->in->n_vms, 1) * sizeof *at);
+    struct outcome best = {.at = at};
+    int most = p->donors->most;
+    if (!attempt_set(p, most, DONORS_FEWEST_MOVES, &best) &&
+        !attempt_set(p, most, DONORS_SMALLEST, &best) && !solve_out_of_effort(p->x)) {
+        if (most > 1)
+            attempt_set(p, MIN(best.freed + 1, most - 1), DONORS_FEWEST_MOVES, &best);
+        attempt_lightest(p, &best);
+    }
+    state_assign(p->s, at);
+}
+
+static void say_why_not(struct solve *x, const struct donors *d)
+{
+    int fewest = INT32_MAX;
+    for (int i = 0; i < d->n; i++)
+        fewest = MIN(fewest, d->by_moves[i].n_vms);
+    if (d->n > 0 && fewest > solve_moves_left(x)) {
+        x->limited = true;
+        snprintf(x->reason, sizeof x->reason,
+                 "no host can be emptied with %" PRId64 " moves: the least needs %d",
+                 x->p->max_moves, fewest);
+    } else if (d->most == 0) {
+        snprintf(x->reason, sizeof x->reason,
+                 d->n == 0 ? "no host can be emptied at a gain"
+                           : "no host's VMs fit on the others that are in use");
+    }
+}
+
 void solve_consolidate(struct solve *x)
 {
     const struct instance *in = x->s->in;
     size_t hosts = (size_t)in->n_hosts + 1;
-    struct packing p = {.x = x, .s = x->s, .in = in, .tries = PASSING_ON};
-    p.donors = xcalloc(hosts, sizeof *p.donors);
-    p.emptied = xcalloc(hosts, sizeof *p.emptied);
-    p.full = xcalloc(hosts, sizeof *p.full);
-    p.receivers = xcalloc(hosts, sizeof *p.receivers);
-    p.vms = xcalloc((size_t)in->n_vms + 1, sizeof *p.vms);
-    find_donors(&p);
-    int n = most_donors(&p);
-    if (n == 0 && p.n_donors > 0 && p.donors[0].n_vms > solve_moves_left(x))
-        snprintf(x->reason, sizeof x->reason,
-                 "no host can be emptied with %" PRId64 " moves: the least needs %d",
-                 x->p->max_moves, p.donors[0].n_vms);
-    else if (n == 0)
-        snprintf(x->reason, sizeof x->reason,
-                 p.n_donors == 0 ? "no host can be emptied at a gain"
-                                 : "no host's VMs fit on the others that are in use");
-    prepare(&p, n);
-    pack(&p);
-    free(p.donors);
+    _cleanup_(donors_done) struct donors donors;
+    donors_init(&donors, x);
+    say_why_not(x, &donors);
+    if (donors.most == 0)
+        return;
+    struct packing p = {.x = x,
+                        .s = x->s,
+                        .in = in,
+                        .donors = &donors,
+                        .scarcest = donors.scarcest,
+                        .scarcity = donors.scarcity,
+                        .emptied = xcalloc(hosts, sizeof *p.emptied),
+                        .takes = xcalloc(hosts, sizeof *p.takes),
+                        .full = xcalloc(hosts, sizeof *p.full),
+                        .receivers = xcalloc(hosts, sizeof *p.receivers),
+                        .vms = xcalloc((size_t)in->n_vms + 1, sizeof *p.vms)};
+    search(&p);
     free(p.emptied);
+    free(p.takes);
     free(p.full);
     free(p.receivers);
     free(p.vms);

@@ -9,6 +9,10 @@
 #include "planner/core/solve.h"
 #include "proto/base/util.h"
 
+/* Pairs of VMs and hosts that are compared for one move. */
+#define BATCH_PAIRS 5000
+#define HELD_NAMED 20 /* refusals for VMs that are on hold or in their cooldown */
+
 struct enforce {
     struct solve *x;
     bool must;       /* which rules are being repaired */
@@ -80,10 +84,33 @@ static void try_vm(const struct enforce *e, int vm, struct repair *best)
         return;
     for (int h = 0; h < e->x->s->in->n_hosts; h++) {
         int64_t cost = solve_block_delta(e->x, vm, h);
+        e->x->s->evaluations += cost != STATE_INFEASIBLE ? 3 : 0; /* gain_of() moves it twice */
         int64_t gain = cost != STATE_INFEASIBLE ? gain_of(e, vms, n, h) : 0;
         if (gain > best->gain || (gain > 0 && gain == best->gain && cost < best->cost))
             *best = (struct repair){vm, h, gain, cost};
     }
+}
+
+/* The best of all repairs, or in a large fleet the best of a batch of VMs. *first: the VM at which
+ * the next batch begins. */
+static struct repair best_repair(const struct enforce *e, int *first)
+{
+    struct solve *x = e->x;
+    struct repair best = {.vm = MODEL_NONE};
+    int n = x->s->in->n_vms;
+    int64_t pairs = 0;
+    for (int i = 0; i < n && !solve_out_of_effort(x); i++) {
+        int v = (*first + i) % n;
+        if (!e->concerned[v] || x->l->block[v] != v || !solve_may_move(x, v))
+            continue;
+        try_vm(e, v, &best);
+        pairs += x->s->in->n_hosts;
+        if (pairs >= BATCH_PAIRS && best.vm != MODEL_NONE) {
+            *first = best.vm;
+            break;
+        }
+    }
+    return best;
 }
 
 /* Returns whether all held at the start. */
@@ -92,11 +119,8 @@ static bool repair(struct enforce *e, bool must)
     struct solve *x = e->x;
     e->must = must;
     bool held = !mark_concerned(e);
-    while (!solve_out_of_effort(x)) {
-        struct repair best = {.vm = MODEL_NONE};
-        for (int v = 0; v < x->s->in->n_vms; v++)
-            if (e->concerned[v] && x->l->block[v] == v && solve_may_move(x, v))
-                try_vm(e, v, &best);
+    for (int first = 0; !solve_out_of_effort(x);) {
+        struct repair best = best_repair(e, &first);
         if (best.vm == MODEL_NONE)
             break;
         solve_move_block(x, best.vm, best.to);
@@ -134,6 +158,45 @@ static void say_what_holds(struct solve *x)
                  left);
 }
 
+/* The name of a violated should rule about the VM, or NULL. */
+static const char *broken_should_rule(const struct solve *x, int vm)
+{
+    const struct lower *l = x->l;
+    for (int i = l->wish_rule_first[vm]; i < l->wish_rule_first[vm + 1]; i++)
+        if (is_wish_unmet(x, l->wish_rule[i]))
+            return l->m->rules[l->wish_rule[i]].name;
+    for (int i = 0; i < l->in.n_rules; i++) {
+        const struct model_rule *r = &l->m->rules[l->in.rules[i].origin];
+        for (int k = 0; !r->must && x->s->violations[i] > 0 && k < r->n_vms; k++)
+            if (r->vms[k] == vm)
+                return r->name;
+    }
+    return NULL;
+}
+
+/* Name the VMs that could repair a should rule once their hold or cooldown has ended. */
+static void refuse_held(const struct enforce *e)
+{
+    struct solve *x = e->x;
+    for (int v = 0, n = 0; v < x->s->in->n_vms && n < HELD_NAMED; v++) {
+        struct fit_refusal why;
+        if (!e->concerned[v] || x->l->movable[v] != FIT_OK || x->s->at[v] != x->l->m->vms[v].home ||
+            fit_movable(x->l->m, v, x->p->now, x->p->cooldown_ms, false, &why) == FIT_OK)
+            continue;
+        const char *rule = broken_should_rule(x, v);
+        if (rule == NULL)
+            continue;
+        struct planner_refusal *r = solve_refuse(x, v, MODEL_NONE, fit_code_name(why.code));
+        r->why = why;
+        snprintf(r->why.message, sizeof r->why.message,
+                 "should rule %.60s is not repaired yet: %.150s", rule, why.message);
+        size_t len = strlen(x->reason);
+        if (n++ == 0 && len > 0)
+            snprintf(x->reason + len, sizeof x->reason - len, " (%.40s: %.100s)", rule,
+                     why.message);
+    }
+}
+
 void solve_enforce(struct solve *x)
 {
     size_t vms = (size_t)x->s->in->n_vms + 1;
@@ -149,6 +212,7 @@ void solve_enforce(struct solve *x)
     repair(&e, false);
     if (all_hold)
         say_what_holds(x);
+    refuse_held(&e);
     free(e.concerned);
     free(e.menders);
 }

@@ -32,7 +32,7 @@ static int64_t of_the_way(const struct solve *x)
 
 static int64_t worth_of_wish(const struct solve *x)
 {
-    int64_t weight = x->l->weights.soft_rule;
+    int64_t weight = lower_weights(x->p).soft_rule;
     return weight > 0 ? weight : lower_default_weights(x->p->mode).soft_rule;
 }
 

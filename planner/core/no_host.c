@@ -19,6 +19,11 @@ struct planner_refusal *solve_refuse(struct solve *x, int vm, int host, const ch
 }
 
 #define HOSTS_EXPLAINED 8
+/* After this many refusals, a VM gets one refusal for all hosts and none for single hosts. */
+#define REFUSALS_DETAILED 2000
+/* After this many explained pairs, the nearest host is taken from a sample of this size. */
+#define EXPLAIN_EFFORT 200000
+#define HOSTS_SAMPLED 64
 
 /* How far from allowed: what only lacks an amount comes before what another kind of change needs.
  */
@@ -169,14 +174,15 @@ void solve_explain_vm(struct solve *x, int vm)
         if (x->l->movable[vm] == FIT_NOT_CANDIDATE ||
             (x->l->movable[vm] == FIT_RULE_KEEP && explain_conflict(x, vm, 2)))
             return;
-        fit_movable(m, vm, x->p->now, x->p->cooldown_ms, x->p->override_holds, &why);
+        fit_movable(m, vm, x->p->now, lower_cooldown(x->p, vm), x->p->override_holds, &why);
         solve_refuse(x, vm, MODEL_NONE, fit_code_name(why.code))->why = why;
         return;
     }
     _cleanup_(freep) struct near *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
-    int n = 0;
-    for (int h = 0; h < m->n_hosts; h++) {
+    int n = 0, stride = x->hosts_explained < EXPLAIN_EFFORT ? 1 : 1 + m->n_hosts / HOSTS_SAMPLED;
+    for (int h = 0; h < m->n_hosts; h += stride) {
         char code[64];
+        x->hosts_explained++;
         if (h == x->s->at[vm] || h == m->vms[vm].host)
             continue;
         enum fit_code c = lower_explain(x->l, x->s, vm, h, code, &why);
@@ -186,14 +192,14 @@ void solve_explain_vm(struct solve *x, int vm)
     }
     if (n > 0)
         qsort(list, (size_t)n, sizeof *list, by_distance);
-    for (int i = 0; i < MIN(n, HOSTS_EXPLAINED); i++) {
+    for (int i = 0; i < MIN(n, HOSTS_EXPLAINED) && x->n_refusals < REFUSALS_DETAILED; i++) {
         char code[64];
         lower_explain(x->l, x->s, vm, list[i].host, code, &why);
         lower_advise(x->l, x->s, vm, list[i].host, &why);
         solve_refuse(x, vm, list[i].host, code)->why = why;
     }
     if (!explain_conflict(x, vm, 1))
-        explain_whole(x, vm, n, n > 0 ? list[0].host : MODEL_NONE);
+        explain_whole(x, vm, stride > 1 ? m->n_hosts - 1 : n, n > 0 ? list[0].host : MODEL_NONE);
 }
 
 void solve_say_none_leaves(struct solve *x)

@@ -13,9 +13,12 @@
 #include "planner/core/refine/refine.h"
 #include "planner/core/result.h"
 #include "planner/core/solve.h"
+#include "planner/core/tiers.h"
 #include "proto/base/util.h"
 
+/* The default budget, in evaluations. */
 #define DEFAULT_EFFORT 5000000
+#define DEFAULT_EFFORT_PER_HOST 2000
 
 const char *planner_mode_name(enum planner_mode mode)
 {
@@ -274,6 +277,23 @@ static bool learn(struct run *run, const struct sequence *q)
     return any;
 }
 
+/* Refinement relies on the policy's earlier answers. Ask again, in the state of each move. */
+static bool policy_accepts(const struct lower *l, const struct sequence *q)
+{
+    const struct planner_problem *p = l->p;
+    struct planner_verdict v = {0};
+    if (p->judge == NULL || p->judge_state == NULL)
+        return true;
+    _cleanup_(freep) int *at = xmemdup(l->in.initial, (size_t)l->in.n_vms * sizeof *at);
+    for (int i = 0; i < q->n_moves && !v.reject; i++) {
+        p->judge_state(p->judge_ctx, at);
+        p->judge(p->judge_ctx, q->moves[i].vm, q->moves[i].to, &v);
+        at[q->moves[i].vm] = q->moves[i].to;
+    }
+    p->judge_state(p->judge_ctx, NULL);
+    return !v.reject;
+}
+
 /* Better steps in q's place, from l's beginning, which is the plan's or (after) its end. A search
  * that is cut short counts for nothing, so that a replay with its effort finds the same. */
 static struct refined refine(struct run *run, struct lower *l, bool after, struct sequence *q)
@@ -295,6 +315,8 @@ static struct refined refine(struct run *run, struct lower *l, bool after, struc
     run->x.stopped = r.stopped;
     if (!has_effort(run))
         r = (struct refined){0};
+    if (r.better && !(tiers_allow(l, q, &better) && policy_accepts(l, &better)))
+        r = (struct refined){.effort = r.effort};
     sequence_done(r.better ? q : &better);
     if (r.better)
         *q = better;
@@ -339,8 +361,13 @@ static bool take_round(struct run *run, const struct planner_problem *p)
     _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
     _cleanup_(sequence_done) struct sequence more = {0};
     int64_t before = s->cost;
-    struct solve x = {
-        .l = l, .s = s, .p = p, .effort = run->effort - run->spent, .moved_before = run->q.n_moves};
+    struct solve x = {.l = l,
+                      .s = s,
+                      .p = p,
+                      .effort = run->effort - run->spent,
+                      .moved_before = run->q.n_moves,
+                      .n_plus = run->n_plus,
+                      .relief_asked = run->p->host_relief};
     solve_mode(&x);
     run->spent += s->evaluations;
     _cleanup_(freep) int *target = copy_at(s);
@@ -477,7 +504,8 @@ static void take_result(struct run *run, struct planner_result *r)
 
 static int64_t effort_of(const struct planner_problem *p)
 {
-    return p->effort > 0 ? p->effort : DEFAULT_EFFORT;
+    return p->effort > 0 ? p->effort
+                         : DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
 }
 
 static bool is_done(const struct planner_result *r)
@@ -496,7 +524,7 @@ static struct planner_result *run_once(const struct planner_problem *p, struct v
     run.x = (struct solve){.l = run.l, .s = run.s, .p = p, .effort = run.effort};
     result_measure_before(&run.x, r);
     r->n_plus = lower_n_plus(p);
-    r->n_plus_kept = run.n_plus = survive_most(run.l, run.s, r->n_plus);
+    r->n_plus_kept = run.x.n_plus = run.n_plus = survive_most(run.l, run.s, r->n_plus);
     solve_rounds(&run);
     take_result(&run, r);
     if (ret_awake != NULL && p->power && p->mode == PLANNER_CONSOLIDATE)
@@ -530,13 +558,9 @@ static void spare_moves(const struct planner_problem *p, struct verdicts *verdic
     *r = other;
 }
 
-int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err)
+static int run_with_power(const struct planner_problem *p, struct planner_result **ret,
+                          struct err *err)
 {
-    int rc = check_indices(p, err);
-    if (rc == 0)
-        rc = check_loads(p, err);
-    if (rc < 0)
-        return rc;
     if (p->wake != NULL)
         return power_wake_first(p, ret, err);
     struct verdicts verdicts;
@@ -546,12 +570,37 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
     if (awake != NULL && is_done(r))
         spare_moves(p, &verdicts, awake, &r);
     verdicts_done(&verdicts);
-    rc = p->power ? power_wake(p, &r, err) : 0;
+    int rc = p->power ? power_wake(p, &r, err) : 0;
     if (rc < 0)
         planner_result_free(r);
     else
         *ret = r;
     return rc;
+}
+
+int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err)
+{
+    struct planner_problem with = *p;
+    _cleanup_(planner_result_freep) struct planner_result *kept = NULL, *broken = NULL;
+    int rc;
+    if ((rc = check_indices(p, err)) < 0 || (rc = check_loads(p, err)) < 0)
+        return rc;
+    if (p->should == PLANNER_SHOULD_AUTO)
+        with.should = tiers_first_pass(p);
+    if ((rc = run_with_power(&with, &kept, err)) < 0)
+        return rc;
+    if (p->should == PLANNER_SHOULD_AUTO && with.should == PLANNER_SHOULD_KEEP &&
+        tiers_unmet(p, kept) > 0) {
+        with.should = PLANNER_SHOULD_LAST_RESORT;
+        if ((rc = run_with_power(&with, &broken, err)) < 0)
+            return rc;
+        if (tiers_unmet(p, broken) < tiers_unmet(p, kept)) {
+            *ret = TAKE_PTR(broken);
+            return 0;
+        }
+    }
+    *ret = TAKE_PTR(kept);
+    return 0;
 }
 
 void planner_result_free(struct planner_result *r)

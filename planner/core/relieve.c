@@ -219,10 +219,11 @@ static void say_missing(struct relief *r, int64_t missing)
 {
     const char *unit = r->x->p->load_unit != NULL ? r->x->p->load_unit : "units of load";
     const char *name = r->x->l->m->hosts[r->source].name;
+    int64_t need = r->x->relief_asked != NULL ? r->x->relief_asked[r->source] : r->need;
     struct fit_refusal why;
     fit_refuse(&why, r->limited ? solve_limit_code(r->x) : FIT_NO_HOST,
-               "%s needs a relief of %.1f %s, and gets %.1f%s", name, (double)r->need / 1000, unit,
-               (double)(r->need - missing) / 1000,
+               "%s needs a relief of %.1f %s, and gets %.1f%s", name, (double)need / 1000, unit,
+               (double)(need - missing) / 1000,
                r->limited ? " with the moves that are allowed" : "");
     if (!r->limited)
         advise(r, missing, unit, &why);
@@ -248,16 +249,28 @@ static void relieve_one(struct solve *x, int source, int64_t need)
     free(r.offers);
 }
 
+static int by_tier(const void *a, const void *b, void *ctx)
+{
+    const int64_t *tier = ctx;
+    int p = *(const int *)a, q = *(const int *)b;
+    return tier[p] != tier[q] ? (tier[p] > tier[q] ? -1 : 1) : p - q;
+}
+
 void solve_relieve(struct solve *x)
 {
     const struct planner_problem *p = x->p;
     bool any = false;
+    _cleanup_(freep) int *order = xcalloc((size_t)p->n_sources + 1, sizeof *order);
+    for (int i = 0; i < p->n_sources; i++)
+        order[i] = p->sources[i];
+    if (p->host_tier != NULL)
+        qsort_r(order, (size_t)p->n_sources, sizeof *order, by_tier, (void *)p->host_tier);
     for (int i = 0; i < p->n_sources; i++) {
-        int64_t need = p->host_relief != NULL ? p->host_relief[p->sources[i]] : 0;
+        int64_t need = p->host_relief != NULL ? p->host_relief[order[i]] : 0;
         if (need <= 0 || p->vm_load == NULL)
             continue;
         any = true;
-        relieve_one(x, p->sources[i], need);
+        relieve_one(x, order[i], need);
     }
     if (!any)
         snprintf(x->reason, sizeof x->reason, "no host needs relief");

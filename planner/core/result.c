@@ -21,7 +21,7 @@ static void forecast(const struct lower *l, const struct state *s, struct planne
                                            .memory_mib = use[LOWER_MEMORY],
                                            .used_cores = use[LOWER_CPU],
                                            .load = use[LOWER_LOAD]};
-        for (int r = LOWER_PAGES; r < l->in.n_resources; r++)
+        for (int r = LOWER_PAGES; r < l->first_limit; r++)
             ret[h].memory_mib += use[r] * l->page_kib[r] / 1024;
     }
     for (int v = 0; v < m->n_vms; v++)
@@ -55,7 +55,9 @@ static milli imbalance(const struct lower *l, const struct state *s)
 /* Of must rules: those between VMs, and VMs on a host that run-on or not-on forbids. */
 static int64_t violations(const struct solve *x)
 {
-    int64_t n = x->s->hard_violations;
+    int64_t n = 0;
+    for (int i = 0; i < x->l->in.n_rules; i++)
+        n += x->l->m->rules[x->l->in.rules[i].origin].must ? x->s->violations[i] : 0;
     for (int v = 0; v < x->l->in.n_vms; v++)
         n += x->s->at[v] >= 0 && lower_place_rule(x->l, v, x->s->at[v]) != MODEL_NONE;
     return n;
@@ -96,7 +98,7 @@ static void describe(const struct lower *l, const struct sequence_move *move,
 {
     const struct model *m = l->m;
     const char *to = m->hosts[move->to].name, *from = m->hosts[move->from].name;
-    const struct planner_verdict *v = lower_judge((struct lower *)l, move->vm, move->to);
+    const struct planner_verdict *v = verdicts_known(l->verdicts, move->vm, move->to);
     a->parking = move->parking;
     if (move->parking)
         snprintf(a->reason, sizeof a->reason, "waits on %s, so that another VM can come to %s", to,

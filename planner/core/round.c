@@ -3,7 +3,7 @@
 #include "planner/core/planner.h"
 #include "proto/canon.h"
 
-#define RULE_NAME "roll: not to hosts that are yet to be emptied"
+#define RULE_NAME PLANNER_ROLL_RULE "not to hosts that are yet to be emptied"
 /* Outweighs the whole range of a policy's score, which counts as five should rules. */
 #define RULE_WEIGHT 6
 

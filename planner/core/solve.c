@@ -62,23 +62,105 @@ void solve_move_block(struct solve *x, int vm, int host)
         state_move(x->s, vms[i], host);
 }
 
-int solve_best_host(struct solve *x, int vm, int64_t *ret_delta)
+/* ---- choosing a host ---- */
+
+/* A policy scores about this many pairs in one search, and at least this many hosts for each VM. */
+#define SCORED_PAIRS 20000
+#define SCORED_LEAST 8
+
+struct choice {
+    int host;
+    int64_t rank, fill; /* the lowest is the best */
+};
+
+static int by_rank(const void *a, const void *b)
 {
-    int best = MODEL_NONE;
-    int64_t least = STATE_INFEASIBLE;
-    for (int h = 0; h < x->s->in->n_hosts; h++) {
-        if (x->l->in.closed[h])
+    const struct choice *x = a, *y = b;
+    if (x->rank != y->rank)
+        return x->rank < y->rank ? -1 : 1;
+    return x->fill != y->fill ? (x->fill < y->fill ? -1 : 1) : x->host - y->host;
+}
+
+bool solve_policy_accepts(struct solve *x, int vm, int host)
+{
+    int n;
+    const int *vms = solve_block(x->l, vm, &n);
+    for (int i = 0; i < n && host != x->l->in.initial[vm]; i++) {
+        const struct planner_verdict *v = verdicts_ask_now(x->l->verdicts, vms[i], host);
+        if (v != NULL && v->reject)
+            return false;
+    }
+    return true;
+}
+
+/* The hosts that rules and capacity allow, without the policy; the best one comes first. In a large
+ * fleet one move hardly changes the imbalance, so the emptier host wins a tie. */
+static int list_choices(struct solve *x, int vm, bool tight, struct choice *ret)
+{
+    const struct instance *in = &x->l->in;
+    int n = 0;
+    x->l->verdicts->deferred = true;
+    for (int h = 0; h < in->n_hosts; h++) {
+        bool leaves = x->p->exchange && h == in->initial[vm];
+        int64_t delta = in->closed[h] || leaves ? STATE_INFEASIBLE : solve_block_delta(x, vm, h);
+        if (delta == STATE_INFEASIBLE)
             continue;
-        int64_t d = solve_block_delta(x, vm, h);
-        if (d < least) {
-            least = d;
-            best = h;
+        size_t at = (size_t)h * (size_t)in->n_resources + LOWER_MEMORY;
+        struct choice c = {h, tight ? in->capacity[at] - x->s->use[at] : delta,
+                           x->s->use[at] * 1000 / MAX(in->capacity[at], (int64_t)1)};
+        ret[n++] = c;
+        if (by_rank(&c, &ret[0]) < 0) {
+            ret[n - 1] = ret[0];
+            ret[0] = c;
         }
     }
-    if (ret_delta != NULL)
-        *ret_delta = least;
+    x->l->verdicts->deferred = false;
+    return n;
+}
+
+static int hosts_to_score(const struct solve *x)
+{
+    int vms = 1;
+    for (int i = 0; i < x->p->n_sources; i++)
+        vms += x->l->m->hosts[x->p->sources[i]].n_vms;
+    return MAX(SCORED_PAIRS / vms, SCORED_LEAST);
+}
+
+static struct choice choose(struct solve *x, int vm, bool tight)
+{
+    _cleanup_(freep) struct choice *list = xmalloc(((size_t)x->l->in.n_hosts + 1) * sizeof *list);
+    struct choice best = {.host = MODEL_NONE, .rank = STATE_INFEASIBLE};
+    int n = list_choices(x, vm, tight, list);
+    bool scores = x->p->judge != NULL && !x->p->judge_only_filters && !tight;
+    verdicts_enter(x->l->verdicts, x->s->at);
+    for (int i = 0, wanted = scores ? hosts_to_score(x) : 1; i < n && wanted > 0; i++) {
+        if (i == 1)
+            qsort(list + 1, (size_t)n - 1, sizeof *list, by_rank);
+        if (!solve_policy_accepts(x, vm, list[i].host))
+            continue;
+        wanted--;
+        if (scores)
+            list[i].rank = solve_block_delta(x, vm, list[i].host);
+        if (list[i].rank != STATE_INFEASIBLE && by_rank(&list[i], &best) < 0)
+            best = list[i];
+    }
     return best;
 }
+
+int solve_best_host(struct solve *x, int vm, int64_t *ret_delta)
+{
+    struct choice best = choose(x, vm, false);
+    if (ret_delta != NULL)
+        *ret_delta = best.rank;
+    return best.host;
+}
+
+int solve_tightest_host(struct solve *x, int vm)
+{
+    return choose(x, vm, true).host;
+}
+
+/* ---- bounds ---- */
 
 bool solve_out_of_effort(struct solve *x)
 {
@@ -172,152 +254,4 @@ void solve_moves(struct solve *x)
     for (int i = 0; i < x->p->n_moves; i++)
         if (!done[i] && x->s->at[x->p->moves[i].vm] != x->p->moves[i].to)
             refuse_move(x, x->p->moves[i].vm, x->p->moves[i].to);
-}
-
-/* ---- mode: drain ---- */
-
-struct waiting {
-    int vm, hosts;
-    int64_t size, cost; /* cost: the policy's own, of moving it */
-};
-
-static int by_difficulty(const void *a, const void *b)
-{
-    const struct waiting *x = a, *y = b;
-    if (x->hosts != y->hosts)
-        return x->hosts - y->hosts;
-    if (x->size != y->size)
-        return x->size > y->size ? -1 : 1;
-    return x->vm - y->vm;
-}
-
-/* Hosts that could ever take it, up to `most`: the fewer, the earlier it is placed. */
-static int count_hosts(const struct solve *x, int vm, int most)
-{
-    const struct instance *in = x->s->in;
-    int n = 0;
-    for (int h = 0; h < in->n_hosts && n < most; h++)
-        n += !in->closed[h] && in->allowed(in->allowed_ctx, vm, h);
-    return n;
-}
-
-static int64_t size_of(const struct solve *x, int vm)
-{
-    int n;
-    const int *vms = solve_block(x->l, vm, &n);
-    int64_t size = 0;
-    for (int i = 0; i < n; i++)
-        size += x->l->in.demand[(size_t)vms[i] * (size_t)x->l->in.n_resources + LOWER_MEMORY];
-    return size;
-}
-
-/* One block out of another's way: w leaves `host` for its own best host, so that vm can come. */
-static bool make_way(struct solve *x, int vm, int host)
-{
-    const struct instance *in = x->s->in;
-    const struct model_host *h = &x->l->m->hosts[host];
-    for (int i = 0; i < h->n_vms; i++) {
-        int w = h->vms[i];
-        if (x->s->at[w] != host || in->fixed[w] || x->l->block[w] != w || solve_out_of_effort(x))
-            continue;
-        int to = solve_best_host(x, w, NULL);
-        if (to == MODEL_NONE)
-            continue;
-        solve_move_block(x, w, to);
-        if (solve_may_move(x, vm) && solve_block_delta(x, vm, host) != STATE_INFEASIBLE) {
-            solve_move_block(x, vm, host);
-            return true;
-        }
-        solve_move_block(x, w, host);
-    }
-    return false;
-}
-
-static bool squeeze_in(struct solve *x, int vm)
-{
-    const struct instance *in = x->s->in;
-    for (int h = 0; h < in->n_hosts; h++)
-        if (!in->closed[h] && in->allowed(in->allowed_ctx, vm, h) && make_way(x, vm, h))
-            return true;
-    return false;
-}
-
-static int by_cost(const void *a, const void *b)
-{
-    const struct waiting *x = a, *y = b;
-    return x->cost != y->cost ? (x->cost < y->cost ? -1 : 1) : by_difficulty(a, b);
-}
-
-/* Would each find a host, in this order? Nothing stays moved. */
-static bool all_would_go(struct solve *x, const struct waiting *list, int n)
-{
-    int gone = 0;
-    for (int to; gone < n && solve_may_move(x, list[gone].vm) &&
-                 (to = solve_best_host(x, list[gone].vm, NULL)) != MODEL_NONE;
-         gone++)
-        solve_move_block(x, list[gone].vm, to);
-    for (int i = gone - 1; i >= 0; i--)
-        solve_move_block(x, list[i].vm, x->l->in.initial[list[i].vm]);
-    return gone == n;
-}
-
-/* Is there an open host that has what it needs, room apart? */
-static bool suits_a_host(const struct solve *x, int vm)
-{
-    for (int h = 0; h < x->l->m->n_hosts; h++)
-        if (h != x->s->at[vm] && !x->l->in.closed[h] &&
-            fit_compatible(x->l->m, vm, h, x->p->copy_storage, NULL) == FIT_OK)
-            return true;
-    return false;
-}
-
-/* Put every waiting block somewhere; those that find no host are explained. */
-static void place_all(struct solve *x, struct waiting *list, int n)
-{
-    if (n > 0)
-        qsort(list, (size_t)n, sizeof *list, by_difficulty);
-    if (x->p->vm_cost != NULL && x->p->mode == PLANNER_DRAIN && !all_would_go(x, list, n))
-        qsort(list, (size_t)n, sizeof *list, by_cost); /* not all can: the policy says who does */
-    int left = 0;
-    for (int i = 0; i < n; i++) {
-        if (!solve_may_move(x, list[i].vm)) {
-            if (suits_a_host(x, list[i].vm))
-                solve_refuse_limit(x, list[i].vm);
-            else
-                solve_explain_vm(x, list[i].vm); /* a higher limit would not help it */
-            continue;
-        }
-        int to = solve_best_host(x, list[i].vm, NULL);
-        if (to != MODEL_NONE)
-            solve_move_block(x, list[i].vm, to);
-        else
-            list[left++] = list[i];
-    }
-    for (int i = 0; i < left; i++)
-        if (!squeeze_in(x, list[i].vm))
-            solve_explain_vm(x, list[i].vm);
-}
-
-void solve_drain(struct solve *x)
-{
-    const struct model *m = x->l->m;
-    _cleanup_(freep) struct waiting *list = xcalloc((size_t)m->n_vms + 1, sizeof *list);
-    int n = 0;
-    for (int i = 0; i < x->p->n_sources; i++) {
-        const struct model_host *h = &m->hosts[x->p->sources[i]];
-        for (int k = 0; k < h->n_vms; k++) {
-            int vm = h->vms[k];
-            if (x->l->in.initial[vm] < 0)
-                continue;
-            if (x->l->movable[vm] != FIT_OK)
-                solve_explain_vm(x, vm);
-            else if (x->l->block[vm] == vm)
-                list[n++] =
-                    (struct waiting){vm, count_hosts(x, vm, 32), size_of(x, vm),
-                                     x->p->vm_cost != NULL ? known_or_zero(x->p->vm_cost[vm]) : 0};
-        }
-    }
-    if (n == 0)
-        solve_say_none_leaves(x);
-    place_all(x, list, n);
 }

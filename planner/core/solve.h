@@ -12,10 +12,13 @@ struct solve {
     const struct planner_problem *p;
     int64_t effort;                   /* evaluations left in all */
     int64_t moved_before;             /* by earlier rounds */
+    int64_t n_plus;                   /* hosts whose loss must stay survivable */
+    const int64_t *relief_asked;      /* [host] of the whole plan; NULL: p->host_relief */
     bool stopped;                     /* by the caller's clock */
     bool limited;                     /* max_moves left something out */
     struct planner_refusal *refusals; /* owned until handed over */
     size_t n_refusals, cap_refusals;
+    int64_t hosts_explained; /* pairs that solve_explain_vm() has examined */
     int64_t relief_missing;
     char reason[FIT_TEXT_MAX]; /* why nothing is to be done */
 };
@@ -38,8 +41,15 @@ const int *solve_block(const struct lower *l, int vm, int *ret_n);
 int64_t solve_block_delta(struct solve *x, int vm, int host);
 void solve_move_block(struct solve *x, int vm, int host);
 
-/* The cheapest host for vm's block as things stand, or MODEL_NONE. */
+/* The cheapest host for vm's block as things stand, or MODEL_NONE. The policy is asked in this
+ * state, about the most promising hosts first. */
 int solve_best_host(struct solve *x, int vm, int64_t *ret_delta);
+
+/* The same, but the host that is left with the least free memory. */
+int solve_tightest_host(struct solve *x, int vm);
+
+/* Does the policy accept vm's block on host? Call verdicts_enter() first. */
+bool solve_policy_accepts(struct solve *x, int vm, int host);
 
 bool solve_out_of_effort(struct solve *x);
 

@@ -57,6 +57,14 @@ void worker_limits_default(struct worker_limits *l)
     l->reply_bytes = l->reply_bytes > 0 ? l->reply_bytes : (size_t)8 << 20;
 }
 
+void worker_limits_scale(struct worker_limits *l, size_t snapshot_len)
+{
+    int64_t more = (int64_t)(snapshot_len >> 22);
+    l->lua_ms += more * l->lua_ms;
+    l->run_ms += more * l->run_ms / 4;
+    l->lua_mib += (size_t)more * l->lua_mib / 8;
+}
+
 static int write_all(int fd, const void *data, size_t len)
 {
     for (const char *p = data; len > 0;) {
@@ -182,6 +190,7 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     snprintf(w->name, sizeof w->name, "%s", display_name(req->policy_name));
     w->limits = req->limits;
     worker_limits_default(&w->limits);
+    worker_limits_scale(&w->limits, req->task == WORKER_PLAN ? req->snapshot_len : 0);
     _cleanup_(closep) int request = -1, clock = -1, theirs = -1;
     int rc = write_request(req, &w->limits, &request, err);
     if (rc < 0)

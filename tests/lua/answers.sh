@@ -119,7 +119,7 @@ is three '.body.predicted.proven == true' false
 fleet tied 3 '.hosts[].cpu.cores = 64 | .vms[0, 2].blockers = ["a tape drive"]'
 says "vm1 stays on h1: " plan make --snapshot "$tmp/tied.snapshot" --policy "$tmp/three.lua"
 
-# The same where the fleet is too large for trying host by host: what is left of the plan empties whole hosts.
+# The same in a larger fleet: the plan empties whole hosts.
 write each 'goal = "consolidate"' <<'END'
 function P.filter(c, vm, host)
     if #host.vms >= 5 then return reject("FULL", "%s takes no more", host.name) end

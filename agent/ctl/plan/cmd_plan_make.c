@@ -300,6 +300,7 @@ static int make_own(const struct plan_args *a, enum planner_mode mode, const cha
                             .power = a->standby,
                             .alternatives = true,
                             .max_moves = a->max_moves,
+                            .busiest_first = mode == PLANNER_BALANCE && a->max_moves > 0,
                             .deadline_ms = (msec)a->deadline_s * 1000,
                             .n_plus = a->n_plus,
                             .seed = a->has_seed ? a->seed : m->seed}};

@@ -17,6 +17,8 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
     const char *name = l->m->hosts[host].name, *who = vm_label(&l->m->vms[vm]);
     const char *unit = l->p->load_unit != NULL ? l->p->load_unit : "units of load";
     enum fit_code c;
+    if (r >= l->first_limit)
+        return lower_refuse_limit(l->m, &l->p->limits[r - l->first_limit], vm, host, room, ret);
     switch (r) {
     case LOWER_MEMORY:
         c = fit_refuse(ret, FIT_MEMORY,
@@ -76,6 +78,9 @@ static enum fit_code explain_rule(const struct lower *l, int rule, int vm, int h
 static enum fit_code explain_load(const struct lower *l, int vm, int host, struct fit_refusal *ret)
 {
     const struct planner_problem *p = l->p;
+    const struct planner_limit *unknown = lower_unknown_limit(p, vm, host);
+    if (unknown != NULL)
+        return lower_refuse_limit(l->m, unknown, vm, host, QUANTITY_UNKNOWN, ret);
     if (p->vm_load == NULL || p->host_room == NULL)
         return FIT_OK;
     if (p->vm_load[vm] == QUANTITY_UNKNOWN)
@@ -92,7 +97,7 @@ static enum fit_code explain_vm(struct lower *l, int vm, struct fit_refusal *ret
     if (l->movable[vm] == FIT_NOT_CANDIDATE)
         return fit_refuse(ret, FIT_NOT_CANDIDATE, "the policy did not select %s",
                           vm_label(&l->m->vms[vm]));
-    return fit_movable(l->m, vm, l->p->now, l->p->cooldown_ms, l->p->override_holds, ret);
+    return fit_movable(l->m, vm, l->p->now, lower_cooldown(l->p, vm), l->p->override_holds, ret);
 }
 
 /* A VM that is nowhere comes: it is put there, and taken back. */
@@ -124,6 +129,8 @@ static bool is_source(const struct planner_problem *p, int host)
 static enum fit_code explain_closed(const struct lower *l, int host, struct fit_refusal *ret)
 {
     const char *name = l->m->hosts[host].name;
+    if (l->p->excluded != NULL && l->p->excluded[host].reject)
+        return fit_refuse(ret, FIT_POLICY, "%s", l->p->excluded[host].message);
     if (!is_source(l->p, host))
         return fit_refuse(ret, FIT_NOT_DESTINATION, "%s is not offered as a destination", name);
     enum fit_code c =
@@ -143,8 +150,16 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
     if (l->in.closed[host])
         return explain_closed(l, host, ret);
     int rule = lower_place_rule(l, vm, host), r;
+    if (rule == MODEL_NONE)
+        rule = lower_kept_wish(l, vm, host);
     if (rule != MODEL_NONE)
         return explain_rule(l, rule, vm, host, ret);
+    if (lower_is_return(l, vm, host))
+        return fit_refuse(ret, FIT_COOLDOWN,
+                          "%s left %s %" PRId64 " min ago, and may return after %" PRId64 " min",
+                          vm_label(&l->m->vms[vm]), l->m->hosts[host].name,
+                          (l->p->now - l->m->vms[vm].last_move) / 60000,
+                          l->p->no_return_ms / 60000);
     c = explain_load(l, vm, host, ret);
     if (c != FIT_OK)
         return c;
@@ -152,6 +167,18 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
         return explain_room(l, s, vm, host, r, ret);
     rule = broken_rule(s, vm, host);
     return rule < 0 ? FIT_OK : explain_rule(l, l->in.rules[rule].origin, vm, host, ret);
+}
+
+/* An excluded host and a limit are refused with the policy's own code. */
+static const char *code_of(const struct lower *l, const struct state *s, int vm, int host,
+                           enum fit_code c)
+{
+    int r;
+    if (c == FIT_POLICY)
+        return l->p->excluded[host].code;
+    if (c == FIT_LOAD && !state_has_room(s, vm, host, &r) && r >= l->first_limit)
+        return l->p->limits[r - l->first_limit].code;
+    return fit_code_name(c);
 }
 
 enum fit_code lower_explain(struct lower *l, const struct state *s, int vm, int host,
@@ -165,7 +192,7 @@ enum fit_code lower_explain(struct lower *l, const struct state *s, int vm, int 
         snprintf(code_text, 64, "%s", v->code[0] != '\0' ? v->code : fit_code_name(c));
         return c;
     }
-    snprintf(code_text, 64, "%s", fit_code_name(c));
+    snprintf(code_text, 64, "%s", code_of(l, s, vm, host, c));
     return c;
 }
 

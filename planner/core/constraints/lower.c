@@ -7,7 +7,8 @@
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
 
-#define PLENTY ((int64_t)1 << 60)
+/* With this factor a should rule outweighs the whole range of a score ten times. */
+#define LAST_RESORT 50
 
 static bool takes_part(const struct model_vm *vm)
 {
@@ -22,7 +23,7 @@ static int page_resource(struct lower *l, int64_t kib)
     for (int r = LOWER_PAGES; r < in->n_resources; r++)
         if (l->page_kib[r] == kib)
             return r;
-    if (in->n_resources == INSTANCE_RESOURCES_MAX)
+    if (in->n_resources + l->p->n_limits == INSTANCE_RESOURCES_MAX)
         return -1;
     l->page_kib[in->n_resources] = kib;
     return in->n_resources++;
@@ -34,6 +35,8 @@ static void find_page_sizes(struct lower *l)
     for (int v = 0; v < l->m->n_vms; v++)
         if (fit_hugepages(&l->m->vms[v]) > 0 && takes_part(&l->m->vms[v]))
             page_resource(l, l->m->vms[v].hugepages_kib);
+    l->first_limit = l->in.n_resources;
+    l->in.n_resources += l->p->n_limits;
 }
 
 /* What is not known counts as all that it may take: a bound for soft terms only, hard ones refuse.
@@ -110,7 +113,7 @@ static int64_t free_disk(const struct lower *l, const struct model_host *h)
 static int64_t load_room(const struct planner_problem *p, int host)
 {
     if (p->vm_load == NULL || p->host_room == NULL)
-        return PLENTY;
+        return LOWER_PLENTY;
     int64_t room = p->host_room[host];
     if (room == QUANTITY_UNKNOWN || room < 0)
         return 0;
@@ -138,10 +141,10 @@ static void set_capacity(struct lower *l, int host)
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));
     c[LOWER_CPU] = l->p->mode == PLANNER_CONSOLIDATE
                        ? known_or_zero(h->cores) * safety_pct(l->p) / 100
-                       : PLENTY;
+                       : LOWER_PLENTY;
     c[LOWER_LOAD] = sat_add(load_room(l->p, host), there[LOWER_LOAD]);
     c[LOWER_DISK] = sat_add(free_disk(l, h), there[LOWER_DISK]);
-    for (int r = LOWER_PAGES; r < in->n_resources; r++)
+    for (int r = LOWER_PAGES; r < l->first_limit; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
 }
 
@@ -181,7 +184,7 @@ static void set_safety(struct lower *l, const struct planner_weights *w)
     for (int h = 0; h < in->n_hosts; h++) {
         size_t base = (size_t)h * (size_t)in->n_resources;
         for (int r = 0; r < in->n_resources; r++)
-            in->safety[base + (size_t)r] = PLENTY;
+            in->safety[base + (size_t)r] = LOWER_PLENTY;
         int64_t cores = known_or_zero(l->m->hosts[h].cores);
         in->safety[base + LOWER_CPU] = cores * pct / 100;
         in->safety[base + LOWER_MEMORY] = in->capacity[base + LOWER_MEMORY] * pct / 100;
@@ -277,7 +280,7 @@ static void add_rule(struct lower *l, int origin, enum inst_kind kind, int set, 
     bool bounded = rule_type_info(r->type)->needs == NEEDS_MAXIMUM;
     in->rules[in->n_rules++] = (struct inst_rule){
         .kind = kind,
-        .hard = r->must,
+        .hard = r->must || (l->p->should == PLANNER_SHOULD_KEEP && lower_rule_is_firm(r)),
         .set = set,
         .other = other,
         .minimum = MIN(known_or_zero(r->minimum), in->sets[set].n),
@@ -367,15 +370,18 @@ static void index_place_rules(struct lower *l, bool must, int **ret_first, int *
 static void mark_rule_hosts(struct lower *l)
 {
     const struct model *m = l->m;
-    l->rule_host = arena_array(&l->arena, (size_t)m->n_rules * (size_t)m->n_hosts, 1);
-    for (int i = 0; i < m->n_rules; i++)
+    l->rule_host = arena_array(&l->arena, (size_t)m->n_rules, sizeof *l->rule_host);
+    for (int i = 0; i < m->n_rules; i++) {
+        if (m->rules[i].n_hosts > 0)
+            l->rule_host[i] = arena_array(&l->arena, (size_t)m->n_hosts, 1);
         for (int k = 0; k < m->rules[i].n_hosts; k++)
-            l->rule_host[(size_t)i * (size_t)m->n_hosts + (size_t)m->rules[i].hosts[k]] = 1;
+            l->rule_host[i][m->rules[i].hosts[k]] = 1;
+    }
 }
 
 bool lower_rule_forbids(const struct lower *l, int rule, int host)
 {
-    bool named = l->rule_host[(size_t)rule * (size_t)l->m->n_hosts + (size_t)host] != 0;
+    bool named = l->rule_host[rule] != NULL && l->rule_host[rule][host] != 0;
     return l->m->rules[rule].type == RULE_RUN_ON ? !named : named;
 }
 
@@ -544,7 +550,9 @@ static bool load_is_known(const struct lower *l, int vm, int host)
 static bool allowed(void *ctx, int vm, int host)
 {
     struct lower *l = ctx;
-    if (l->movable[vm] != FIT_OK || !load_is_known(l, vm, host) || !class_allows(l, vm, host))
+    if (l->movable[vm] != FIT_OK || !load_is_known(l, vm, host) || !class_allows(l, vm, host) ||
+        lower_unknown_limit(l->p, vm, host) != NULL || lower_kept_wish(l, vm, host) != MODEL_NONE ||
+        lower_is_return(l, vm, host))
         return false;
     const struct planner_verdict *v = lower_judge(l, vm, host);
     return v == NULL || !v->reject;
@@ -560,7 +568,8 @@ static void find_movable(struct lower *l)
         if (p->candidate != NULL && !p->candidate[v])
             l->movable[v] = FIT_NOT_CANDIDATE;
         else
-            l->movable[v] = fit_movable(l->m, v, p->now, p->cooldown_ms, p->override_holds, NULL);
+            l->movable[v] =
+                fit_movable(l->m, v, p->now, lower_cooldown(p, v), p->override_holds, NULL);
         l->in.fixed[v] = l->movable[v] != FIT_OK;
     }
 }
@@ -583,7 +592,7 @@ static void find_blocks(struct lower *l)
     for (int i = 0; i < in->n_rules; i++) {
         const struct inst_rule *r = &in->rules[i];
         const struct inst_set *set = &in->sets[r->set];
-        bool together = kind_moves_as_one(in, r);
+        bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r);
         for (int k = 1; together && k < set->n; k++)
             together = in->initial[set->members[k]] == in->initial[set->members[0]];
         for (int k = 1; together && k < set->n; k++)
@@ -609,9 +618,10 @@ static void close_hosts(struct lower *l)
     const struct planner_problem *p = l->p;
     for (int h = 0; h < l->m->n_hosts; h++)
         l->in.closed[h] = (p->destination != NULL && !p->destination[h]) ||
+                          (p->excluded != NULL && p->excluded[h].reject) ||
                           l->m->hosts[h].state != HOST_UP || l->m->hosts[h].implausible != NULL;
-    bool leaves =
-        p->mode == PLANNER_RELIEVE || p->mode == PLANNER_DRAIN || p->mode == PLANNER_RESTART;
+    bool leaves = p->mode == PLANNER_RELIEVE || (p->mode == PLANNER_DRAIN && !p->exchange) ||
+                  p->mode == PLANNER_RESTART;
     for (int i = 0; leaves && i < p->n_sources; i++)
         l->in.closed[p->sources[i]] = true;
 }
@@ -658,12 +668,15 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
     allocate(l);
     struct instance *in = &l->in;
     struct planner_weights w = lower_weights(p);
+    if (p->should == PLANNER_SHOULD_LAST_RESORT)
+        w.soft_rule = lower_default_weights(p->mode).soft_rule * LAST_RESORT;
     for (int v = 0; v < in->n_vms; v++) {
         in->initial[v] = takes_part(&l->m->vms[v]) && !is_lost(p, v) ? l->m->vms[v].host : -1;
         set_demand(l, v);
     }
     for (int h = 0; h < in->n_hosts; h++)
         set_capacity(l, h);
+    lower_limits(l);
     subtract_promises(l);
     set_safety(l, &w);
     lower_rules(l, w.soft_rule);

@@ -9,7 +9,8 @@
 #include "planner/core/search/instance.h"
 #include "planner/core/search/state.h"
 
-/* Resources that every lowered instance has, by index; huge pages of each size follow. */
+/* Resources that every lowered instance has, by index; huge pages of each size follow, and
+ * then the problem's limits. */
 enum lower_resource {
     LOWER_MEMORY, /* MiB for VMs, hard */
     LOWER_VCPUS,  /* hard */
@@ -18,6 +19,8 @@ enum lower_resource {
     LOWER_DISK,   /* MiB of local storage for copied disks; what a mover left is not given back */
     LOWER_PAGES   /* first of the huge-page sizes */
 };
+
+#define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
 
 struct lower {
     const struct planner_problem *p;
@@ -29,6 +32,7 @@ struct lower {
     int deepest; /* components of the longest failure domain */
 
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
+    int first_limit;                          /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
     int *numa_vms, n_numa_vms; /* those bound to NUMA nodes */
     int *disk_kinds, n_disk_kinds; /* a VM for each list of storages among those with local disks */
@@ -38,7 +42,7 @@ struct lower {
 
     int *place_rule_first, *place_rule; /* [vm] must rules run-on and not-on, CSR */
     int *wish_rule_first, *wish_rule;   /* [vm] the same for should */
-    uint8_t *rule_host;                 /* [rule * n_hosts + host]: named by a run-on or not-on */
+    uint8_t **rule_host;                /* [rule][host]: named by a run-on or not-on */
     int *class_of;                      /* [vm] of VMs that fit the same hosts */
     int n_classes;
     uint8_t **class_row; /* [class][host] 0: not asked, 1: yes, 2: no */
@@ -94,6 +98,33 @@ int64_t lower_wishes(const struct lower *l, int vm, int host);
 
 /* What should rules of placement cost more (or less) where the VM is on host, not at home. */
 int64_t lower_wish_cost(const struct lower *l, int vm, int host);
+
+/* ---- lower_objective.c: the parts of a policy's objective that are data ---- */
+
+/* Demands and capacities of the problem's limits. */
+void lower_limits(struct lower *l);
+
+/* The costs of hosts by their load. */
+void lower_curves(struct lower *l);
+
+/* The first limit that blocks the pair because a load or a room is unknown, or NULL. */
+const struct planner_limit *lower_unknown_limit(const struct planner_problem *p, int vm, int host);
+
+/* Why the pair exceeds the limit: `left` is the host's room, or QUANTITY_UNKNOWN. */
+enum fit_code lower_refuse_limit(const struct model *m, const struct planner_limit *limit, int vm,
+                                 int host, int64_t left, struct fit_refusal *ret);
+
+/* Is it a should rule that PLANNER_SHOULD_KEEP protects? */
+bool lower_rule_is_firm(const struct model_rule *r);
+
+/* Does the move break such a rule about the VM's host? The rule, or MODEL_NONE. */
+int lower_kept_wish(const struct lower *l, int vm, int host);
+
+/* Would the move take the VM back to its previous host within no_return_ms? */
+bool lower_is_return(const struct lower *l, int vm, int host);
+
+msec lower_cooldown(const struct planner_problem *p, int vm);
+int64_t lower_tier(const struct planner_problem *p, int vm);
 
 /* Costs of the instance, once capacities and rules are in it; lower_new() calls it. */
 void lower_terms(struct lower *l, const struct planner_weights *w);

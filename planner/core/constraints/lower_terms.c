@@ -286,6 +286,8 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     int home = l->m->vms[vm].host;
     int64_t cost = w->distance != 0 ? w->distance * levels_apart(l, home, host) : 0;
     cost += lower_wish_cost(l, vm, host);
+    if (l->p->judge != NULL && l->p->judge_only_filters)
+        return cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? lower_judge(l, vm, host) : NULL;
     if (v != NULL)
         cost += w->score * (100000 - MIN(MAX(v->score, 0), 100000)) / 1000;
@@ -296,6 +298,7 @@ void lower_terms(struct lower *l, const struct planner_weights *w)
 {
     l->weights = *w;
     set_evenness(l, w->imbalance);
+    lower_curves(l);
     set_ratio(l, w->ratio);
     set_open_costs(l);
     set_move_costs(l, w);

@@ -54,6 +54,33 @@ struct planner_weights {
 
 enum planner_even { PLANNER_EVEN_BOTH, PLANNER_EVEN_CPU, PLANNER_EVEN_MEMORY };
 
+#define PLANNER_LIMITS_MAX 8
+
+/* No move takes a host above its limit of this resource. Amounts are thousandths of the unit. */
+struct planner_limit {
+    int64_t *load; /* [n_vms] */
+    int64_t *room; /* [n_hosts] in the snapshot; negative if the host is above its limit */
+    bool optional; /* an unknown load or room does not block a move */
+    char code[64]; /* of its refusals */
+    char name[32], unit[64];
+};
+
+/* A host's cost is given for each percent of load from 0 to 200, and is at most PLANNER_COST_MAX,
+ * so that the sum over any fleet fits into 64 bits. */
+#define PLANNER_CURVE_POINTS 201
+#define PLANNER_COST_MAX ((int64_t)10000000000000)
+
+/* A rolling update adds a should rule with this prefix. It is a preference, and always a cost. */
+#define PLANNER_ROLL_RULE "roll: "
+
+/* How should rules with a weight of at least 1 are treated. Lighter rules are always a cost. */
+enum planner_should {
+    PLANNER_SHOULD_AUTO,        /* KEEP, then LAST_RESORT if a drain or a relief is incomplete */
+    PLANNER_SHOULD_KEEP,        /* no move makes such a rule worse */
+    PLANNER_SHOULD_LAST_RESORT, /* a violation costs more than any choice of host saves */
+    PLANNER_SHOULD_WEIGH        /* a violation costs weights.soft_rule */
+};
+
 struct planner_problem {
     const struct model *model;
     enum planner_mode mode;
@@ -93,9 +120,25 @@ struct planner_problem {
         *awake; /* [n_hosts] hosts that are neither emptied nor put on standby; NULL = none */
     const char *load_unit; /* of what the thousandths are of, for messages: "°C" */
 
-    /* Lua's side: NULL = allows all. Called once a pair at most, only for pairs that rules and
-     * capacity allow, in a fixed order. */
+    const struct planner_limit *limits;
+    int n_limits;
+    const struct planner_verdict *excluded; /* [n_hosts] `reject`: it takes no VM; NULL = none */
+    /* [PLANNER_CURVE_POINTS] a host's cost by its CPU use and its committed memory; NULL = none. */
+    const int64_t *cpu_cost, *memory_cost;
+    bool busiest_first;       /* without cpu_cost: use a curve that targets the busiest host */
+    const int64_t *vm_tier;   /* [n_vms] drain: higher tiers leave first; NULL = by priority */
+    const int64_t *host_tier; /* [n_hosts] relieve: higher tiers are served first; NULL = none */
+    const bool *urgent;       /* [n_hosts] their VMs ignore the cooldown; NULL = none */
+    msec no_return_ms;        /* no VM returns to its previous host within this time; 0 = none */
+    bool exchange;            /* drain: sources may receive VMs */
+    enum planner_should should;
+
+    /* Lua's side: NULL = allows all. Called only for pairs that rules and capacity allow, in a
+     * fixed order. A call is about the placement last given to judge_state ([n_vms] hosts; NULL:
+     * the snapshot). Without judge_state every call is about the snapshot, once a pair at most. */
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
+    void (*judge_state)(void *ctx, const int *at);
+    bool judge_only_filters; /* its scores are all 0 */
     void *judge_ctx;
 
     const struct planner_move *moves; /* mode MOVES */

@@ -7,8 +7,10 @@
 
 void verdicts_init(struct verdicts *v, const struct planner_problem *p)
 {
-    *v = (struct verdicts){
-        .judge = p->judge, .ctx = p->judge_ctx, .n_hosts = (uint64_t)p->model->n_hosts};
+    *v = (struct verdicts){.judge = p->judge,
+                           .state = p->judge_state,
+                           .ctx = p->judge_ctx,
+                           .n_hosts = (uint64_t)p->model->n_hosts};
 }
 
 void verdicts_done(struct verdicts *v)
@@ -78,6 +80,7 @@ void verdicts_close(struct verdicts *v, int vm, int host, const struct fit_refus
     snprintf(refusal->message, sizeof refusal->message, "%s", why->message);
     take_slot(v, slot, key);
     slot->refusal = refusal;
+    v->has_refusals = true;
     slot->opened = v->opened;
 }
 
@@ -98,12 +101,12 @@ const struct planner_verdict *verdicts_known(struct verdicts *v, int vm, int hos
 const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
 {
     uint64_t key;
-    if (v->judge == NULL && v->n == 0)
+    if ((v->judge == NULL && v->n == 0) || (v->deferred && !v->has_refusals))
         return NULL;
     struct verdict_slot *slot = slot_of(v, vm, host, &key);
     if (slot->refusal != NULL && slot->opened == v->opened && !v->lenient)
         return slot->refusal;
-    if (v->judge == NULL)
+    if (v->judge == NULL || v->deferred)
         return NULL;
     static const struct planner_verdict not_asked = {
         .reject = true, .code = "NOT_ASKED", .message = "the policy was not asked about it"};
@@ -111,7 +114,25 @@ const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
         return &not_asked;
     if (slot->verdict == NULL) {
         take_slot(v, slot, key);
+        verdicts_enter(v, NULL);
         slot->verdict = ask(v, vm, host);
     }
+    return slot->verdict;
+}
+
+void verdicts_enter(struct verdicts *v, const int *at)
+{
+    if (v->judge != NULL && v->state != NULL)
+        v->state(v->ctx, at);
+}
+
+const struct planner_verdict *verdicts_ask_now(struct verdicts *v, int vm, int host)
+{
+    uint64_t key;
+    if (v->judge == NULL || v->state == NULL)
+        return verdicts_ask(v, vm, host);
+    struct verdict_slot *slot = slot_of(v, vm, host, &key);
+    take_slot(v, slot, key);
+    slot->verdict = ask(v, vm, host);
     return slot->verdict;
 }

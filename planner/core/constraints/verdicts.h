@@ -1,4 +1,4 @@
-/* verdicts.h - the policy's answers, each pair asked once; and what the steps of a plan were found
+/* verdicts.h - the policy's latest answer about each pair; and what the steps of a plan were found
  * not to allow as things stand. Pure. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_VERDICTS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_VERDICTS_H
@@ -15,14 +15,17 @@ struct verdict_slot {
 
 struct verdicts {
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret); /* NULL: no policy */
+    void (*state)(void *ctx, const int *at);                                 /* or NULL */
     void *ctx;
     uint64_t n_hosts;
     struct verdict_slot *slots; /* hash */
     size_t n, n_slots;
     unsigned opened;                    /* times */
     const struct planner_verdict *last; /* in the arena */
+    bool has_refusals;                  /* verdicts_close() was called */
     bool lenient;                       /* refusals of the steps do not count for now */
-    bool closed; /* what was not asked before is not asked now, and refused */
+    bool deferred; /* the policy is left out for now; verdicts_ask_now() follows */
+    bool closed;   /* what was not asked before is not asked now, and refused */
     struct arena arena;
 };
 
@@ -31,6 +34,10 @@ void verdicts_done(struct verdicts *v);
 
 /* NULL where nobody says anything. */
 const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host);
+
+/* Ask anew, about the placement `at`. Call verdicts_enter() whenever that has changed. */
+void verdicts_enter(struct verdicts *v, const int *at);
+const struct planner_verdict *verdicts_ask_now(struct verdicts *v, int vm, int host);
 
 /* What is known already; NULL: nothing. */
 const struct planner_verdict *verdicts_known(struct verdicts *v, int vm, int host);

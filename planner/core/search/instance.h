@@ -56,6 +56,14 @@ struct inst_even {
     int64_t weight;
 };
 
+/* A cost for each host: cost[] interpolated at (use[r] + offset[host]) in percent of base[host].
+ * Hosts with base 0 are left out. */
+struct inst_curve {
+    int resource, n_points;
+    const int64_t *base, *offset; /* [n_hosts] */
+    const int64_t *cost;          /* [n_points] at 0, 1, 2, ... percent; not negative */
+};
+
 struct instance {
     int n_hosts, n_vms, n_resources;
     struct inst_resource resource[INSTANCE_RESOURCES_MAX];
@@ -85,6 +93,8 @@ struct instance {
     int n_balances;
     struct inst_even even[INSTANCE_EVEN_MAX];
     int n_even;
+    struct inst_curve curves[2];
+    int n_curves;
     int64_t *open_cost; /* [host] for being in use; NULL: none */
     int64_t *move_cost; /* [vm]; NULL: none */
     int *service;       /* [vm] for service_weight; NULL: none */

@@ -83,12 +83,25 @@ static inline int64_t balance_cost(const struct instance *in, int host, const in
     return cost;
 }
 
+static inline int64_t curve_cost(const struct inst_curve *c, int host, const int64_t *use)
+{
+    if (c->base[host] <= 0)
+        return 0;
+    int64_t at = MAX(use[c->resource] + c->offset[host], (int64_t)0) * 100 * 256 / c->base[host];
+    int64_t point = at / 256;
+    if (point >= c->n_points - 1)
+        return c->cost[c->n_points - 1];
+    return c->cost[point] + (c->cost[point + 1] - c->cost[point]) * (at % 256) / 256;
+}
+
 static inline int64_t cost_of_host(const struct instance *in, int host, const int64_t *use,
                                    int n_on)
 {
     int64_t cost = load_cost(in, host, use) + balance_cost(in, host, use);
     if (in->open_cost != NULL && n_on > 0)
         cost += in->open_cost[host];
+    for (int i = 0; i < in->n_curves; i++)
+        cost += curve_cost(&in->curves[i], host, use);
     return cost;
 }
 

@@ -15,6 +15,94 @@ int api_vm_at(struct api *a, int idx)
     return object_of(id).kind == KIND_VM ? object_of(id).index : MODEL_NONE;
 }
 
+/* ---- moves in the snapshot's view */
+
+/* Fields of hosts and VMs that depend on the placement. */
+static const char *const placed_fields[] = {"host", "vms", "cpu", "mem", "temp", "power", "heat"};
+
+/* Drop the first n of these fields from an object; they are built again when they are read. The
+ * names exist as Lua strings and only present keys are cleared, so nothing is allocated. */
+static void forget_fields(struct api *a, int ref_objects, int index, int n)
+{
+    lua_State *L = a->L;
+    int top = lua_gettop(L);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, a->ref_keys);
+    lua_rawgeti(L, LUA_REGISTRYINDEX, ref_objects);
+    bool exists = lua_rawgeti(L, -1, index + 1) == LUA_TTABLE &&
+                  luaL_getmetafield(L, -1, "__index") == LUA_TTABLE;
+    for (int i = 1; exists && i <= n; i++) {
+        lua_rawgeti(L, top + 1, i);
+        bool present = lua_rawget(L, -2) != LUA_TNIL;
+        lua_pop(L, 1);
+        if (!present)
+            continue;
+        lua_rawgeti(L, top + 1, i);
+        lua_pushnil(L);
+        lua_rawset(L, -3);
+    }
+    lua_settop(L, top);
+}
+
+static void recount(struct api *a, int host)
+{
+    const struct model *m = a->model;
+    struct view *v = &a->views[API_SNAPSHOT];
+    figures_of_host(m, host, &v->figures[host]);
+    for (int i = 0; i < m->hosts[host].n_vms; i++) {
+        int vm = m->hosts[host].vms[i];
+        if (v->place[vm] != host)
+            figures_move(&v->figures[host], &m->vms[vm], a->heat[vm], -1);
+    }
+    v->figures[host].cpu_celsius = m->hosts[host].cpu_celsius; /* cooling takes minutes */
+    for (int vm = a->first_arrival[host]; vm != MODEL_NONE; vm = a->next_arrival[vm])
+        figures_move(&v->figures[host], &m->vms[vm], a->heat[vm], 1);
+    forget_fields(a, v->ref_hosts, host, (int)ARRAY_SIZE(placed_fields));
+}
+
+/* The link at which the VM stands, or would stand, among the host's arrivals. */
+static int *arrival(struct api *a, int host, int vm)
+{
+    int *link = &a->first_arrival[host];
+    while (*link != MODEL_NONE && *link < vm)
+        link = &a->next_arrival[*link];
+    return link;
+}
+
+void api_place(struct api *a, int vm, int host)
+{
+    struct view *v = &a->views[API_SNAPSHOT];
+    int from = v->place[vm], home = a->model->vms[vm].host;
+    if (from == host)
+        return;
+    if (from != home)
+        *arrival(a, from, vm) = a->next_arrival[vm];
+    if (host != home) {
+        int *link = arrival(a, host, vm);
+        a->next_arrival[vm] = *link;
+        *link = vm;
+    }
+    v->place[vm] = host;
+    a->last.which = PROJECTION_NONE;
+    forget_fields(a, v->ref_vms, vm, 1);
+    recount(a, from);
+    recount(a, host);
+}
+
+const struct figures *api_figures(const struct api *a, int host)
+{
+    return &a->views[API_SNAPSHOT].figures[host];
+}
+
+bool api_has_arrivals(const struct api *a, int host)
+{
+    return a->first_arrival[host] != MODEL_NONE;
+}
+
+milli api_heat(const struct api *a, int vm)
+{
+    return a->heat[vm];
+}
+
 /* ---- life */
 
 static int l_setup(lua_State *L)
@@ -25,6 +113,12 @@ static int l_setup(lua_State *L)
         l_add_method(a, "__index", l_missing_field);
         a->ref_class[k] = luaL_ref(L, LUA_REGISTRYINDEX);
     }
+    lua_createtable(L, (int)ARRAY_SIZE(placed_fields), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(placed_fields); i++) {
+        lua_pushstring(L, placed_fields[i]);
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+    a->ref_keys = luaL_ref(L, LUA_REGISTRYINDEX);
     l_set_part_classes(a);
     l_set_projection_class(a);
     return 0;
@@ -111,8 +205,12 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
                       .seed = seed,
                       .heat = xcalloc((size_t)m->n_vms, sizeof *a->heat),
                       .movable = xcalloc((size_t)m->n_vms, sizeof *a->movable),
+                      .first_arrival = xcalloc((size_t)m->n_hosts, sizeof *a->first_arrival),
+                      .next_arrival = xcalloc((size_t)m->n_vms, sizeof *a->next_arrival),
                       .last = {.which = PROJECTION_NONE},
                       .notes = json_object()};
+    for (int h = 0; h < m->n_hosts; h++)
+        a->first_arrival[h] = MODEL_NONE;
     sandbox_set_user(p->sb, a);
     figures_heat(m, a->heat);
     for (int v = 0; v < m->n_vms; v++)
@@ -139,6 +237,8 @@ void policy_api_free(struct api *a)
     }
     free(a->views);
     free(a->heat);
+    free(a->first_arrival);
+    free(a->next_arrival);
     free(a->movable);
     free(a->refusals);
     json_decref(a->notes);

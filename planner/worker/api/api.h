@@ -31,6 +31,17 @@ enum { API_SNAPSHOT, API_PROJECTED };
 
 int api_project(struct api *a, const struct planner_move *moves, int n, struct err *err);
 
+/* Show the VM on another host in view API_SNAPSHOT. Hosts and VMs stay the same Lua objects, so a
+ * policy's tables that are keyed by them remain valid. Move every VM back before any hook other
+ * than filter and score is called. Never raises. */
+void api_place(struct api *a, int vm, int host);
+
+/* The host as view API_SNAPSHOT shows it. */
+const struct figures *api_figures(const struct api *a, int host);
+bool api_has_arrivals(const struct api *a, int host);
+
+milli api_heat(const struct api *a, int vm); /* as figures_heat() */
+
 /* Push c, a host, a VM of a view. May raise. */
 void l_push_context(struct api *a, int view);
 void l_push_host(struct api *a, int view, int host);

@@ -60,6 +60,9 @@ struct api {
     uint64_t seed;
     milli *heat;
     bool *movable;
+    int *first_arrival; /* [host] by api_place(): a VM, or MODEL_NONE */
+    int *next_arrival;  /* [vm] the next one on its host, in the model's order */
+    int ref_keys;       /* the names of the fields that api_place() changes, in a Lua table */
     struct view *views;
     int n_views;
     int ref_class[KIND_CONTEXT + 1]; /* metatable of the values behind an object */

@@ -182,7 +182,7 @@ static void l_take_number(lua_State *L, const char *field, double max, int64_t *
     lua_pop(L, 1);
 }
 
-static int l_take_function(lua_State *L, const char *field)
+int l_hook_function(lua_State *L, const char *field)
 {
     int type = lua_getfield(L, -1, field);
     if (type == LUA_TNIL) {
@@ -194,6 +194,14 @@ static int l_take_function(lua_State *L, const char *field)
     return luaL_ref(L, LUA_REGISTRYINDEX);
 }
 
+bool l_hook_flag(lua_State *L, const char *field)
+{
+    lua_getfield(L, -1, field);
+    bool yes = lua_toboolean(L, -1);
+    lua_pop(L, 1);
+    return yes;
+}
+
 static void l_take_resource(lua_State *L, struct objective *o)
 {
     static const char *const names[] = {"unit", "load", "room", "relief", "gain", NULL};
@@ -203,10 +211,10 @@ static void l_take_resource(lua_State *L, struct objective *o)
         lua_pushstring(L, luaL_optstring(L, -1, "units of the policy's resource"));
         l_hook_text(L, -1, o->unit, sizeof o->unit);
         lua_pop(L, 2);
-        o->ref_load = l_take_function(L, "load");
-        o->ref_room = l_take_function(L, "room");
-        o->ref_relief = l_take_function(L, "relief");
-        o->ref_gain = l_take_function(L, "gain");
+        o->ref_load = l_hook_function(L, "load");
+        o->ref_room = l_hook_function(L, "room");
+        o->ref_relief = l_hook_function(L, "relief");
+        o->ref_gain = l_hook_function(L, "gain");
         if (o->ref_load == LUA_NOREF)
             luaL_error(L, "objective: resource.load is missing");
         o->has_resource = true;
@@ -285,9 +293,10 @@ static void l_take_evenness(lua_State *L, struct call *c)
 static int l_objective(lua_State *L)
 {
     static const char *const names[] = {
-        "weights",      "resource", "max_moves", "min_gain", "safety", "effort",
-        "copy_storage", "deadline", "n_plus",    "wake",     "awake",  "goal",
-        "move_cost",    "order",    "at_once",   "among",    "even",   NULL};
+        "weights",   "resource", "max_moves", "min_gain", "safety",    "effort",    "copy_storage",
+        "deadline",  "n_plus",   "wake",      "awake",    "goal",      "move_cost", "order",
+        "at_once",   "among",    "even",      "limits",   "host_cost", "exclude",   "tier",
+        "host_tier", "urgent",   "make_room", "exchange", "no_return", NULL};
     struct call *c = lua_touserdata(L, 1);
     struct objective *o = c->objective;
     l_hook_begin(L, c);
@@ -304,13 +313,20 @@ static int l_objective(lua_State *L)
     l_take_number(L, "effort", 1e9, &o->effort);
     l_take_number(L, "deadline", 1e8, &o->deadline_s);
     l_take_number(L, "n_plus", 1000, &o->n_plus);
-    lua_getfield(L, -1, "copy_storage");
-    o->copy_storage = lua_toboolean(L, -1);
-    lua_pop(L, 1);
+    o->copy_storage = l_hook_flag(L, "copy_storage");
+    o->make_room = l_hook_flag(L, "make_room");
+    o->exchange = l_hook_flag(L, "exchange");
+    l_take_number(L, "no_return", 1e8, &o->no_return_s);
+    l_take_limits(L, o);
+    l_take_host_cost(L, o);
+    l_take_hosts(L, c, "urgent", &o->urgent);
+    o->ref_tier = l_hook_function(L, "tier");
+    o->ref_host_tier = l_hook_function(L, "host_tier");
+    o->ref_exclude = l_hook_function(L, "exclude");
     l_take_power(L, c);
     l_take_evenness(L, c);
-    o->ref_move_cost = l_take_function(L, "move_cost");
-    o->ref_order = l_take_function(L, "order");
+    o->ref_move_cost = l_hook_function(L, "move_cost");
+    o->ref_order = l_hook_function(L, "order");
     return 0;
 }
 
@@ -323,7 +339,10 @@ int hook_objective(struct hooks *k, struct objective *o, struct err *err)
                             .ref_relief = LUA_NOREF,
                             .ref_gain = LUA_NOREF,
                             .ref_move_cost = LUA_NOREF,
-                            .ref_order = LUA_NOREF};
+                            .ref_order = LUA_NOREF,
+                            .ref_tier = LUA_NOREF,
+                            .ref_host_tier = LUA_NOREF,
+                            .ref_exclude = LUA_NOREF};
     struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .objective = o};
     return k->policy->has[HOOK_OBJECTIVE] ? hooks_run(&c, l_objective, err) : 0;
 }

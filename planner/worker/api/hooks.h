@@ -18,6 +18,27 @@ struct hooks {
  */
 void hooks_init(struct hooks *k, struct policy *p, struct api *a, const struct model *m);
 
+enum limit_kind { LIMIT_CUSTOM, LIMIT_CPU, LIMIT_MEMORY, LIMIT_MEMORY_USED, LIMIT_TEMPERATURE };
+
+/* One entry of objective.limits. */
+struct objective_limit {
+    enum limit_kind of;
+    milli max;                       /* if it is a number */
+    int ref_max, ref_load, ref_room; /* Lua functions, or LUA_NOREF */
+    bool optional, comfort;
+    char code[64], unit[64];
+};
+
+/* One entry of what `rules` returned. */
+struct tag_rule {
+    enum rule_type type;
+    enum rule_scope scope;
+    milli weight;
+    char tag[64];
+};
+
+#define TAG_RULES_MAX 8
+
 /* What `objective` answered; what it left out keeps the value it had. */
 struct objective {
     struct planner_weights weights;
@@ -36,6 +57,13 @@ struct objective {
     char unit[64];
     int ref_load, ref_room, ref_relief, ref_gain; /* Lua functions, or LUA_NOREF */
     int ref_move_cost, ref_order;                 /* likewise */
+    int ref_tier, ref_host_tier, ref_exclude;     /* likewise */
+    struct objective_limit limits[PLANNER_LIMITS_MAX];
+    int n_limits;
+    int64_t *cpu_cost, *memory_cost; /* [PLANNER_CURVE_POINTS]; owned, or NULL */
+    bool *urgent;                    /* [n_hosts] likewise */
+    int64_t no_return_s;
+    bool make_room, exchange;
 };
 
 int hook_trigger(struct hooks *k, bool *ret, char reason[FIT_TEXT_MAX], struct err *err);
@@ -52,6 +80,11 @@ int hook_objective(struct hooks *k, struct objective *o, struct err *err);
  * QUANTITY_UNKNOWN for nil. want[] may be NULL: all. */
 int hook_host_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err);
 int hook_vm_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err);
+
+/* objective.exclude, for each host: ret has n_hosts elements. */
+int hook_exclude(struct hooks *k, int ref, struct planner_verdict *ret, struct err *err);
+
+int hook_rules(struct hooks *k, struct tag_rule ret[TAG_RULES_MAX], int *ret_n, struct err *err);
 
 /* What is wanted of a pair. The reason of a score is text that is formatted for every pair, and
  * shown for few. */

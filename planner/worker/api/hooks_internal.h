@@ -18,6 +18,8 @@ struct call {
     struct permit *permit;
     struct migration_choice *how;
     struct planner_refusal *refusal;
+    struct tag_rule *rules;
+    int n_rules;
     json_t *figures;
     bool yes;
     enum judge_depth depth;
@@ -48,5 +50,13 @@ void l_hook_part(lua_State *L, int idx, lua_Integer i, char *to, size_t size);
 
 /* The value on top is a table with no other fields than these; what names it in messages. */
 void l_hook_fields(lua_State *L, const char *what, const char *const *names);
+
+/* The function in this field of the table on top, as a reference; LUA_NOREF if it is absent. */
+int l_hook_function(lua_State *L, const char *field);
+bool l_hook_flag(lua_State *L, const char *field);
+
+/* The fields `limits` and `host_cost` of the objective on top. */
+void l_take_limits(lua_State *L, struct objective *o);
+void l_take_host_cost(lua_State *L, struct objective *o);
 
 #endif

@@ -20,8 +20,13 @@ void l_push_vms(struct api *a, int view, int host)
     lua_newtable(a->L);
     lua_Integer n = 0;
     if (view == 0 && host != MODEL_NONE) {
-        for (int i = 0; i < m->hosts[host].n_vms; i++) {
-            l_push_vm(a, view, m->hosts[host].vms[i]);
+        const struct model_host *h = &m->hosts[host];
+        for (int i = 0, came = a->first_arrival[host]; i < h->n_vms || came != MODEL_NONE;) {
+            int vm = came != MODEL_NONE && (i == h->n_vms || came < h->vms[i]) ? came : h->vms[i++];
+            came = vm == came ? a->next_arrival[came] : came;
+            if (v->place[vm] != host)
+                continue;
+            l_push_vm(a, view, vm);
             lua_rawseti(a->L, -2, ++n);
         }
     } else {

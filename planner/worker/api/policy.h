@@ -21,7 +21,8 @@
     X(PERMIT, "permit", "c move")              /* allow, wait or deny */                           \
     X(MIGRATION, "migration", "c move")        /* the migration's parameters */                    \
     X(UNPLACEABLE, "unplaceable", "c vm why")  /* what of a VM that finds no host? */              \
-    X(VERIFY, "verify", "c plan before after") /* what is expected of the plan? */
+    X(VERIFY, "verify", "c plan before after") /* what is expected of the plan? */                 \
+    X(RULES, "rules", "c")                     /* should rules derived from tags */
 
 enum policy_hook {
 

@@ -22,15 +22,8 @@ void evaluation_done(struct evaluation *e)
     free(e->candidate);
     free(e->nobody);
     free(e->sources);
-    free(e->vm_load);
-    free(e->host_room);
-    free(e->host_relief);
-    free(e->host_gain);
-    free(e->vm_cost);
-    free(e->vm_order);
-    free(e->objective.awake);
-    free(e->objective.wake);
-    free(e->objective.among);
+    evaluation_objective_done(e);
+    free(e->at_shown);
     free(e->refused);
     free(e->refused_of);
 }
@@ -70,7 +63,13 @@ static int load_settings(struct evaluation *e, struct err *err)
 int evaluation_load(struct evaluation *e, struct err *err)
 {
     const struct worker_request *req = e->req;
-    int rc = model_parse(req->snapshot, req->snapshot_len, &e->model, err);
+    int rc = 0;
+    if (e->model != NULL) { /* a shallow copy, since rules and limits may change */
+        e->model = xmemdup(e->model, sizeof *e->model);
+        e->model->arena = (struct arena){0};
+    } else {
+        rc = model_parse(req->snapshot, req->snapshot_len, &e->model, err);
+    }
     if (rc < 0)
         return rc;
     e->now = req->has_at ? req->at : e->model->taken_at;
@@ -120,80 +119,80 @@ static int take_sources(struct evaluation *e, struct err *err)
     return 0;
 }
 
+/* A VM that only makes room never overrides a hold or a cooldown. */
+static bool may_make_room(const struct evaluation *e, int vm)
+{
+    const struct model_vm *v = &e->model->vms[vm];
+    return v->host != MODEL_NONE && !e->is_source[v->host] && policy_in_scope(&e->policy, v) &&
+           fit_movable(e->model, vm, e->now, e->policy.cooldown_ms, false, NULL) == FIT_OK;
+}
+
 static int take_objective(struct evaluation *e, struct err *err)
 {
     int rc = hook_objective(&e->hooks, &e->objective, err);
     if (rc == 0 && e->objective.at_once > 0) /* a policy only tightens */
         e->model->limits.total = MIN(e->model->limits.total, e->objective.at_once);
+    for (int v = 0; rc == 0 && e->objective.make_room && v < e->model->n_vms; v++)
+        e->candidate[v] = e->candidate[v] || may_make_room(e, v);
     for (int v = 0; rc == 0 && e->objective.among != NULL && v < e->model->n_vms; v++)
         e->candidate[v] = e->candidate[v] && e->objective.among[e->model->vms[v].host];
     return rc;
 }
 
-static int64_t *numbers(int n)
-{
-    return xcalloc((size_t)n, sizeof(int64_t));
-}
-
-/* One number a VM, where the objective has a function for it. */
-static int take_numbers(struct evaluation *e, int ref, int64_t **ret, struct err *err)
-{
-    if (ref < 0)
-        return 0;
-    *ret = numbers(e->model->n_vms);
-    return hook_vm_numbers(&e->hooks, ref, e->candidate, *ret, err);
-}
-
-/* The objective's own numbers, asked of hosts and VMs. */
-static int take_resource(struct evaluation *e, struct err *err)
-{
-    const struct objective *o = &e->objective;
-    const struct model *m = e->model;
-    int rc;
-    if ((rc = take_numbers(e, o->ref_move_cost, &e->vm_cost, err)) < 0 ||
-        (rc = take_numbers(e, o->ref_order, &e->vm_order, err)) < 0 || !o->has_resource)
-        return rc;
-    e->vm_load = numbers(m->n_vms);
-    rc = hook_vm_numbers(&e->hooks, o->ref_load, e->candidate, e->vm_load, err);
-    if (rc == 0 && o->ref_room >= 0) {
-        e->host_room = numbers(m->n_hosts);
-        rc = hook_host_numbers(&e->hooks, o->ref_room, NULL, e->host_room, err);
-    }
-    if (rc == 0 && o->ref_relief >= 0) {
-        e->host_relief = numbers(m->n_hosts);
-        rc = hook_host_numbers(&e->hooks, o->ref_relief, e->is_source, e->host_relief, err);
-    }
-    if (rc == 0 && o->ref_gain >= 0) {
-        e->host_gain = numbers(m->n_hosts);
-        rc = hook_host_numbers(&e->hooks, o->ref_gain, NULL, e->host_gain, err);
-    }
-    return rc;
-}
-
 /* ---- what is found, in words */
 
-/* The policy's words for a move, under its goal; of a detour, and where it has none, the core's.
- * What waited already was found by its goal, too, not asked for by name. */
+/* Without words of the policy: the destination's load after the step. */
+static void word_figures(const struct evaluation *e, const char *goal, struct planner_action *a)
+{
+    const struct model_host *h = &e->model->hosts[a->to];
+    const struct figures *f = api_figures(e->api, a->to);
+    int64_t memory = host_memory_for_vms_mib(h);
+    if (f->used_cores != QUANTITY_UNKNOWN && h->cores > 0 && f->memory_mib != QUANTITY_UNKNOWN &&
+        memory > 0)
+        sandbox_text(a->reason, sizeof a->reason,
+                     "%s: %s is at %.0f %% CPU and %.0f %% memory after this step", goal, h->name,
+                     100.0 * (double)f->used_cores / (double)h->cores,
+                     100.0 * (double)f->memory_mib / (double)memory);
+    else
+        sandbox_text(a->reason, sizeof a->reason, "%s: %s can take it", goal, h->name);
+}
+
+/* The policy's words for a move, under its goal; a detour keeps the core's. Lua sees the state
+ * after the move's step. The score is asked with this one VM still on its source. */
 static void word_action(struct evaluation *e, struct planner_action *a)
 {
     struct planner_verdict v = {0};
     const char *goal = planner_mode_name(e->objective.goal);
     if (a->parking)
         return;
-    if (e->policy.has[HOOK_SCORE])
-        hook_judge(&e->hooks, 0, a->vm, a->to, JUDGE_REASON, &v);
-    if (!v.reject && v.reason[0] != '\0')
+    if (e->policy.has[HOOK_SCORE]) {
+        evaluation_place(e, a->vm, a->from);
+        hook_judge(&e->hooks, API_SNAPSHOT, a->vm, a->to, JUDGE_REASON, &v);
+        evaluation_place(e, a->vm, a->to);
+    }
+    if (!v.reject && v.reason[0] != '\0') {
         sandbox_text(a->reason, sizeof a->reason, "%s: %s", goal, v.reason);
-    else if (strncmp(a->reason, goal, strlen(goal)) != 0)
-        sandbox_text(a->reason, sizeof a->reason, "%s: %s can take it", goal,
-                     e->model->hosts[a->to].name);
+        return;
+    }
+    word_figures(e, goal, a);
+    size_t n = strlen(a->reason);
+    if (a->over_hold || a->over_cooldown)
+        sandbox_text(a->reason + n, sizeof a->reason - n, "; its %s does not bind this class",
+                     a->over_hold ? "hold" : "cooldown");
 }
 
 static void word_actions(struct evaluation *e)
 {
-    for (int i = 0; i < e->result->n_actions; i++)
-        if (is_move(&e->result->actions[i]))
-            word_action(e, &e->result->actions[i]);
+    struct planner_action *actions = e->result->actions;
+    for (int first = 0, end = 0; first < e->result->n_actions; first = end) {
+        for (; end < e->result->n_actions && actions[end].step == actions[first].step; end++)
+            if (is_move(&actions[end]))
+                evaluation_place(e, actions[end].vm, actions[end].to);
+        for (int i = first; i < end; i++)
+            if (is_move(&actions[i]))
+                word_action(e, &actions[i]);
+    }
+    evaluation_show(e, NULL);
 }
 
 static int ask_accept(struct evaluation *e, struct err *err)
@@ -216,13 +215,14 @@ static int ask_accept(struct evaluation *e, struct err *err)
     return evaluation_propose_nothing(e, text, err);
 }
 
-/* What the policy says of VMs that should have left and find no host. */
+/* What the policy says of VMs that should have left and find no host, or none in time. */
 static void ask_unplaceable(struct evaluation *e)
 {
     struct planner_result *r = e->result;
     for (int i = 0; i < r->n_refusals && e->policy.has[HOOK_UNPLACEABLE]; i++)
-        if (r->refusals[i].vm != MODEL_NONE && r->refusals[i].host == MODEL_NONE &&
-            e->candidate[r->refusals[i].vm])
+        if (r->refusals[i].vm != MODEL_NONE &&
+            (r->refusals[i].host == MODEL_NONE || r->refusals[i].why.code == FIT_DEADLINE) &&
+            e->candidate[r->refusals[i].vm] && e->is_source[e->model->vms[r->refusals[i].vm].host])
             hook_unplaceable(&e->hooks, &r->refusals[i]);
 }
 
@@ -323,9 +323,11 @@ static int evaluate(struct evaluation *e, struct err *err)
         sandbox_text(e->reason, sizeof e->reason, "%s", why);
         return evaluation_propose_nothing(e, why, err);
     }
+    if ((rc = evaluation_add_rules(e, &e->hooks, err)) < 0)
+        return rc;
     guards_load(e);
     if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0 ||
-        (rc = take_resource(e, err)) < 0 || (rc = evaluation_plan(e, err)) < 0)
+        (rc = evaluation_numbers(e, e->candidate, err)) < 0 || (rc = evaluation_plan(e, err)) < 0)
         return rc;
     if ((rc = ask_accept(e, err)) < 0)
         return rc;

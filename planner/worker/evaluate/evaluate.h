@@ -22,8 +22,10 @@ struct evaluation {
     struct sandbox_clock *clock;       /* NULL: nobody else counts Lua's time */
     struct sandbox_coverage *coverage; /* NULL: not wanted */
 
-    /* The rest is evaluation_run()'s. */
+    /* May be set beforehand: it is then borrowed, and unchanged after evaluation_done(). */
     struct model *model;
+
+    /* The rest is evaluation_run()'s. */
     struct policy policy;
     struct sandbox *sandbox;
     struct api *api;
@@ -41,7 +43,19 @@ struct evaluation {
     int *sources;
     int n_sources;
     int64_t *vm_load, *host_room, *host_relief, *host_gain, *vm_cost, *vm_order;
-    struct pair *refused; /* in projected states of earlier rounds */
+    int64_t *vm_tier, *host_tier;
+    struct planner_limit
+        limits[PLANNER_LIMITS_MAX]; /* comfort limits last; their arrays are owned */
+    int n_limits, n_firm_limits;
+    struct planner_verdict *excluded; /* [n_hosts], or NULL */
+    bool emergency;                   /* comfort limits and no_return are left out */
+    const int *at_wanted;  /* the placement that the search asks about; NULL: the snapshot */
+    int *at_shown;         /* [n_vms] the placement that Lua sees */
+    int n_shown;           /* VMs that Lua sees away from their host */
+    bool at_stale;         /* the two may differ */
+    bool depends_on_state; /* a pair was refused in a state other than the snapshot */
+    bool lua_ran_late;     /* the clock ended the questions, not their budget */
+    struct pair *refused;  /* in projected states of earlier rounds */
     size_t n_refused, cap_refused;
     int *refused_of;                             /* [n_vms] the VM's newest in refused, or -1 */
     struct pair guarded[EVALUATION_GUARDED_MAX]; /* what guards refused the search: one a VM */
@@ -49,7 +63,6 @@ struct evaluation {
     struct allowance allowance;
     int64_t saved, spent; /* by the moves that the newest search for the goal found, ... */
     bool limited;         /* ... to which more would have belonged */
-    int64_t asked_beside; /* questions about pairs in a plan's states, beside its own moves */
     bool none_moves;      /* nothing may move: only hosts are woken, or put on standby */
     json_t *approvals;    /* that permit asks for */
     struct planner_result *result;
@@ -63,6 +76,14 @@ void evaluation_done(struct evaluation *e);
 
 /* Its first part alone: snapshot, sandbox, policy and hooks are there, and nothing was asked. */
 int evaluation_load(struct evaluation *e, struct err *err);
+
+/* May the policy make this one move in the snapshot, whatever its trigger says? Checks the
+ * objective's limits and exclusions, the filter and the guards. Call it after evaluation_load(). */
+int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,
+                        struct err *err);
+
+/* Add the policy's tag rules to e->model, unless it has rules of these names already. */
+int evaluation_add_rules(struct evaluation *e, struct hooks *hooks, struct err *err);
 
 /* A sandbox as the request wants it. */
 int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *clock, uint64_t seed,

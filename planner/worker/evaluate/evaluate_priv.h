@@ -12,15 +12,22 @@ static inline bool is_move(const struct planner_action *x)
 
 msec evaluation_clock(void); /* CLOCK_MONOTONIC */
 
+/* Call the functions in e->objective. wanted: the VMs that may move; NULL: all. */
+int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err);
+void evaluation_objective_done(struct evaluation *e);
+/* Does a limit or an exclusion refuse this one move in the snapshot? */
+bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
+                                  struct planner_verdict *ret);
+
+/* Show Lua the VM on this host; and show it the placement `at` (NULL: the snapshot). */
+void evaluation_place(struct evaluation *e, int vm, int host);
+void evaluation_show(struct evaluation *e, const int *at);
+
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
-/* Search, ask the policy about what came of it, forbid what it refuses, search again: e->result.
- * 1: the policy accepts it; 0: it still refuses some of its moves. */
-int evaluation_rounds(struct evaluation *e, const struct planner_problem *p, struct err *err);
-/* The same until there is a result that the policy accepts. */
+/* Search, ask the policy about what came of it, forbid what it refuses, and search again, until
+ * there is an e->result that the policy accepts. */
 int evaluation_search(struct evaluation *e, struct err *err);
-/* Packing that the policy refused in part: a better e->result where there is one. */
-int evaluation_host_by_host(struct evaluation *e, struct err *err);
 /* The same within what the policy may move this hour, and only if it is worth its moves. */
 int evaluation_plan(struct evaluation *e, struct err *err);
 milli evaluation_min_gain(const struct evaluation *e); /* 0: nothing is asked */

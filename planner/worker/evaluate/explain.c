@@ -21,6 +21,8 @@ static struct places *new_places(struct evaluation *e)
     struct planner_problem p;
     evaluation_problem(e, &p);
     p.candidate = NULL;
+    p.n_limits = 0; /* these two are reported as the policy's refusals */
+    p.excluded = NULL;
     if (!e->triggered) {
         p.mode = PLANNER_MOVES;
         p.n_plus = QUANTITY_UNKNOWN;
@@ -79,7 +81,8 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
     }
     if (!could_run(e, vm, host))
         return;
-    hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
+    if (!evaluation_objective_refuses(e, vm, host, &v))
+        hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
     if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v)) {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), v.code, v.message);
     } else if (e->unguarded[0] != '\0') {

@@ -75,25 +75,28 @@ void guards_load(struct evaluation *e)
     struct guard **at = &e->guards;
     size_t i;
     json_t *o;
-    if (strcmp(e->policy.class, "optimise") != 0)
-        return;
+    bool optimises = strcmp(e->policy.class, "optimise") == 0;
     json_array_foreach(list, i, o)
     {
         const char *name = json_string_value(json_object_get(o, "name"));
         const json_t *source = json_object_get(o, "source");
         if (name == NULL || !json_is_string(source) || strcmp(name, e->policy.name) == 0)
             continue;
+        if (!optimises && strstr(json_string_value(source), "rules") == NULL)
+            continue;
         struct guard *g = xcalloc(1, sizeof *g);
         g->name = xstrdup(name);
         struct err err;
         const char *text = json_string_value(source);
         int rc = load(e, g, text, json_string_length(source), &err);
-        if (rc == 0 && g->policy.guards && g->policy.has[HOOK_FILTER]) {
+        if (rc == 0 && g->policy.guards)
+            rc = evaluation_add_rules(e, &g->hooks, &err);
+        if (rc == 0 && optimises && g->policy.guards && g->policy.has[HOOK_FILTER]) {
             *at = g;
             at = &g->next;
             continue;
         }
-        if (rc < 0 && e->unguarded[0] == '\0' && says_it_guards(text))
+        if (rc < 0 && optimises && e->unguarded[0] == '\0' && says_it_guards(text))
             sandbox_text(e->unguarded, sizeof e->unguarded, "%s guards, but does not load: %.180s",
                          name, err.msg);
         guards_free(g);
@@ -114,6 +117,12 @@ bool guards_refuse(struct guard *list, int view, int vm, int host, struct planne
         return true;
     }
     return false;
+}
+
+void guards_place(struct guard *list, int vm, int host)
+{
+    for (struct guard *g = list; g != NULL; g = g->next)
+        api_place(g->api, vm, host);
 }
 
 int guards_project(struct guard *list, const struct planner_move *moves, int n, struct err *err)

@@ -9,13 +9,17 @@
 
 struct guard; /* opaque */
 
-/* Those of e's snapshot, into e->guards; none for a policy of a class that does not optimise. Where
- * one does not load, nobody knows what it would refuse: e->unguarded says so, and nothing moves. */
+/* Those of e's snapshot, into e->guards; a class that does not optimise gets only their tag rules.
+ * Where one does not load, nobody knows what it would refuse: e->unguarded says so, and nothing
+ * moves. */
 void guards_load(struct evaluation *e);
 void guards_free(struct guard *list);
 
 /* The first refusal goes to ret; false: all accept. view as in hook_judge(). */
 bool guards_refuse(struct guard *list, int view, int vm, int host, struct planner_verdict *ret);
+
+/* As api_place(), of each. */
+void guards_place(struct guard *list, int vm, int host);
 
 /* As api_project(), of each. */
 int guards_project(struct guard *list, const struct planner_move *moves, int n, struct err *err);

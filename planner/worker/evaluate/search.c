@@ -12,6 +12,13 @@
 /* Searches at most: each round forbids what the filter refused in a projected state. */
 #define ROUNDS_MAX 3
 
+/* The budget of filter and score: Lua instructions for each millisecond of the time limit. That is
+ * about a third of what Lua can do. Guards count as this many instructions for each pair. */
+#define INSTRUCTIONS_PER_MS 12000
+#define GUARD_INSTRUCTIONS 64
+/* The rest of Lua's time is left for checking the plan. */
+#define SEARCH_LUA_PCT 75
+
 const struct pair *evaluation_refused(const struct evaluation *e, int vm, int host)
 {
     for (int i = e->refused_of[vm]; i >= 0; i = e->refused[i].next)
@@ -37,6 +44,73 @@ static void note_guarded(struct evaluation *e, int vm, int host, const struct pl
         e->guarded[e->n_guarded++] = (struct pair){.vm = vm, .host = host, .verdict = *v};
 }
 
+void evaluation_place(struct evaluation *e, int vm, int host)
+{
+    const struct model *m = e->model;
+    if (e->at_shown == NULL) {
+        e->at_shown = xcalloc((size_t)m->n_vms, sizeof *e->at_shown);
+        for (int v = 0; v < m->n_vms; v++)
+            e->at_shown[v] = m->vms[v].host;
+    }
+    e->n_shown += (host != m->vms[vm].host) - (e->at_shown[vm] != m->vms[vm].host);
+    e->at_shown[vm] = host;
+    api_place(e->api, vm, host);
+    guards_place(e->guards, vm, host);
+}
+
+void evaluation_show(struct evaluation *e, const int *at)
+{
+    const struct model *m = e->model;
+    e->at_stale = false;
+    for (int v = 0; at == NULL && e->n_shown > 0 && v < m->n_vms; v++)
+        if (e->at_shown[v] != m->vms[v].host)
+            evaluation_place(e, v, m->vms[v].host);
+    for (int v = 0; at != NULL && v < m->n_vms; v++)
+        if (at[v] >= 0 && (e->at_shown == NULL || at[v] != e->at_shown[v]))
+            evaluation_place(e, v, at[v]);
+}
+
+/* Lua's view follows only when a question is asked. */
+static void judge_state(void *ctx, const int *at)
+{
+    struct evaluation *e = ctx;
+    e->at_wanted = at;
+    e->at_stale = true;
+}
+
+/* The budget counts work, so that a plan does not depend on the machine. The clock is a last
+ * resort, for policies whose time goes into library functions. */
+static bool has_budget(struct evaluation *e)
+{
+    int64_t work = sandbox_counted(e->sandbox) +
+                   (e->guards != NULL ? e->policy.pairs_asked * GUARD_INSTRUCTIONS : 0);
+    if (e->policy.pairs_asked >= e->req->limits.pairs ||
+        work >= e->req->limits.lua_ms * INSTRUCTIONS_PER_MS)
+        return false;
+    e->lua_ran_late = e->lua_ran_late || sandbox_used_pct(e->sandbox) >= SEARCH_LUA_PCT;
+    return !e->lua_ran_late;
+}
+
+static void ask(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
+{
+    char text[FIT_TEXT_MAX];
+    if (e->at_stale)
+        evaluation_show(e, e->at_wanted);
+    e->policy.pairs_asked++;
+    sandbox_count(e->sandbox, true);
+    hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_SCORE, ret);
+    sandbox_count(e->sandbox, false);
+    if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
+        note_guarded(e, vm, host, ret);
+    if (!ret->reject || e->n_shown == 0)
+        return;
+    e->depends_on_state = true;
+    if (!api_has_arrivals(e->api, host))
+        return;
+    sandbox_text(text, sizeof text, "%.200s, with the plan's other moves", ret->message);
+    memcpy(ret->message, text, sizeof text);
+}
+
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     struct evaluation *e = ctx;
@@ -45,14 +119,11 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
         *ret = p->verdict;
     } else if (sandbox_is_spent(e->sandbox)) {
         refuse(ret, FIT_POLICY_ERROR, "the policy's time was over");
-    } else if (e->policy.pairs_asked >= e->req->limits.pairs) {
+    } else if (!has_budget(e)) {
         e->policy.pairs_not_asked++;
         refuse(ret, FIT_NOT_ASKED, "the policy was asked about as many pairs as one run allows");
     } else {
-        e->policy.pairs_asked++;
-        hook_judge(&e->hooks, 0, vm, host, JUDGE_SCORE, ret);
-        if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
-            note_guarded(e, vm, host, ret);
+        ask(e, vm, host, ret);
     }
 }
 
@@ -107,6 +178,16 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .vm_cost = e->vm_cost,
                                   .vm_order = e->vm_order,
                                   .awake = o->awake,
+                                  .limits = e->limits,
+                                  .n_limits = e->emergency ? e->n_firm_limits : e->n_limits,
+                                  .excluded = e->excluded,
+                                  .cpu_cost = o->cpu_cost,
+                                  .memory_cost = o->memory_cost,
+                                  .vm_tier = e->vm_tier,
+                                  .host_tier = e->host_tier,
+                                  .urgent = o->urgent,
+                                  .exchange = o->exchange,
+                                  .no_return_ms = e->emergency ? 0 : o->no_return_s * 1000,
                                   .load_unit = o->unit[0] != '\0' ? o->unit : NULL,
                                   .weights = o->weights,
                                   .safety_pct = o->safety_pct,
@@ -122,6 +203,8 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
     if (e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_SCORE] || e->policy.has[HOOK_PERMIT] ||
         (e->policy.has[HOOK_MIGRATION] && o->deadline_s > 0) || e->guards != NULL) {
         p->judge = judge;
+        p->judge_state = judge_state;
+        p->judge_only_filters = !e->policy.has[HOOK_SCORE];
         p->judge_ctx = e;
     }
 }
@@ -253,6 +336,7 @@ static int run_search(struct evaluation *e, const struct planner_problem *p, str
 {
     struct planner_result *r = NULL;
     int rc = planner_run(p, &r, err);
+    evaluation_show(e, NULL);
     if (rc < 0)
         return rc;
     planner_result_free(e->result);
@@ -291,6 +375,7 @@ static int keep_waiting(struct evaluation *e, struct err *err)
     p.moves = moves;
     p.n_moves = n;
     int rc = planner_run(&p, &old, err);
+    evaluation_show(e, NULL);
     if (rc < 0)
         return rc;
     if (old->n_actions == n && waiting_is_as_good(e, old, found)) {
@@ -349,7 +434,7 @@ static int prune(struct evaluation *e, struct err *err)
         e, "the policy refuses the moves in the states in which they would happen", err);
 }
 
-int evaluation_rounds(struct evaluation *e, const struct planner_problem *p, struct err *err)
+static int search_rounds(struct evaluation *e, const struct planner_problem *p, struct err *err)
 {
     int rc = 0;
     for (int round = 0; round < ROUNDS_MAX && rc == 0; round++) {
@@ -367,13 +452,14 @@ int evaluation_search(struct evaluation *e, struct err *err)
     struct planner_problem p;
     size_t refused = e->n_refused;
     evaluation_problem(e, &p);
-    int rc = evaluation_rounds(e, &p, err);
+    int rc = search_rounds(e, &p, err);
     if (rc >= 0)
         rc = rc > 0 ? keep_waiting(e, err) : prune(e, err);
-    if (rc < 0 || e->n_refused == refused)
+    if (rc >= 0 && e->lua_ran_late)
+        e->result->stopped_by = "clock";
+    if (rc < 0 ||
+        (e->n_refused == refused && !e->depends_on_state && e->policy.pairs_not_asked == 0))
         return rc;
-    if (p.mode == PLANNER_CONSOLIDATE && !e->none_moves)
-        rc = evaluation_host_by_host(e, err);
     /* What was refused beside some moves may do beside others. */
     e->result->proven = e->result->cheapest = false;
     return rc;

@@ -119,6 +119,5 @@ int evaluation_ask_states(struct evaluation *e, struct err *err)
         if (rc < 0)
             return rc;
     }
-    e->asked_beside += OTHERS_MAX - others;
     return refused;
 }

@@ -10,7 +10,7 @@
 
 struct sandbox_clock;
 
-/* Zero means the default. */
+/* Zero means the default. worker_start() raises the times and Lua's memory for a large snapshot. */
 struct worker_limits {
     msec lua_ms;        /* processor time for Lua alone; default 500 */
     msec run_ms;        /* time for the whole run; default 30000 */

@@ -1,28 +1,12 @@
 #include "planner/worker/evaluate/trial.h"
 
 #include "planner/core/planner.h"
-#include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/specimen_json.h" /* generated from specimen.json */
 #include "proto/canon.h"
 
 /* The move that the hooks are shown. */
 enum { TRIAL_VM = 0, TRIAL_FROM = 0, TRIAL_TO = 2 };
-
-static void try_resource(struct evaluation *e)
-{
-    const struct objective *o = &e->objective;
-    const int of_hosts[] = {o->ref_room, o->ref_relief, o->ref_gain};
-    const int of_vms[] = {o->ref_load, o->ref_move_cost, o->ref_order};
-    const struct model *m = e->model;
-    int64_t *numbers = xcalloc((size_t)MAX(m->n_hosts, m->n_vms), sizeof *numbers);
-    for (size_t i = 0; i < ARRAY_SIZE(of_vms); i++)
-        if (of_vms[i] >= 0)
-            hook_vm_numbers(&e->hooks, of_vms[i], NULL, numbers, NULL);
-    for (size_t i = 0; o->has_resource && i < ARRAY_SIZE(of_hosts); i++)
-        if (of_hosts[i] >= 0)
-            hook_host_numbers(&e->hooks, of_hosts[i], NULL, numbers, NULL);
-    free(numbers);
-}
 
 #define WHICH_FLEET                                                                                \
     " (each hook is asked once, whatever the trigger says, about a small fleet without tags)"
@@ -32,14 +16,16 @@ static void try_choice(struct evaluation *e)
 {
     char why[FIT_TEXT_MAX];
     struct planner_verdict v;
+    struct err err; /* failures are read from the health of the hooks */
     bool yes, *marks = xcalloc((size_t)MAX(e->model->n_hosts, e->model->n_vms), sizeof *marks);
     hook_trigger(&e->hooks, &yes, why, NULL);
     if (e->policy.has[HOOK_SOURCES])
         hook_sources(&e->hooks, marks, NULL);
     hook_select(&e->hooks, TRIAL_FROM, marks, NULL);
     hook_judge(&e->hooks, API_SNAPSHOT, TRIAL_VM, TRIAL_TO, JUDGE_REASON, &v);
-    hook_objective(&e->hooks, &e->objective, NULL);
-    try_resource(e);
+    if (hook_objective(&e->hooks, &e->objective, &err) == 0)
+        evaluation_numbers(e, NULL, &err);
+    evaluation_add_rules(e, &e->hooks, &err);
     free(marks);
 }
 

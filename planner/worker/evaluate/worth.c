@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "proto/canon.h"
 
 milli evaluation_min_gain(const struct evaluation *e)
 {
@@ -68,7 +69,7 @@ static int plan_without_moves(struct evaluation *e, const char *why, struct err 
     return rc;
 }
 
-int evaluation_plan(struct evaluation *e, struct err *err)
+static int plan_within_bounds(struct evaluation *e, struct err *err)
 {
     struct fit_refusal why;
     char text[FIT_TEXT_MAX];
@@ -88,4 +89,73 @@ int evaluation_plan(struct evaluation *e, struct err *err)
     refuse_moves(e);
     say_worth(e, "its moves would", text, sizeof text);
     return plan_without_moves(e, text, err);
+}
+
+/* ---- urgent hosts */
+
+/* The relief that urgent sources still need after e->result. */
+static int64_t urgent_need(const struct evaluation *e)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < e->n_sources; i++) {
+        int h = e->sources[i];
+        const struct planner_forecast *before = &e->result->before[h],
+                                      *after = &e->result->after[h];
+        if (!e->objective.urgent[h])
+            continue;
+        if (e->objective.goal == PLANNER_RELIEVE && e->host_relief != NULL)
+            sum +=
+                MAX(MAX(e->host_relief[h], (int64_t)0) - (before->load - after->load), (int64_t)0);
+        for (int k = 0; e->objective.goal == PLANNER_DRAIN && k < e->model->hosts[h].n_vms; k++)
+            sum += e->candidate[e->model->hosts[h].vms[k]];
+        sum -= e->objective.goal == PLANNER_DRAIN ? before->vms - after->vms : 0;
+    }
+    return sum;
+}
+
+/* Search for the urgent sources alone, without the hourly bound. The result replaces the earlier
+ * one if it serves them better. Other sources wait for the next plan. */
+static int plan_urgent(struct evaluation *e, bool emergency, struct err *err)
+{
+    _cleanup_(freep) int64_t *need = xcalloc((size_t)e->model->n_hosts, sizeof *need);
+    _cleanup_json_ json_t *approvals = json_deep_copy(e->approvals);
+    int64_t before = urgent_need(e), *relief = e->host_relief;
+    struct allowance allowance = e->allowance;
+    bool limited = e->limited;
+    for (int h = 0; relief != NULL && h < e->model->n_hosts; h++)
+        need[h] = e->objective.urgent[h] ? relief[h] : 0;
+    _cleanup_(planner_result_freep) struct planner_result *earlier = TAKE_PTR(e->result);
+    e->host_relief = relief != NULL ? need : NULL;
+    e->allowance.left = INT64_MAX;
+    e->none_moves = false;
+    e->emergency = emergency;
+    for (int v = 0; v < e->model->n_vms; v++) {
+        int host = e->model->vms[v].host;
+        e->candidate[v] = e->candidate[v] && (e->objective.urgent[host] || !e->is_source[host]);
+    }
+    int rc = evaluation_search(e, err);
+    e->host_relief = relief;
+    if (rc < 0 || urgent_need(e) < before)
+        return rc;
+    planner_result_free(e->result);
+    e->result = TAKE_PTR(earlier);
+    json_array_clear(e->approvals);
+    json_array_extend(e->approvals, approvals);
+    e->allowance = allowance;
+    e->limited = limited;
+    e->emergency = false;
+    return 0;
+}
+
+int evaluation_plan(struct evaluation *e, struct err *err)
+{
+    int rc = plan_within_bounds(e, err);
+    if (rc < 0 || e->objective.urgent == NULL || e->unguarded[0] != '\0')
+        return rc;
+    if (urgent_need(e) > 0 && (e->none_moves || e->limited))
+        rc = plan_urgent(e, false, err);
+    if (rc == 0 && urgent_need(e) > 0 &&
+        (e->n_firm_limits < e->n_limits || e->objective.no_return_s > 0))
+        rc = plan_urgent(e, true, err);
+    return rc;
 }

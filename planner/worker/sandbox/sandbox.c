@@ -27,6 +27,9 @@
 /* Where l_add_place() stands on the stack of a state. */
 #define HANDLER 1
 
+/* Instructions between two calls of the counting hook. */
+#define COUNT_EVERY 64
+
 #define PLACE_SIZE (LUA_IDSIZE + 16)
 
 struct sandbox {
@@ -41,6 +44,7 @@ struct sandbox {
     struct sandbox *outer;    /* whose Lua called this one's: a policy's tests run it */
     const char *being_read;   /* the chunk that is compiled now, or NULL */
     char full_at[PLACE_SIZE]; /* where the last allocation was refused, or "" */
+    int64_t counted;          /* instructions */
     int ref_globals, ref_backing;
 };
 
@@ -104,6 +108,10 @@ static void l_hook(lua_State *L, lua_Debug *ar)
     struct sandbox *sb = sandbox_of(L);
     if (ar->event == LUA_HOOKLINE) {
         note_line(L, ar, sb->coverage);
+        return;
+    }
+    if (!sb->expired) {
+        sb->counted += COUNT_EVERY;
         return;
     }
     luaL_where(L, 0);
@@ -388,6 +396,25 @@ int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err)
     int status = lua_pcall(sb->L, nargs, nresults, HANDLER);
     leave(outer);
     return status == LUA_OK ? 0 : error_from_top(sb, status, err);
+}
+
+void sandbox_count(struct sandbox *sb, bool on)
+{
+    int mask = (sb->coverage != NULL ? LUA_MASKLINE : 0) | (on ? LUA_MASKCOUNT : 0);
+    sb->counted += on ? COUNT_EVERY / 2 : 0; /* the mean of what the hook misses */
+    lua_sethook(sb->L, l_hook, mask, COUNT_EVERY);
+    if (sb->expired) /* checked last, because the timer may fire at any moment */
+        lua_sethook(sb->L, l_hook, LUA_MASKCOUNT, 1);
+}
+
+int64_t sandbox_counted(const struct sandbox *sb)
+{
+    return sb->counted;
+}
+
+int64_t sandbox_used_pct(const struct sandbox *sb)
+{
+    return used_ns(sb) / (MAX(sb->lua_ms, (msec)1) * 10000);
 }
 
 bool sandbox_is_spent(const struct sandbox *sb)

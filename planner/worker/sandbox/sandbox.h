@@ -84,6 +84,13 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
  * pushed. */
 int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err);
 
+/* Count Lua's instructions from now on, or stop counting. Counting slows Lua down. */
+void sandbox_count(struct sandbox *sb, bool on);
+int64_t sandbox_counted(const struct sandbox *sb);
+
+/* The share of its time that Lua has used, in percent. */
+int64_t sandbox_used_pct(const struct sandbox *sb);
+
 /* The time is over, or the memory was; every further call fails with the same message. */
 bool sandbox_is_spent(const struct sandbox *sb);
 

@@ -68,6 +68,9 @@ static void draw_goal(struct rng *r, struct trial *t)
     for (int v = 0; v < t->c.n_vms; v++)
         t->load[v] = t->c.load[v];
     t->relief[t->source] = 100 * small_draw(r, 1, 7);
+    t->p.should = PLANNER_SHOULD_WEIGH; /* as the exhaustive search does */
+    static const int64_t one_tier[SMALL_VMS];
+    t->p.vm_tier = one_tier;
     t->p.vm_load = t->p.mode == PLANNER_RELIEVE ? t->load : NULL;
     t->p.host_relief = t->p.mode == PLANNER_RELIEVE ? t->relief : NULL;
     t->c.n_plus = t->c.n_plus || t->p.mode == PLANNER_SECURE;

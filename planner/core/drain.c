@@ -1,0 +1,209 @@
+/* drain.c - every VM leaves the sources. The VMs that are hardest to place go first, each to its
+ * best host. If a VM fits nowhere, other VMs move to make room for it. */
+#include <string.h>
+
+#include "planner/core/constraints/survive.h"
+#include "planner/core/room.h"
+#include "proto/base/util.h"
+
+/* Hosts that room_make() may examine, for one VM and for the whole drain. */
+#define ROOM_EACH 20000
+#define ROOM_ALL 400000
+
+struct waiting {
+    int vm, hosts;
+    int64_t size, tier, cost; /* cost: the policy's own, of moving it */
+};
+
+static int by_difficulty(const void *a, const void *b)
+{
+    const struct waiting *x = a, *y = b;
+    if (x->hosts != y->hosts)
+        return x->hosts - y->hosts;
+    if (x->size != y->size)
+        return x->size > y->size ? -1 : 1;
+    return x->vm - y->vm;
+}
+
+/* Hosts that could ever take it, up to `most`: the fewer, the earlier it is placed. */
+static int count_hosts(const struct solve *x, int vm, int most)
+{
+    const struct instance *in = x->s->in;
+    int n = 0;
+    x->l->verdicts->deferred = in->n_hosts > most; /* asking the policy would cost too much */
+    for (int h = 0; h < in->n_hosts && n < most; h++)
+        n += !in->closed[h] && in->allowed(in->allowed_ctx, vm, h);
+    x->l->verdicts->deferred = false;
+    return n;
+}
+
+static int64_t size_of(const struct solve *x, int vm)
+{
+    int n;
+    const int *vms = solve_block(x->l, vm, &n);
+    int64_t size = 0;
+    for (int i = 0; i < n; i++)
+        size += x->l->in.demand[(size_t)vms[i] * (size_t)x->l->in.n_resources + LOWER_MEMORY];
+    return size;
+}
+
+/* One block out of another's way: w leaves `host` for its own best host, so that vm can come. */
+static bool make_way(struct solve *x, int vm, int host)
+{
+    const struct instance *in = x->s->in;
+    const struct model_host *h = &x->l->m->hosts[host];
+    for (int i = 0; i < h->n_vms; i++) {
+        int w = h->vms[i];
+        if (x->s->at[w] != host || in->fixed[w] || x->l->block[w] != w || solve_out_of_effort(x))
+            continue;
+        int to = solve_best_host(x, w, NULL);
+        if (to == MODEL_NONE)
+            continue;
+        solve_move_block(x, w, to);
+        if (solve_may_move(x, vm) && solve_block_delta(x, vm, host) != STATE_INFEASIBLE) {
+            solve_move_block(x, vm, host);
+            return true;
+        }
+        solve_move_block(x, w, host);
+    }
+    return false;
+}
+
+static bool squeeze_in(struct solve *x, int vm)
+{
+    const struct instance *in = x->s->in;
+    for (int h = 0; h < in->n_hosts && !solve_out_of_effort(x); h++)
+        if (!in->closed[h] && h != in->initial[vm] && in->allowed(in->allowed_ctx, vm, h) &&
+            make_way(x, vm, h))
+            return true;
+    return false;
+}
+
+static int by_precedence(const void *a, const void *b)
+{
+    const struct waiting *x = a, *y = b;
+    if (x->tier != y->tier)
+        return x->tier > y->tier ? -1 : 1;
+    return x->cost != y->cost ? (x->cost < y->cost ? -1 : 1) : by_difficulty(a, b);
+}
+
+/* Would each find a host, in this order? Nothing stays moved. */
+static bool all_would_go(struct solve *x, const struct waiting *list, int n)
+{
+    int gone = 0;
+    for (int to; gone < n && solve_may_move(x, list[gone].vm) &&
+                 (to = solve_best_host(x, list[gone].vm, NULL)) != MODEL_NONE;
+         gone++)
+        solve_move_block(x, list[gone].vm, to);
+    for (int i = gone - 1; i >= 0; i--)
+        solve_move_block(x, list[i].vm, x->l->in.initial[list[i].vm]);
+    return gone == n;
+}
+
+/* Is there an open host that has what it needs, room apart? */
+static bool suits_a_host(const struct solve *x, int vm)
+{
+    for (int h = 0; h < x->l->m->n_hosts; h++)
+        if (h != x->s->at[vm] && !x->l->in.closed[h] &&
+            fit_compatible(x->l->m, vm, h, x->p->copy_storage, NULL) == FIT_OK)
+            return true;
+    return false;
+}
+
+static bool differ_in_precedence(const struct waiting *list, int n)
+{
+    for (int i = 1; i < n; i++)
+        if (list[i].tier != list[0].tier || list[i].cost != list[0].cost)
+            return true;
+    return false;
+}
+
+/* tight: fill hosts one by one, which preserves large gaps. Returns how many blocks stay. */
+static int place_all(struct solve *x, const struct waiting *list, int n, bool tight)
+{
+    const struct instance *in = x->s->in;
+    _cleanup_(freep) bool *takes = xcalloc((size_t)in->n_hosts + 1, sizeof *takes);
+    int64_t budget = ROOM_ALL;
+    int left = 0;
+    for (int h = 0; h < in->n_hosts; h++)
+        takes[h] = !in->closed[h];
+    for (int i = 0; i < x->p->n_sources; i++)
+        takes[x->p->sources[i]] = false;
+    for (int i = 0; i < n; i++) {
+        int vm = list[i].vm;
+        if (!solve_may_move(x, vm))
+            continue;
+        int to = tight ? solve_tightest_host(x, vm) : solve_best_host(x, vm, NULL);
+        if (to != MODEL_NONE)
+            solve_move_block(x, vm, to);
+        else
+            room_make(x, takes, vm, ROOM_EACH, &budget);
+    }
+    for (int i = 0; i < n; i++) {
+        int vm = list[i].vm;
+        left += x->s->at[vm] == in->initial[vm] && !(solve_may_move(x, vm) && squeeze_in(x, vm));
+    }
+    return left;
+}
+
+static bool keeps_n_plus(struct survive *survive)
+{
+    return survive == NULL || survive_step(survive);
+}
+
+/* Spreading fills the gaps that the VMs of a failed host would need. Packing tightly may not. */
+static void place_within_n_plus(struct solve *x, const struct waiting *list, int n)
+{
+    struct survive *survive =
+        x->n_plus > 0 && n > 0 ? survive_new(x->l, x->s, (int)x->n_plus) : NULL;
+    int left = place_all(x, list, n, false);
+    if (!keeps_n_plus(survive)) {
+        _cleanup_(freep) int *spread = xmemdup(x->s->at, (size_t)x->s->in->n_vms * sizeof *spread);
+        state_assign(x->s, x->s->in->initial);
+        if (place_all(x, list, n, true) > left || !keeps_n_plus(survive))
+            state_assign(x->s, spread);
+    }
+    survive_free(survive);
+}
+
+static void drain(struct solve *x, struct waiting *list, int n)
+{
+    if (n > 0)
+        qsort(list, (size_t)n, sizeof *list, by_difficulty);
+    if (differ_in_precedence(list, n) && !all_would_go(x, list, n))
+        qsort(list, (size_t)n, sizeof *list, by_precedence);
+    place_within_n_plus(x, list, n);
+    for (int i = 0; i < n; i++) {
+        int vm = list[i].vm;
+        if (x->s->at[vm] != x->s->in->initial[vm])
+            continue;
+        if (!solve_may_move(x, vm) && suits_a_host(x, vm))
+            solve_refuse_limit(x, vm);
+        else
+            solve_explain_vm(x, vm);
+    }
+}
+
+void solve_drain(struct solve *x)
+{
+    const struct model *m = x->l->m;
+    _cleanup_(freep) struct waiting *list = xcalloc((size_t)m->n_vms + 1, sizeof *list);
+    int n = 0;
+    for (int i = 0; i < x->p->n_sources; i++) {
+        const struct model_host *h = &m->hosts[x->p->sources[i]];
+        for (int k = 0; k < h->n_vms; k++) {
+            int vm = h->vms[k];
+            if (x->l->in.initial[vm] < 0)
+                continue;
+            if (x->l->movable[vm] != FIT_OK)
+                solve_explain_vm(x, vm);
+            else if (x->l->block[vm] == vm)
+                list[n++] = (struct waiting){
+                    vm, count_hosts(x, vm, 32), size_of(x, vm), lower_tier(x->p, vm),
+                    x->p->vm_cost != NULL ? known_or_zero(x->p->vm_cost[vm]) : 0};
+        }
+    }
+    if (n == 0)
+        solve_say_none_leaves(x);
+    drain(x, list, n);
+}

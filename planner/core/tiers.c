@@ -1,0 +1,89 @@
+#include "planner/core/tiers.h"
+
+#include "proto/base/util.h"
+
+/* How much more one plan achieves than the other, for one VM or one source. */
+struct difference {
+    int64_t tier, more;
+};
+
+static int by_tier(const void *a, const void *b)
+{
+    const struct difference *x = a, *y = b;
+    return (x->tier < y->tier) - (x->tier > y->tier);
+}
+
+static int *destinations(const struct lower *l, const struct sequence *q)
+{
+    int *at = xmemdup(l->in.initial, (size_t)MAX(l->in.n_vms, 1) * sizeof *at);
+    for (int i = 0; i < q->n_moves; i++)
+        at[q->moves[i].vm] = q->moves[i].to;
+    return at;
+}
+
+static int64_t relief_of(const struct lower *l, const int *at, int source)
+{
+    const struct model_host *h = &l->m->hosts[source];
+    int64_t sum = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        if (at[h->vms[i]] >= 0 && at[h->vms[i]] != source)
+            sum += known_or_zero(l->p->vm_load[h->vms[i]]);
+    return MIN(sum, MAX(l->p->host_relief[source], (int64_t)0));
+}
+
+bool tiers_allow(const struct lower *l, const struct sequence *plan, const struct sequence *other)
+{
+    const struct planner_problem *p = l->p;
+    bool by_host = p->mode == PLANNER_RELIEVE && p->host_tier != NULL && p->host_relief != NULL;
+    if (p->mode != PLANNER_DRAIN && !by_host)
+        return true;
+    _cleanup_(freep) int *a = destinations(l, plan), *b = destinations(l, other);
+    _cleanup_(freep) struct difference *list =
+        xcalloc((size_t)l->in.n_vms + (size_t)p->n_sources + 1, sizeof *list);
+    size_t n = 0;
+    for (int i = 0; i < p->n_sources; i++) {
+        int source = p->sources[i];
+        const struct model_host *h = &l->m->hosts[source];
+        if (by_host)
+            list[n++] = (struct difference){p->host_tier[source],
+                                            relief_of(l, b, source) - relief_of(l, a, source)};
+        for (int k = 0; !by_host && k < h->n_vms; k++)
+            list[n++] = (struct difference){lower_tier(p, h->vms[k]),
+                                            (a[h->vms[k]] == source) - (b[h->vms[k]] == source)};
+    }
+    qsort(list, n, sizeof *list, by_tier);
+    int64_t more = 0;
+    for (size_t i = 0; i < n && (more == 0 || list[i].tier == list[i - 1].tier); i++)
+        more += list[i].more;
+    return more >= 0;
+}
+
+enum planner_should tiers_first_pass(const struct planner_problem *p)
+{
+    bool chooses = p->mode == PLANNER_DRAIN || p->mode == PLANNER_RELIEVE ||
+                   p->mode == PLANNER_BALANCE || p->mode == PLANNER_CONSOLIDATE;
+    if (!chooses || p->weights.soft_rule > 0)
+        return PLANNER_SHOULD_WEIGH;
+    for (int i = 0; i < p->model->n_rules; i++)
+        if (lower_rule_is_firm(&p->model->rules[i]))
+            return PLANNER_SHOULD_KEEP;
+    return PLANNER_SHOULD_WEIGH;
+}
+
+int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result *r)
+{
+    if (p->mode != PLANNER_DRAIN)
+        return p->mode == PLANNER_RELIEVE ? r->relief_missing : 0;
+    _cleanup_(freep) bool *moves = xcalloc((size_t)p->model->n_vms + 1, sizeof *moves);
+    int64_t n = 0;
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_MIGRATE)
+            moves[r->actions[i].vm] = true;
+    for (int i = 0; i < p->n_sources; i++) {
+        const struct model_host *h = &p->model->hosts[p->sources[i]];
+        for (int k = 0; k < h->n_vms; k++)
+            n += !moves[h->vms[k]] && vm_takes_resources(&p->model->vms[h->vms[k]]) &&
+                 (p->candidate == NULL || p->candidate[h->vms[k]]);
+    }
+    return n;
+}

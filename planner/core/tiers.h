@@ -1,0 +1,17 @@
+/* tiers.h - what takes precedence in a plan: higher tiers over lower ones, the goal over should
+ * rules, and should rules over costs. Pure; internal to the core. */
+#ifndef SKEIN_PLANNER_CORE_TIERS_H
+#define SKEIN_PLANNER_CORE_TIERS_H
+
+#include "planner/core/plan/sequence.h"
+
+/* May `other` replace `plan`? Not if it serves the highest tier in which they differ worse. */
+bool tiers_allow(const struct lower *l, const struct sequence *plan, const struct sequence *other);
+
+/* How the first search for p treats should rules. */
+enum planner_should tiers_first_pass(const struct planner_problem *p);
+
+/* How much of a goal that may break should rules is not reached; 0 for all other goals. */
+int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result *r);
+
+#endif

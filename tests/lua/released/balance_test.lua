@@ -1,0 +1,157 @@
+-- Tests of balance.
+
+-- h1 carries six busy VMs, the others two idle ones each.
+local function uneven(changes)
+    local vms = {}
+    for i = 11, 14 do
+        vms["vm" .. i] = {
+            uuid = ("00000000-0000-4000-8000-%012d"):format(i), host = "h1", state = "running", vcpus = 4,
+            cpu_used_cores = 2, memory_mib = 4096, memory_used_mib = 3072, storage = { "shared" },
+            networks = { "br-vm" }, machine = "pc-q35-7.2",
+        }
+    end
+    local world = given("four-hosts"):with{ hosts = { h1 = { cpu = { used_cores = 10.2 } } }, vms = vms }
+    return changes and world:with(changes) or world
+end
+
+test("an even fleet is left alone", function()
+    given("four-hosts"):run()
+    expect.no_moves()
+    expect.reason("differs by 0.0 %")
+end)
+
+test("VMs leave the busiest host", function()
+    uneven():run()
+    expect.reason("the hosts' CPU use differs by")
+    expect.move("vm11"):from("h1")
+    expect.healthy()
+end)
+
+test("a large fleet is evened out plan by plan", function()
+    local hosts, vms = {}, {}
+    for h = 1, 50 do
+        hosts["h" .. h] = { cpu = { used_cores = 9 } }
+        for i = 1, 3 do vms[("more%d-%d"):format(h, i)] = { like = "vm1", host = "h" .. h, cpu_used_cores = 2.5 } end
+    end
+    given(fleet(100, 1)):with{ hosts = hosts, vms = vms }:run()
+    expect.moves(5)
+    expect.healthy()
+end)
+
+test("a small difference is not worth a move", function()
+    uneven():params{ threshold = 40 }:run()
+    expect.no_moves()
+end)
+
+-- Fifteen minutes of a pressure that came two minutes ago.
+local function sudden(what)
+    local samples = {}
+    for i = 1, 15 do samples[i] = i > 13 and 25 or 1 end
+    return { every_s = 60, ["until"] = "2026-11-22T01:30:00Z",
+             hosts = { h1 = { [what] = samples }, h3 = { [what] = samples } } }
+end
+
+test("a host under pressure takes nothing", function()
+    uneven{ hosts = { h2 = { pressure = { cpu = 30 } }, h3 = { pressure = { memory = 30 } } },
+            history = sudden("mem.psi") }:run()
+    expect.rejected("vm11", "h2", "PRESSURE")
+    expect.rejected("vm11", "h3", "PRESSURE")
+    expect.move("vm11"):to("h4")
+end)
+
+local function waiting(history)
+    return given("three-hosts"):with{ hosts = { h1 = { pressure = { cpu = 25 } } }, history = history }
+end
+
+test("where something waits though hosts are used alike, a VM leaves", function()
+    waiting():run()
+    expect.reason("under pressure: h1")
+    expect.moves(1)
+    expect.healthy()
+end)
+
+test("what waits for a moment only passes by itself", function()
+    waiting(sudden("cpu.psi")):run()
+    expect.no_moves()
+end)
+
+local function short_of_memory(history)
+    return given("three-hosts"):with{ hosts = { h1 = { pressure = { memory = 15 } } }, history = history }
+end
+
+test("a host that is short of memory gives some away", function()
+    short_of_memory():run()
+    expect.reason("short of memory: h1")
+    expect.moves(1)
+    expect.healthy()
+end)
+
+test("memory that was short for a moment only is no reason", function()
+    short_of_memory(sudden("mem.psi")):run()
+    expect.no_moves()
+end)
+
+test("memory goes before evenness, and to where there is some", function()
+    uneven{ hosts = { h1 = { pressure = { memory = 20 } }, h2 = { memory = { used_mib = 60000 }, pressure = { memory = 3 } } } }:run()
+    expect.reason("short of memory: h1")
+    expect.rejected("vm11", "h2", "LOAD")
+    expect.healthy()
+end)
+
+test("what a host caches is room, while nothing waits for memory", function()
+    uneven{ hosts = { h1 = { pressure = { memory = 20 } }, h2 = { memory = { used_mib = 60000 } } } }:run()
+    expect.reason("short of memory: h1")
+    expect.moves(2)
+    expect.healthy()
+end)
+
+test("pressure of I/O moves nothing", function()
+    given("three-hosts"):with{ hosts = { h1 = { pressure = { io = 60 } } } }:run()
+    expect.no_moves()
+end)
+
+test("no destination gets as busy as the source is", function()
+    uneven{ hosts = { h2 = { cpu = { used_cores = 9 } } } }:run()
+    expect.rejected("vm11", "h2", "NO_GAIN")
+end)
+
+test("where no host says how busy it is, nothing is done", function()
+    given("two-hosts"):with{ hosts = { h1 = { cpu = { used_cores = unknown } }, h2 = { cpu = { used_cores = unknown } } } }:run()
+    expect.no_moves()
+    expect.reason("abstains: no host reports host.cpu.util")
+end)
+
+test("a VM of unknown load stays", function()
+    uneven{ vms = { vm11 = { cpu_used_cores = unknown } } }:run()
+    expect.stays("vm11")
+    expect.rejected("vm11", "h2", "UNKNOWN_LOAD")
+end)
+
+test("no destination gets fuller than allowed", function()
+    uneven():params{ cpu_limit = 20 }:run()
+    expect.rejected("vm11", "h2", "CPU_LIMIT")
+end)
+
+test("few moves at a time", function()
+    uneven():params{ max_moves = 1 }:run()
+    expect.moves(1)
+end)
+
+test("a plan that mends too little is not accepted", function()
+    uneven():params{ gain = 90, max_moves = 1 }:run()
+    expect.no_moves()
+    expect.reason("not accepted: imbalance would only fall")
+end)
+
+test("no VM is sent where it is hot", function()
+    uneven{ hosts = { h2 = { temperature = { cpu_celsius = 74 } }, h3 = { temperature = { cpu_max_celsius = 60 } } } }:run()
+    expect.rejected("vm11", "h2", "NO_HEADROOM")
+    expect.rejected("vm11", "h3", "NO_HEADROOM")
+    expect.move("vm11"):to("h4")
+end)
+
+test("no VM is sent to where it was hot a moment ago", function()
+    uneven{ history = { every_s = 60, hosts = { h2 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }:run()
+    expect.rejected("vm11", "h2", "RECOVERING")
+    expect.allowed("vm11", "h3")
+end)

@@ -1,0 +1,39 @@
+-- Tests of enforce_rules.
+
+test("where every rule holds nothing moves", function()
+    given("three-hosts"):with{ rules = { { name = "apart", type = "anti-affinity", vms = { "vm1", "vm3" } } } }:run()
+    expect.no_moves()
+end)
+
+test("a violated rule is repaired with one move", function()
+    given("three-hosts"):with{ rules = { { name = "apart", type = "anti-affinity", vms = { "vm1", "vm2" } } } }:run()
+    expect.moves(1)
+    expect.healthy()
+end)
+
+test("VMs that no rule names are not touched", function()
+    given("three-hosts"):with{
+        hosts = { h1 = { cpu = { used_cores = 15.5 } } },
+        rules = { { name = "fence", type = "run-on", vms = { "vm3" }, hosts = { "h3" } } },
+    }:run()
+    expect.moves(1)
+    expect.move("vm3"):to("h3")
+end)
+
+test("a should rule is kept as well as it can be", function()
+    given("three-hosts"):with{
+        vms = { vm3 = { host = "h1" }, vm4 = { host = "h1" }, vm5 = { host = "h2" }, vm6 = { host = "h2" } },
+        rules = { { name = "apart", type = "anti-affinity", enforcement = "should",
+                    vms = { "vm1", "vm2", "vm3", "vm4", "vm5", "vm6" } } },
+    }:run()
+    expect.moves(2) -- 4-2-0 becomes 2-2-2
+end)
+
+test("what people hold stays, whatever should be", function()
+    given("three-hosts"):at("2026-11-22T12:00:00Z"):with{
+        vms = { vm1 = { hold_until = "2026-11-23T00:00:00Z" }, vm2 = { hold_until = "2026-11-23T00:00:00Z" } },
+        rules = { { name = "apart", type = "anti-affinity", enforcement = "should", vms = { "vm1", "vm2" } } },
+    }:run()
+    expect.no_moves()
+    expect.reason("of the should rules 1 cannot be kept better")
+end)
