@@ -54,7 +54,8 @@ def observe_vm(case: Case, host: Host) -> Observation:
     result.facts = {key: info[key] for key in ("UUID", "State", "Persistent", "Autostart", "Managed save")}
     result.facts["checkpoints"] = host.run(f"virsh checkpoint-list {name} --tree")
     result.facts["snapshots"] = host.run(f"virsh snapshot-list {name} --tree")
-    result.facts["saved state"] = digest(host, f"{{ cat {SAVED}/{name}.save 2>/dev/null || true; }}")
+    # A transferred image is restored and saved again, so only its magic number stays the same.
+    result.facts["saved state"] = host.attempt(f"head -c 16 {SAVED}/{name}.save 2>/dev/null")[1]
     if "uefi" in case.features:
         result.facts["NVRAM"] = digest(host, f"cat {case.nvram}")
     if "tpm" in case.features:
