@@ -85,8 +85,8 @@ enum refusal_by {
       "the VM has snapshots that depend on files on its host's own storage",                       \
       "delete the snapshots (virsh snapshot-delete), or use --accept-loss snapshots")              \
     X(CHECKPOINTS, OF_VM, ADVICE, BY_DOCTOR,                                                       \
-      "the VM has backup checkpoints, and their metadata is not migrated",                         \
-      "take a full backup after the migration")                                                    \
+      "the VM has backup checkpoints, which migrate with it but do not survive a pool move",       \
+      "after a pool move with --accept-loss checkpoints, take a full backup")                      \
     X(NO_DISK_LOCK, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                      \
       "a disk has no lock that is visible to other hosts, so a second copy of the VM could "       \
       "write to the disk",                                                                         \
@@ -206,7 +206,7 @@ enum refusal_by {
     X(NAME_TAKEN, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                         \
       "another VM on the destination has the same name",                                           \
       "rename one of the two VMs (virsh domrename)")                                               \
-    X(STALE_DEFINITION, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                    \
+    X(STALE_DEFINITION, OF_MOVE, FINAL, BY_PLANNER | BY_SOURCE,                                    \
       "the destination has an old definition of the VM with another name, or with snapshots, "     \
       "checkpoints or saved state",                                                                \
       "remove the old definition from the destination (virsh undefine)")                           \
@@ -223,7 +223,7 @@ enum refusal_by {
     X(LOCK_MANAGER, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
       "the two hosts use different lock managers",                                                 \
       "set the same lock_manager in qemu.conf on both hosts, and restart libvirt")                 \
-    X(NEXT_START, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                          \
+    X(NEXT_START, OF_MOVE, FINAL, BY_ALL,                                                          \
       "the VM's persistent definition needs something that the destination lacks, so its next "    \
       "start would fail",                                                                          \
       "provide it, edit the definition (virsh edit), or use --accept-loss next-start")             \

@@ -360,6 +360,8 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
                digest_agrees(offers, need);
     if (begins(need, "segment"))
         return (!next_start && lists(vm->accepted, "networks")) || digest_agrees(offers, need);
+    if (begins(need, "value"))
+        return digest_agrees(offers, need);
     return is_offered(offers, need);
 }
 

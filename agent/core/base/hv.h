@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "agent/core/base/baseline.h"
 #include "agent/core/base/manager_call.h"
@@ -124,6 +125,8 @@ enum hv_kind {
 #define HV_REASON_POSTCOPY "post-copy"
 #define HV_REASON_POSTCOPY_FAILED "post-copy failed"
 
+#define HV_JOB_BACKUP "backup" /* hv_seen's job_name */
+
 #define HV_PATH_MAX 512
 
 /* One move. Empty strings and 0 mean "not asked for". */
@@ -179,6 +182,12 @@ struct hv_seen {
     bool transfer_pending; /* HV_TRANSFER is needed; also if the VM is not present */
     char reason[64];       /* the hypervisor's reason for the state, "migrated" and the like */
 };
+
+static inline bool hv_paused_by_user(const struct hv_seen *seen)
+{
+    return seen->present && seen->state == SKEIN__VM_STATE__VM_PAUSED &&
+           strcmp(seen->reason, HV_REASON_USER) == 0;
+}
 
 struct hv_progress {
     bool running;  /* a job is there */

@@ -313,7 +313,8 @@ static bool left_behind(const struct action *a)
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
     return a->state == EXEC_UNDONE && action_has_started(a) && !carry_is(a) && a->here.known &&
            a->there.known && here->present &&
-           (here->state == SKEIN__VM_STATE__VM_RUNNING || a->move.how.mode == MIGRATE_OFFLINE) &&
+           (here->state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(here) ||
+            a->move.how.mode == MIGRATE_OFFLINE) &&
            there->present && there->state == SKEIN__VM_STATE__VM_STOPPED;
 }
 

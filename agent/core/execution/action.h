@@ -72,6 +72,15 @@ struct carry {
     bool done;       /* ... and says that the VM moved */
 };
 
+/* The transfer of the VM's state after its migration (execution/transfer.c). */
+struct state_transfer {
+    uint64_t job;      /* 0: none is running */
+    msec retry_mono;   /* not before */
+    msec failing_mono; /* since when it has failed; 0: it has not */
+    bool pending;      /* as this host last reported */
+    struct err err;    /* of the last attempt */
+};
+
 struct action {
     Skein__JournalRecord *record; /* as the journal has it, or will; owned */
     enum plan_action_type type;   /* as of a plan_move */
@@ -120,6 +129,7 @@ struct action {
     struct hv_progress progress;
     struct convergence ladder;
     struct carry carry;
+    struct state_transfer transfer;
 
     /* observing both sides */
     struct glance here, there;
@@ -271,6 +281,12 @@ bool carry_reply(const struct exec *e, struct action *a, struct step *s, const c
                  const Skein__Reply *reply);
 /* What the two hosts' word comes to, with the manager's. */
 enum settled carry_settled(const struct action *a, const struct step *s, enum settled what);
+
+/* execution/transfer.c. Call transfer_is_finished() once it is known whether the VM has arrived. It
+ * starts or repeats the transfer if one is pending, and may end the action as NEEDS_OPERATOR. */
+bool transfer_is_finished(struct action *a, struct step *s, bool arrived);
+void transfer_give_up(struct action *a, struct step *s);
+bool transfer_hv(struct action *a, const struct step *s, const struct hv_result *result);
 
 /* execution/settle.c */
 enum settled settle_decide(const struct action *a);

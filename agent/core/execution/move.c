@@ -86,6 +86,18 @@ static bool tick_confirm(struct exec *e, struct action *a, struct step *s)
 
 static bool prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err);
 
+/* A backup or dump ends by itself. The VM is looked at again for as long as the permit lasts. */
+static void wait_for_job(const struct exec *e, struct action *a, struct step *s, const char *job)
+{
+    char phase[64];
+    snprintf(phase, sizeof phase, "waiting for a %s job", job);
+    err_set_cause(&a->outcome, ERR_CONFLICT,
+                  strcmp(job, HV_JOB_BACKUP) == 0 ? "BACKUP" : "JOB_RUNS",
+                  "a %s job is running on %s", job, a->record->vm);
+    a->retry_mono = s->now.mono + EXEC_RETRY;
+    action_progress(e, a, s, phase);
+}
+
 /* True: forgotten. */
 static bool looked(struct exec *e, struct action *a, struct step *s, const struct hv_seen *seen)
 {
@@ -94,13 +106,19 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
         settle_begin(a, s, "the VM is not here");
         return false;
     }
+    if (seen->job && seen->job_name[0] != '\0' && !a->cancelled) {
+        wait_for_job(e, a, s, seen->job_name);
+        return false;
+    }
+    if (!a->cancelled)
+        a->outcome = (struct err){0};
     bool offline = a->move.how.mode == MIGRATE_OFFLINE;
     if (seen->job)
         err_set(&err, ERR_CONFLICT, "%s is being migrated by someone else", a->record->vm);
     else if (offline && (seen->state != SKEIN__VM_STATE__VM_STOPPED || !seen->persistent))
         err_set(&err, ERR_CONFLICT, "%s is not shut off here: it is not moved offline",
                 a->record->vm);
-    else if (!offline && seen->state != SKEIN__VM_STATE__VM_RUNNING)
+    else if (!offline && seen->state != SKEIN__VM_STATE__VM_RUNNING && !hv_paused_by_user(seen))
         err_set(&err, ERR_CONFLICT, "%s is not running here: it is %s%s%s%s", a->record->vm,
                 settle_state_word(seen), seen->reason[0] != '\0' ? " (" : "", seen->reason,
                 seen->reason[0] != '\0' ? ")" : "");
@@ -109,6 +127,7 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
         return false;
     }
     a->autostart = seen->autostart;
+    a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
     a->record->has_persistent = 1;
     a->record->persistent = a->move.persistent = seen->persistent;
     a->record->has_unlocked = 1;
@@ -194,7 +213,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     Skein__VmDetail fresh = *vm; /* nothing tells when its autostart changes */
     fresh.has_persistent = fresh.has_autostart = 1;
     fresh.persistent = a->move.persistent;
-    fresh.autostart = a->autostart || (vm->has_autostart && vm->autostart);
+    fresh.autostart = a->autostart;
     fresh.home = (Skein__HostCapability *)view_find(e->view, s->conf->host)->capability;
     reserve.vm = &fresh;
     reserve.source_addresses = (char *)s->conf->source_addresses;

@@ -536,7 +536,8 @@ static bool has_arrived(const struct reserve *r, const struct step *s, const str
     if (own == NULL || own->detail_mono <= h->since_mono)
         return false;
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
-    return vm != NULL && vm->has_state && vm->state == SKEIN__VM_STATE__VM_RUNNING;
+    return vm != NULL && vm->has_state &&
+           (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user);
 }
 
 static void tick_held(struct reserve *r, struct step *s, struct hold *h)

@@ -104,7 +104,7 @@ static void answer_seen(struct step *s, const struct look *l, const struct hv_se
 static bool can_compare(const struct look *l, const struct hv_seen *seen)
 {
     return l->question->n_before > 0 && seen->present && !seen->job &&
-           seen->state == SKEIN__VM_STATE__VM_RUNNING;
+           (seen->state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(seen));
 }
 
 /* True: it is answered. What cannot be compared is seen all the same. */

@@ -100,6 +100,8 @@ bool settle_hv(struct action *a, const struct step *s, const struct hv_result *r
         glance_take(g, &result->seen, s->now.mono);
     else
         glance_fail(g, result->err.msg);
+    if (here && g->known)
+        a->transfer.pending = g->seen.transfer_pending;
     return true;
 }
 
@@ -129,6 +131,12 @@ bool settle_reply(struct action *a, const char *from, const Skein__Reply *reply)
 static bool runs(const struct hv_seen *v)
 {
     return v->present && v->state == SKEIN__VM_STATE__VM_RUNNING;
+}
+
+/* It runs, or is paused as it was before the migration. */
+static bool is_live(const struct action *a, const struct hv_seen *v)
+{
+    return runs(v) || (a->record->paused && hv_paused_by_user(v));
 }
 
 /* Nothing here can come to life by itself: no domain, or only its definition. */
@@ -194,7 +202,7 @@ enum settled settle_decide(const struct action *a)
 {
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
     bool settled_before = a->finished || !action_has_started(a);
-    if (a->here.known && !a->there.known && runs(here) && !here->job && !settled_before)
+    if (a->here.known && !a->there.known && is_live(a, here) && !here->job && !settled_before)
         return SETTLED_ALONE;
     if (!a->here.known || !a->there.known)
         return SETTLED_NOT;
@@ -214,9 +222,9 @@ enum settled settle_decide(const struct action *a)
             return SETTLED_STAYED;
         return runs(there) ? SETTLED_ELSEWHERE : SETTLED_GONE;
     }
-    if (runs(there) && defined && at_rest(here))
+    if (is_live(a, there) && defined && at_rest(here))
         return SETTLED_MOVED;
-    if (runs(here) && at_rest(there))
+    if (is_live(a, here) && at_rest(there))
         return SETTLED_STAYED;
     if (there->job || there->state == SKEIN__VM_STATE__VM_INCOMING)
         return SETTLED_NOT;
@@ -303,8 +311,11 @@ static void stayed(struct action *a, struct step *s)
 
 static void moved(struct action *a, struct step *s)
 {
+    if (!a->finished || !a->transfer.pending)
+        action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_FINISHED);
     a->finished = true;
-    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_FINISHED);
+    if (!transfer_is_finished(a, s, true))
+        return;
     if (a->wrong[0] != '\0') { /* what is left here is left: it may say what it was */
         action_needs_operator(a, s, "it moved, but its definition there is not what it was");
         return;
@@ -318,7 +329,7 @@ static void moved(struct action *a, struct step *s)
         err_set(&note, ERR_UNKNOWN, "its manager has not confirmed that: see to its books");
     else if (a->outcome.code != ERR_OK)
         err_set(&note, ERR_UNKNOWN, "moved all the same: %s", a->outcome.msg);
-    else if (!runs(&a->there.seen))
+    else if (!is_live(a, &a->there.seen))
         err_set(&note, ERR_UNKNOWN, "it is %s there", settle_state_word(&a->there.seen));
     else if (a->there.blind && a->record->n_before > 0)
         err_set(&note, ERR_UNKNOWN, "%s did not say whether it is like it was", a->record->to);
@@ -516,6 +527,12 @@ static void note_job(struct action *a, struct step *s)
         action_job_over(a, s);
 }
 
+/* The VM has stayed. A transfer that is pending before the start belongs to another action. */
+static bool is_restored(struct action *a, struct step *s)
+{
+    return !action_has_started(a) || transfer_is_finished(a, s, false);
+}
+
 static void conclude(struct action *a, struct step *s)
 {
     enum settled what = carry_settled(a, s, settle_decide(a));
@@ -530,15 +547,15 @@ static void conclude(struct action *a, struct step *s)
         moved(a, s);
         break;
     case SETTLED_STAYED:
-        if ((!action_has_started(a) || has_its_disks(a, s)) && sure)
+        if ((!action_has_started(a) || has_its_disks(a, s)) && sure && is_restored(a, s))
             stayed(a, s);
         break;
     case SETTLED_ALONE: /* without a lock, the disks may be in use over there */
-        if ((a->move.unlocked || has_its_disks(a, s)) && sure)
+        if ((a->move.unlocked || has_its_disks(a, s)) && sure && is_restored(a, s))
             stayed_alone(a, s);
         break;
     case SETTLED_STOPPED:
-        if (sure)
+        if (sure && is_restored(a, s))
             stopped(a, s);
         break;
     case SETTLED_HALTED:
@@ -588,6 +605,8 @@ static void give_up(struct action *a, struct step *s)
     keep_evidence(a);
     if (!action_has_started(a))
         elsewhere(a, s, false);
+    else if (a->transfer.pending)
+        transfer_give_up(a, s);
     else if (a->finished)
         action_done(a, s, "moved; what is left of it here was not touched");
     else if (a->agreed == SETTLED_ALONE && a->move.unlocked)
@@ -604,7 +623,7 @@ void settle_tick(struct action *a, struct step *s)
         conclude(a, s);
     else if (!a->round && s->now.mono >= a->next_round_mono)
         round_begin(a, s);
-    if (a->state == EXEC_SETTLE && s->now.mono >= a->deadline_mono)
+    if (a->state == EXEC_SETTLE && s->now.mono >= a->deadline_mono && a->transfer.job == 0)
         give_up(a, s);
 }
 
@@ -615,7 +634,8 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
 {
     bool offline = a->move.how.mode == MIGRATE_OFFLINE;
     bool compared = g == &a->here || a->record->n_before == 0 || (g->told && a->wrong[0] == '\0');
-    return (offline ? g->seen.present && !other->present : runs(&g->seen) && at_rest(other)) &&
+    return (offline ? g->seen.present && !other->present
+                    : is_live(a, &g->seen) && at_rest(other)) &&
            (g->seen.persistent || !a->record->persistent) && compared;
 }
 
@@ -638,6 +658,8 @@ void settle_watch(struct action *a, struct step *s)
     bool moved = known && is_on(a, &a->there, here);
     if (!moved &&
         !(known && !carry_is_pending(a, s) && is_on(a, &a->here, there) && has_its_disks(a, s)))
+        return;
+    if (!transfer_is_finished(a, s, moved))
         return;
     if (moved && here->present && !carry_is(a))
         action_job(a, s, HV_TIDY); /* it has served whoever compared the two */

@@ -8,6 +8,8 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
+#include "planner/core/constraints/fit.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
 #include "proto/codec.h"
@@ -38,19 +40,37 @@ int libvirt_check_tls(const char *end, struct err *err)
 
 static int check_devices(const Skein__VmDetail *vm, struct err *err)
 {
-    struct blocker b;
     for (size_t i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
-            return err_set(err, ERR_INCOMPATIBLE,
-                           "DEVICE: VM \"%s\" holds a device that cannot be migrated (%s): detach "
-                           "it (virsh detach-device)",
-                           vm->name, vm->devices[i]->type);
-    if (vm->n_blockers == 0)
-        return 0;
-    blocker_read(vm->blockers[0], vm->name, &b);
-    return err_set(err, ERR_INCOMPATIBLE, "%s: VM \"%s\" cannot be migrated: %s; %s",
-                   b.code[0] != '\0' ? b.code : "BLOCKED", vm->name, b.said,
-                   b.remedy[0] != '\0' ? b.remedy : "remove that");
+            return err_set_cause(
+                err, ERR_INCOMPATIBLE, "DEVICE",
+                "DEVICE: VM \"%s\" has a device that cannot be migrated (%s); detach "
+                "it (virsh detach-device)",
+                vm->name, vm->devices[i]->type);
+    return 0;
+}
+
+/* A job ends by itself, so the migration is tried again later. All else is final. */
+static enum err_code refusal_error(enum fit_code code)
+{
+    bool job = code == FIT_BLOCK_JOB || code == FIT_BACKUP || code == FIT_JOB_RUNS;
+    return job ? ERR_CONFLICT : ERR_INCOMPATIBLE;
+}
+
+static int check_blockers(const Skein__VmDetail *vm, const struct hv_move *move, struct err *err)
+{
+    struct blocker b;
+    for (size_t i = 0; i < vm->n_blockers; i++) {
+        enum fit_code code = fit_blocker_code(vm->blockers[i]);
+        if (inventory_lifts(move->how.accepted, code))
+            continue;
+        blocker_read(vm->blockers[i], vm->name, &b);
+        return err_set_cause(err, refusal_error(code), fit_code_name(code),
+                             "%s: VM \"%s\" cannot be migrated: %s; %s", fit_code_name(code),
+                             vm->name, b.said,
+                             b.remedy[0] != '\0' ? b.remedy : refusal_get(code)->remedy);
+    }
+    return 0;
 }
 
 static bool is_named(const char *list, const char *target)
@@ -123,6 +143,8 @@ static int check_definition(const struct subject *subject, const struct hv_move 
         return err_set(err, ERR_INCOMPATIBLE, "MANAGED: VM \"%s\" is run by %s; %s",
                        subject->d.vm->name, manager, manager_remedy(manager));
     int rc = subject->d.active ? check_devices(subject->d.vm, err) : 0;
+    if (rc == 0)
+        rc = check_blockers(subject->d.vm, move, err);
     return rc == 0 ? check_disks(&subject->d, &subject->pools, move, err) : rc;
 }
 
@@ -168,23 +190,25 @@ void libvirt_disks_done(struct libvirt_disks *d)
     free(d->targets);
 }
 
+static const char *job_label(const struct hv_seen *seen)
+{
+    return seen->job_name[0] != '\0' ? seen->job_name : "migration";
+}
+
 static int check_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
 {
     struct hv_seen seen;
     if (libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.job)
-        return err_set(err, ERR_CONFLICT, "JOB_RUNS: VM \"%s\": another job runs on it", move->vm);
-    bool runs = seen.state == SKEIN__VM_STATE__VM_RUNNING;
-    if (!runs && !(seen.state == SKEIN__VM_STATE__VM_STOPPED && seen.persistent))
-        return err_set(err, ERR_CONFLICT, "VM_NOT_RUNNING: VM \"%s\" is not running (%s)", move->vm,
-                       seen.reason);
-    int snapshots = virDomainSnapshotNum(dom, 0);
-    if (snapshots > 0)
-        return err_set(
-            err, ERR_INCOMPATIBLE,
-            "SNAPSHOTS: VM \"%s\" has snapshots (%d), with which libvirt moves no VM: delete them",
-            move->vm, snapshots);
+        return err_set_cause(err, ERR_CONFLICT, "JOB_RUNS",
+                             "JOB_RUNS: a %s job is running on VM \"%s\"", job_label(&seen),
+                             move->vm);
+    bool live = seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&seen);
+    if (!live && !(seen.state == SKEIN__VM_STATE__VM_STOPPED && seen.persistent))
+        return err_set_cause(err, ERR_CONFLICT, "VM_NOT_RUNNING",
+                             "VM_NOT_RUNNING: VM \"%s\" is not running (%s)", move->vm,
+                             seen.reason);
     return 0;
 }
 
@@ -201,9 +225,9 @@ static int check_both(struct libvirt *lv, virDomainPtr dom, const struct subject
     }
     for (size_t i = 0; i < found.n; i++)
         if (!found.items[i].advice)
-            return err_set_cause(err, ERR_INCOMPATIBLE, found.items[i].code, "%s: %s; %s",
-                                 found.items[i].code, found.items[i].evidence,
-                                 found.items[i].remedy);
+            return err_set_cause(err, refusal_error(fit_code_from_name(found.items[i].code)),
+                                 found.items[i].code, "%s: %s; %s", found.items[i].code,
+                                 found.items[i].evidence, found.items[i].remedy);
     return 0;
 }
 
@@ -215,8 +239,8 @@ int libvirt_precheck(struct hypervisor *hv, const struct hv_move *move, struct e
     _cleanup_(subject_done) struct subject subject = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 || libvirt_begin(lv, &call, err) < 0 ||
         libvirt_domain(call.conn, move->uuid, &dom, err) < 0 || check_leaving(dom, move, err) < 0 ||
-        subject_read(dom, &subject, err) < 0 || check_definition(&subject, move, err) < 0 ||
-        disks_precheck(&subject, move, err) < 0)
+        transfer_check_none_pending(lv, move, err) < 0 || subject_read(dom, &subject, err) < 0 ||
+        check_definition(&subject, move, err) < 0 || disks_precheck(&subject, move, err) < 0)
         return -(int)err->code;
     if (!move->how.plain && libvirt_check_tls("client", err) < 0)
         return err_wrap(err, "NO_TLS");
@@ -234,19 +258,14 @@ static void examine_state(virDomainPtr dom, struct hv_findings *f)
         return;
     }
     if (seen.job)
-        finding_add(f, "JOB_RUNS", NULL,
-                    "a job runs on the VM: a migration, a backup or a block job");
-    if (seen.state != SKEIN__VM_STATE__VM_RUNNING && seen.state != SKEIN__VM_STATE__VM_STOPPED)
-        finding_add(f, "VM_NOT_RUNNING", "let it run, or shut it down", "the VM is paused (%s)",
-                    seen.reason);
-    int snapshots = virDomainSnapshotNum(dom, 0);
-    if (snapshots > 0)
-        finding_add(f, "SNAPSHOTS", NULL, "%d snapshots: libvirt moves no VM that has some",
-                    snapshots);
-    int checkpoints = virDomainListAllCheckpoints(dom, NULL, 0);
-    if (checkpoints > 0)
+        finding_add(f, "JOB_RUNS", NULL, "a %s job is running on the VM", job_label(&seen));
+    if (seen.state != SKEIN__VM_STATE__VM_RUNNING && seen.state != SKEIN__VM_STATE__VM_STOPPED &&
+        !hv_paused_by_user(&seen))
+        finding_add(f, "VM_NOT_RUNNING", "fix the cause and resume the VM, or shut it down",
+                    "the VM is paused, but not by a user (%s)", seen.reason);
+    if (virDomainListAllCheckpoints(dom, NULL, 0) > 0)
         finding_advise(f, "CHECKPOINTS", NULL,
-                       "%d checkpoints of a backup, whose metadata stay at this host", checkpoints);
+                       "the VM's checkpoints migrate with it, but a pool move would lose them");
 }
 
 static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
@@ -285,10 +304,6 @@ static void examine_later(const struct subject *subject, struct hv_findings *f)
                        b.remedy[0] != '\0' ? b.remedy : "remove that",
                        "it can go now, but not while it runs: %s", b.said);
     }
-    if (subject->d.has_variables)
-        finding_advise(f, "FIRMWARE", "move it while it runs, or copy its <nvram> file there",
-                       "it can go now, but its UEFI variables (boot entries, keys) stay here "
-                       "unless they are on shared storage");
     for (size_t i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
             finding_advise(f, "DEVICE", "detach it (virsh detach-device --config)",

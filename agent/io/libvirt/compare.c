@@ -13,6 +13,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 
 static void find_block_jobs(virDomainPtr dom, const struct vm_needs *n, struct hv_findings *f)
@@ -176,6 +177,13 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
     Skein__VmDetail vm = *s->d.vm; /* storage is looked at by those who see it */
     vm.n_storage = 0;
     vm.has_local_disk_mib = 0;
+    _cleanup_(freep) char **needs = xcalloc(vm.n_needs + 1, sizeof *needs);
+    vm.needs = needs;
+    vm.n_needs = 0;
+    for (size_t i = 0; i < s->d.vm->n_needs; i++) /* as are the networks of its next start */
+        if (strncmp(s->d.vm->needs[i], "storage@", 8) != 0 &&
+            strncmp(s->d.vm->needs[i], "network@", 8) != 0)
+            needs[vm.n_needs++] = s->d.vm->needs[i];
     const struct judge_pair pair = {.vm = &vm,
                                     .from = s->host,
                                     .to = there,
@@ -187,6 +195,8 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
     rc = judge_pair(&pair, found, &finder, err);
     if (rc == 0 && !s->d.active)
         rc = find_at_start(s, move->to, there, f, err);
+    state_find_stale_definition(dom, move->to, peer.conn, f);
+    contents_compare_secrets(virDomainGetConnect(dom), s->d.vm, move->to, peer.conn, f);
     needs_advise(s->host, move->to, there, f);
     if (s->d.active) {
         find_ports(move, peer.conn, f);

@@ -15,6 +15,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -89,7 +90,7 @@ static char *volume_path(const struct host_pools *pools, const char *name)
 }
 
 /* On storage that hosts share it is that storage that is needed. */
-static bool name_file(const void *arg, const char *name, char *ret, size_t size)
+bool libvirt_name_file(const void *arg, const char *name, char *ret, size_t size)
 {
     const struct host_pools *pools = arg;
     struct probe_mount mount;
@@ -381,11 +382,12 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
         drop_chosen(dom, &n);
         for (size_t i = 0; i < n.n_files; i++)
             describe_shared_file(home, pools, &n.files[i], d);
-        needs_tell(&n, home, name_file, pools, d->vm);
+        needs_tell(&n, home, libvirt_name_file, pools, d->vm);
         needs_as_at_home(home, d);
         needs_check_cache(&n, qemu, d->vm);
     }
     describe_devices(dom, pools, d, libvirt);
+    state_describe(dom, text, home, pools, d);
     needs_done(&n);
 }
 
@@ -401,7 +403,7 @@ static void describe_start(virConnectPtr conn, struct subject *s)
     if (needs_xml_parse(s->text, &n, &err) < 0)
         return;
     virConnectGetVersion(conn, &qemu);
-    needs_tell(&n, s->host, name_file, &s->pools, &vm);
+    needs_tell(&n, s->host, libvirt_name_file, &s->pools, &vm);
     needs_check_cache(&n, qemu, &vm);
     for (size_t i = 0; i < vm.n_blockers; i++)
         strings_add(&s->d.later, &s->d.n_later, vm.blockers[i]);
@@ -434,6 +436,7 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err)
     if (s.d.vm->manager == NULL && hv_has(p.vms, p.n, s.d.vm->name))
         s.d.vm->manager = xstrdup("Pacemaker");
     pacemaker_done(&p);
+    contents_require(s.host, s.d.vm);
     *ret = s;
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "agent/io/host/links.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
@@ -385,8 +386,10 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
     if (host_storage(conn, far_mounts, cap, ret, err) < 0)
         return -(int)err->code;
     host_offers(conn, cap);
-    if (far_mounts == NULL)
+    if (far_mounts == NULL) {
         host_offers_own(ret, cap);
+        contents_offer_own(conn, ret, cap);
+    }
     strings_sort(cap->offers, cap->n_offers);
     return 0;
 }

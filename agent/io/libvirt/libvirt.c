@@ -112,6 +112,7 @@ static void lv_unref(void *arg)
     free(lv->uri);
     free(lv->peer_uri);
     free(lv->far_mounts);
+    free(lv->state_dir);
     free(lv);
 }
 
@@ -495,6 +496,7 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
     lv->uri = xstrdup(uri);
     lv->peer_uri = xstrdup(peer);
     lv->far_mounts = conf->far_mounts != NULL ? xstrdup(conf->far_mounts) : NULL;
+    lv->state_dir = conf->state_dir != NULL ? xstrdup(conf->state_dir) : NULL;
     lv->sensors = conf->sensors;
     lv->observer = observer_new();
     lv->refs = 1;
@@ -555,6 +557,13 @@ Skein__VmState libvirt_vm_state(int state, int reason, bool incoming)
     }
 }
 
+/* A VM that is reverted to a paused snapshot is paused on a user's request, too. */
+bool libvirt_paused_by_user(int state, int reason)
+{
+    return state == VIR_DOMAIN_PAUSED &&
+           (reason == VIR_DOMAIN_PAUSED_USER || reason == VIR_DOMAIN_PAUSED_FROM_SNAPSHOT);
+}
+
 static const char *reason_text(int state, int reason)
 {
     static const struct {
@@ -570,7 +579,8 @@ static const char *reason_text(int state, int reason)
         {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_SAVE_CANCELED, "save cancelled"},
         {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_POSTCOPY, HV_REASON_POSTCOPY},
         {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_POSTCOPY_FAILED, HV_REASON_POSTCOPY_FAILED},
-        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_USER, HV_REASON_USER},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_WATCHDOG, "watchdog"},
+        {VIR_DOMAIN_PMSUSPENDED, VIR_DOMAIN_PMSUSPENDED_UNKNOWN, "suspended by the guest"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_MIGRATION, HV_REASON_MIGRATING},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_SAVE, "saving"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_IOERROR, "input or output failed"},
@@ -585,6 +595,8 @@ static const char *reason_text(int state, int reason)
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_FAILED, "failed to start"},
     };
 
+    if (libvirt_paused_by_user(state, reason))
+        return HV_REASON_USER;
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (texts[i].state == state && texts[i].reason == reason)
             return texts[i].text;
@@ -596,15 +608,33 @@ bool libvirt_job_runs(int type)
     return type == VIR_DOMAIN_JOB_BOUNDED || type == VIR_DOMAIN_JOB_UNBOUNDED;
 }
 
+/* "" for a migration, or if the driver does not say. */
+static const char *job_name(int operation)
+{
+    switch (operation) {
+    case VIR_DOMAIN_JOB_OPERATION_BACKUP:
+        return HV_JOB_BACKUP;
+    case VIR_DOMAIN_JOB_OPERATION_DUMP:
+        return "dump";
+    case VIR_DOMAIN_JOB_OPERATION_SAVE:
+        return "save";
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT:
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT_REVERT:
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT_DELETE:
+        return "snapshot";
+    default:
+        return "";
+    }
+}
+
 /* Of a migration libvirt gives statistics on the source only; the destination's refusal is what
- * tells it from the source. *ret_age: for how long it has run, in ms; 0: not known. */
-static bool job_of(virDomainPtr dom, bool *ret_incoming, msec *ret_age)
+ * tells it from the source. Sets seen's job_ms and job_name. */
+static bool job_of(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen)
 {
     int type = VIR_DOMAIN_JOB_NONE, n = 0;
     unsigned long long elapsed = 0;
     virTypedParameterPtr params = NULL;
     *ret_incoming = false;
-    *ret_age = 0;
     if (virDomainGetJobStats(dom, &type, &params, &n, 0) < 0) {
         int code = virGetLastErrorCode();
         *ret_incoming = code == VIR_ERR_OPERATION_UNSUPPORTED || code == VIR_ERR_OPERATION_INVALID;
@@ -613,8 +643,9 @@ static bool job_of(virDomainPtr dom, bool *ret_incoming, msec *ret_age)
     int operation = VIR_DOMAIN_JOB_OPERATION_UNKNOWN;
     virTypedParamsGetInt(params, n, VIR_DOMAIN_JOB_OPERATION, &operation);
     if (virTypedParamsGetULLong(params, n, VIR_DOMAIN_JOB_TIME_ELAPSED, &elapsed) > 0)
-        *ret_age = (msec)MIN(elapsed, (unsigned long long)INT64_MAX);
+        seen->job_ms = (msec)MIN(elapsed, (unsigned long long)INT64_MAX);
     virTypedParamsFree(params, n);
+    snprintf(seen->job_name, sizeof seen->job_name, "%s", job_name(operation));
     *ret_incoming = operation == VIR_DOMAIN_JOB_OPERATION_MIGRATION_IN;
     return libvirt_job_runs(type);
 }
@@ -630,7 +661,7 @@ int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
     if (persistent < 0)
         return libvirt_error(err, "whether the VM is persistent");
     if (state != VIR_DOMAIN_SHUTOFF)
-        seen.job = job_of(dom, &incoming, &seen.job_ms);
+        seen.job = job_of(dom, &incoming, &seen);
     seen.persistent = persistent != 0;
     int autostart = 0;
     if (persistent != 0 && virDomainGetAutostart(dom, &autostart) == 0)
@@ -660,6 +691,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .postcopy = libvirt_postcopy,
     .abort = libvirt_abort,
     .tidy = libvirt_tidy,
+    .transfer = libvirt_transfer,
     .resume = libvirt_resume,
     .discard = libvirt_discard,
     .shutdown = libvirt_shutdown,

@@ -44,6 +44,7 @@ struct libvirt {
     struct hypervisor base;
     char *uri, *peer_uri;
     char *far_mounts; /* see hypervisor_conf */
+    char *state_dir;  /* likewise */
     struct sensors *sensors;
 
     pthread_mutex_t lock;
@@ -132,6 +133,7 @@ void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
  */
 Skein__VmState libvirt_vm_state(int state, int reason, bool incoming);
 bool libvirt_maybe_incoming(int state, int reason);
+bool libvirt_paused_by_user(int state, int reason);
 
 /* Events, from libvirt's event thread (libvirt/observe.c). NULL: forget everything.
  * leaves: its migration to another host has begun. */
@@ -164,6 +166,9 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
 int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_postcopy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err);
+/* Has the running HV_MIGRATE of this VM been aborted? */
+bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid);
+int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);

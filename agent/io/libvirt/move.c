@@ -14,6 +14,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
@@ -42,7 +43,11 @@ int libvirt_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, s
 {
     _cleanup_call_ struct libvirt_call call = {0};
     int rc = libvirt_begin((struct libvirt *)hv, &call, err);
-    return rc < 0 ? rc : libvirt_look_on(call.conn, uuid, ret, err);
+    if (rc == 0)
+        rc = libvirt_look_on(call.conn, uuid, ret, err);
+    if (rc == 0)
+        ret->transfer_pending = transfer_is_pending((struct libvirt *)hv, uuid);
+    return rc;
 }
 
 /* Names and addresses become parts of URIs. */
@@ -175,7 +180,13 @@ static void params_done(struct params *p)
     virTypedParamsFree(p->items, p->n);
 }
 
-static int migrate_params(const struct hv_move *move, const struct libvirt_disks *disks,
+/* libvirt refuses post-copy for a paused VM, which converges in one pass anyway. */
+static bool uses_postcopy(const struct hv_move *move, int state)
+{
+    return migrate_is_postcopy(move->how.mode) && (state != VIR_DOMAIN_PAUSED || move->recover);
+}
+
+static int migrate_params(const struct hv_move *move, const struct libvirt_disks *disks, int state,
                           struct params *p, struct err *err)
 {
     int rc = 0;
@@ -192,7 +203,7 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
     if (move->bandwidth_mib_s > 0)
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_BANDWIDTH,
                                       move->bandwidth_mib_s);
-    if (move->bandwidth_mib_s > 0 && migrate_is_postcopy(move->how.mode))
+    if (move->bandwidth_mib_s > 0 && uses_postcopy(move, state))
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max,
                                       VIR_MIGRATE_PARAM_BANDWIDTH_POSTCOPY, move->bandwidth_mib_s);
     if (move->how.parallel > 1)
@@ -215,8 +226,9 @@ static unsigned storage_flag(enum migrate_storage storage)
                                                     : 0;
 }
 
-static unsigned migrate_flags(const struct hv_move *move, bool running)
+static unsigned migrate_flags(const struct hv_move *move, int state)
 {
+    bool running = state != VIR_DOMAIN_SHUTOFF;
     unsigned flags = VIR_MIGRATE_PEER2PEER;
     if (move->persistent || !running)
         flags |= VIR_MIGRATE_PERSIST_DEST | VIR_MIGRATE_UNDEFINE_SOURCE;
@@ -231,7 +243,7 @@ static unsigned migrate_flags(const struct hv_move *move, bool running)
         flags |= VIR_MIGRATE_PARALLEL;
     if (move->how.xbzrle)
         flags |= VIR_MIGRATE_COMPRESSED;
-    if (migrate_is_postcopy(move->how.mode))
+    if (uses_postcopy(move, state))
         flags |= VIR_MIGRATE_POSTCOPY;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
@@ -269,10 +281,12 @@ static void move_end(struct libvirt *lv, struct libvirt_move *self, bool well)
     pthread_mutex_unlock(&lv->lock);
 }
 
-static bool move_cancelled(struct libvirt *lv, const struct libvirt_move *self)
+bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid)
 {
+    bool cancelled = false;
     pthread_mutex_lock(&lv->lock);
-    bool cancelled = self->cancelled;
+    for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
+        cancelled = cancelled || (m->cancelled && strcmp(m->uuid, uuid) == 0);
     pthread_mutex_unlock(&lv->lock);
     return cancelled;
 }
@@ -287,16 +301,16 @@ static bool in_postcopy(virDomainPtr dom)
 /* An abort of ours shows as whatever it broke first: "canceled by client", or a channel that QEMU
  * had closed. Breaking a post-copy's connection is no end. */
 static int migrate_failed(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                          const struct libvirt_move *self, struct err *err)
+                          struct err *err)
 {
     libvirt_error(err, "migrating VM \"%s\" to %s", move->vm, move->to);
-    if (err->code == ERR_HYPERVISOR && move_cancelled(lv, self) && !in_postcopy(dom))
+    if (err->code == ERR_HYPERVISOR && libvirt_is_cancelled(lv, move->uuid) && !in_postcopy(dom))
         err->code = ERR_CANCELLED;
     return -(int)err->code;
 }
 
 static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                   const struct libvirt_move *self, struct err *err)
+                   struct err *err)
 {
     int state, reason;
     struct params params __attribute__((cleanup(params_done))) = {0};
@@ -312,17 +326,18 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
         libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(dom, move, err) < 0 ||
-        migrate_params(move, &disks, &params, err) < 0)
+        migrate_params(move, &disks, state, &params, err) < 0 ||
+        (!move->recover && transfer_begin(lv, dom, move, err) < 0))
         return -(int)err->code;
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
         return libvirt_error(err, "the longest pause of VM \"%s\"", move->vm);
-    if (move_cancelled(lv, self))
+    if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
     if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n,
-                               migrate_flags(move, running)) < 0)
-        return migrate_failed(lv, dom, move, self, err);
+                               migrate_flags(move, state)) < 0)
+        return migrate_failed(lv, dom, move, err);
     return 0;
 }
 
@@ -340,7 +355,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         move_begin(lv, &self, err) < 0)
         return -(int)err->code;
     msec start = clock_mono();
-    int rc = migrate(lv, dom, move, &self, err);
+    int rc = migrate(lv, dom, move, err);
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     if (rc == 0)
@@ -484,9 +499,11 @@ int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
         return err_set(err, ERR_CONFLICT, "VM %s is active here (%s): its definition stays", uuid,
                        seen.reason);
     /* The variables' file and the TPM's state may be the ones that the VM now uses elsewhere. A
-     * saved image or snapshots make libvirt refuse, rightly. */
-    if (virDomainUndefineFlags(dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM | VIR_DOMAIN_UNDEFINE_KEEP_TPM) <
-        0)
+     * saved image or snapshots make libvirt refuse, rightly. Checkpoints have been transferred. */
+    if (virDomainUndefineFlags(dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM | VIR_DOMAIN_UNDEFINE_KEEP_TPM |
+                                        (virDomainListAllCheckpoints(dom, NULL, 0) > 0
+                                             ? VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
+                                             : 0)) < 0)
         return libvirt_error(err, "removing the definition of VM %s", uuid);
     return 0;
 }

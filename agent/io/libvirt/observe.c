@@ -17,13 +17,15 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/base/hash.h"
 #include "proto/base/log.h"
+#include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 #define PATIENCE 3000            /* of an observation with one that runs already */
 #define XML_ROUNDS 30            /* observations until a domain's XML is fetched again; spread */
-#define SNAPSHOT_ROUNDS 3        /* likewise, until those of a VM that has some are counted */
+#define RECHECK_ROUNDS 3         /* likewise, for a VM that is blocked by a job or by snapshots */
 #define RESOURCE_PERIOD 15000    /* pools and networks change rarely, and cost a call each */
 #define CAPABILITY_PERIOD 600000 /* an upgrade of QEMU is found by then */
 #define DIRTY_MAX 256
@@ -40,7 +42,9 @@ struct known {
     bool was_running;      /* here: it cannot be incoming any more */
     bool leaving;          /* a migration began, and has not been seen to end */
     bool autostart, persistent;
-    unsigned snapshots;
+    char unreadable[128]; /* why its definition cannot be read; "" */
+    uint32_t vcpus;       /* as libvirt reports them, if the definition cannot be read */
+    uint64_t memory_mib;
     uint64_t round;     /* of the last observation that saw it */
     uint64_t xml_round; /* when its XML was fetched */
     uint64_t stamp;     /* see disks_outdated() */
@@ -74,6 +78,7 @@ struct observer {
     struct leftovers_cache leftovers;
     msec dirty_at; /* of any VM: one at a time */
     msec capability_at, resources_at;
+    uint64_t contents_stamp; /* when current was read */
 };
 
 struct observer *observer_new(void)
@@ -262,6 +267,10 @@ static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_
         o->capability_at = now;
         o->resources_at = 0;
     }
+    uint64_t stamp = far_mounts == NULL ? contents_stamp(&o->pools) : 0;
+    if (stamp != o->contents_stamp)
+        o->resources_at = 0;
+    o->contents_stamp = stamp;
     if (o->current != NULL && o->resources_at != 0 && now - o->resources_at < RESOURCE_PERIOD)
         return 0;
     _cleanup_(capability_drop) Skein__HostCapability *cap =
@@ -336,12 +345,22 @@ static void known_warn(struct known *k)
     memcpy(k->warned, k->xml.warning, sizeof k->warned);
 }
 
+/* Its size is needed all the same: a host refuses all arrivals while it has a VM of unknown size.
+ */
+static void note_unreadable(struct known *k, virDomainPtr dom, const struct err *why)
+{
+    virDomainInfo info = {0};
+    virDomainGetInfo(dom, &info);
+    k->vcpus = info.nrVirtCpu;
+    k->memory_mib = (info.maxMem + 1023) / 1024;
+    snprintf(k->unreadable, sizeof k->unreadable, "%.127s", why->msg);
+}
+
 static void known_fetch(struct observer *o, struct known *k, virDomainPtr dom)
 {
     struct err err = {0};
     struct domain_xml xml = {0};
     int autostart = 0, persistent = virDomainIsPersistent(dom);
-    int snapshots = virDomainSnapshotNum(dom, 0);
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (text == NULL)
         return; /* it vanishes just now, or the next round will tell */
@@ -356,11 +375,14 @@ static void known_fetch(struct observer *o, struct known *k, virDomainPtr dom)
     else
         host_find_devices(virDomainGetConnect(dom), &xml);
     libvirt_describe(dom, text, o->current, &o->pools, &xml);
+    if (xml.vm == NULL)
+        note_unreadable(k, dom, &err);
+    else if (xml.active && xml.vm->manager == NULL)
+        state_describe_job(dom, xml.vm);
     domain_xml_done(&k->xml);
     k->xml = xml;
     k->persistent = persistent > 0;
     k->autostart = autostart != 0;
-    k->snapshots = snapshots > 0 ? (unsigned)snapshots : 0;
     k->fetch = false;
     k->xml_round = o->round;
     if (k->xml.vm != NULL)
@@ -381,8 +403,11 @@ static void known_refresh(struct observer *o, struct known *k, virDomainPtr dom,
         k->cpu = (struct cpu_rate){0};
         k->id = id;
     }
-    /* no event tells that a snapshot was deleted, as the remedy asks */
-    if (k->snapshots > 0 && o->round % SNAPSHOT_ROUNDS == 0 && virDomainSnapshotNum(dom, 0) == 0)
+    /* No event reports the end of a job, or that a snapshot was deleted as the remedy asks. */
+    if (k->xml.vm != NULL && o->round % RECHECK_ROUNDS == 0 &&
+        (state_is_blocked_by(k->xml.vm, FIT_SNAPSHOTS) ||
+         state_is_blocked_by(k->xml.vm, FIT_BACKUP) ||
+         state_is_blocked_by(k->xml.vm, FIT_JOB_RUNS)))
         k->fetch = true;
     if (!o->pools.far && disks_outdated(virDomainGetName(dom), k->xml.vm, &k->stamp))
         k->fetch = true;
@@ -490,10 +515,15 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     Skein__VmDetail *vm = xmalloc(sizeof *vm);
     skein__vm_detail__init(vm);
     const char *name = virDomainGetName(dom);
-    bool usable = name != NULL && *name != '\0' && codec_text_ok(name, CODEC_NAME_MAX);
+    _cleanup_(freep) char *why = text_label(k->unreadable, CODEC_NAME_MAX);
     vm->uuid = xstrdup(k->uuid);
-    vm->name = xstrdup(usable ? name : k->uuid);
-    strings_add(&vm->blockers, &vm->n_blockers, "its definition cannot be read");
+    vm->name = text_label(name != NULL && *name != '\0' ? name : k->uuid, CODEC_NAME_MAX);
+    vm->has_vcpus = vm->has_memory_mib = k->vcpus > 0 && k->memory_mib > 0;
+    vm->vcpus = k->vcpus;
+    vm->memory_mib = k->memory_mib;
+    xml_add_blocker(vm, "BLOCKED", "check the definition (virsh dumpxml {vm})",
+                    "its definition cannot be read (%s)",
+                    why[0] != '\0' ? why : "no answer from libvirt");
     return vm;
 }
 
@@ -513,15 +543,14 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->has_leaving = vm->leaving = is_leaving(k, r->dom);
     vm->persistent = k->persistent;
     vm->autostart = k->autostart;
-    if (k->snapshots > 0)
-        xml_add_blocker(vm, "SNAPSHOTS", "delete them (virsh snapshot-delete {vm})",
-                        "%u snapshots, with which libvirt moves no VM", k->snapshots);
+    vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);
     if (vm->manager == NULL && hv_has(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
     if (vm->manager != NULL) { /* so that older agents leave it alone, too */
         _cleanup_(freep) char *text = xasprintf("it is run by %s", vm->manager);
         strings_add(&vm->blockers, &vm->n_blockers, text);
     }
+    contents_require(o->current, vm);
     fill_disks(o, k, vm);
     fill_numbers(k, r, vm);
     return vm;

@@ -12,6 +12,7 @@
 #include "agent/io/host/listener.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 
 #define ADDRESSES_MAX 128
@@ -124,6 +125,7 @@ void host_offers(virConnectPtr conn, Skein__HostCapability *cap)
     offer_pools(conn, cap);
     offer_networks(conn, cap);
     offer_labels(conn, cap);
+    contents_offer(conn, cap);
     offer_amount(cap, "processors", (size_t)MAX(virNodeGetCPUMap(conn, NULL, NULL, 0), 0));
     offer_amount(cap, "nodes", cap->n_numa);
 }

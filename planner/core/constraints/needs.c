@@ -66,7 +66,7 @@ static bool lists(const struct model_host *h, const char *kind, const char *valu
 
 static bool is_digest(const char *kind)
 {
-    return strcmp(kind, "rules") == 0 || strcmp(kind, "segment") == 0;
+    return strcmp(kind, "rules") == 0 || strcmp(kind, "segment") == 0 || strcmp(kind, "value") == 0;
 }
 
 /* Does the host list the "KIND:NAME" of this offer with another digest? */

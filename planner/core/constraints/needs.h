@@ -9,7 +9,7 @@
  * itself when the VM is to arrive. Two kinds are the other way round: "vacant:5901" is met unless
  * the host lists "busy:5901", and "present:PATH" unless it lists "absent:PATH".
  *
- * "rules:NAME DIGEST" and "segment:NAME DIGEST" compare content: they are met unless the host lists
+ * "rules:NAME DIGEST", "segment:" and "value:" compare content: they are met unless the host lists
  * NAME with another digest. "stale:HOST" is met on every host but HOST. If OF begins with
  * NEED_NEXT_START, only the persistent definition has the need. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_NEEDS_H
@@ -67,6 +67,8 @@
       "choose a host with one of {value}")                                                         \
     X("secret", SECRET, "{host} does not know secret {value}, which {of} of {vm} wants",           \
       "define it there too (virsh secret-define, secret-set-value)")                               \
+    X("value", SECRET, "secret {value}, which {of} of {vm} needs, has another value on {host}",    \
+      "set the same value on both hosts (virsh secret-set-value)")                                 \
     X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} wants",                 \
       "define it there too (virsh nwfilter-define)")                                               \
     X("rules", NWFILTER_DIFFERS,                                                                   \

@@ -79,8 +79,8 @@ enum inventory_handling {
       "swtpm must be installed. A live migration replaces old state.")                             \
     X(SECRETS, "secrets", "Secrets for disk encryption, storage authentication and the TPM",       \
       VERIFIED, VERIFIED, VERIFIED, NONE, SECRET, false, "The secrets stay.",                      \
-      "Each secret must be defined. The values are compared immediately before the migration, "    \
-      "unless a secret is private.")                                                               \
+      "Each secret must be defined, and must have the same value "                                 \
+      "unless it is private.")                                                                     \
     X(NETWORK_FILTERS, "network-filters", "Network filters, including the filters they refer to",  \
       VERIFIED, VERIFIED, VERIFIED, NONE, NWFILTER_DIFFERS, true, "The filters stay.",             \
       "A filter of the same name must have the same rules. UUIDs are ignored.")                    \

@@ -39,7 +39,7 @@ check "the status names it" wait_until 20 prints "SKEIN_NO_TEMPERATURE: hv1:" sk
 lab heat hv1 auto
 
 virsh_on hv1 suspend plain
-check "a paused guest is found" finds VM_NOT_RUNNING plain hv2
+check "a paused guest can be migrated" fails finds VM_NOT_RUNNING plain hv2
 virsh_on hv1 resume plain
 
 virsh_on hv1 attach-disk plain /var/lib/libvirt/images/own.raw vdb --live --config --subdriver raw >/dev/null 2>&1 ||
@@ -181,8 +181,8 @@ check "the move of another guest can be asked for" wait_until 30 ask_to_move kep
 check "a plan answers" wait_until 15 plan_waits hv3
 plan=$(cat "$WORK/plan")
 virsh_on hv1 snapshot-create kept /dev/stdin --redefine >/dev/null <<EOF
-<domainsnapshot><name>s1</name><state>shutoff</state><creationTime>1700000000</creationTime>
-  <disks><disk name='vda' snapshot='internal'/></disks>$(virsh_on hv1 dumpxml kept --inactive)</domainsnapshot>
+<domainsnapshot><name>s1</name><state>running</state><creationTime>1700000000</creationTime>
+  <memory snapshot='external' file='/var/lib/libvirt/images/kept.memory'/>$(virsh_on hv1 dumpxml kept --inactive)</domainsnapshot>
 EOF
 # shellcheck disable=SC2046
 skein_on hv3 plan approve "$plan" --yes $(as approver) >/dev/null 2>&1

@@ -77,16 +77,9 @@ check "a folder for its log that only one host has" wait_until 30 named 'hv1 lac
 not_named() { dry && ! has -F "$1" <"$WORK/dry"; }
 check "but none that both have there" wait_until 30 not_named tools.iso
 check "a move is refused before it is a plan" exits 1 skein_on hv1 migrate one-address hv1 $(as operator)
-virsh_on hv2 change-media left-cd sda --eject --live >/dev/null
+virsh_on hv2 change-media left-cd sda --eject --live --config >/dev/null
 check "once that medium is ejected, it is not in the way" wait_until 30 not_named left.iso
 for name in left-cd one-address own-option own-cpu clipboard one-link ignited logging; do virsh_on hv2 destroy "$name"; done
-
-virsh_on hv2 define /dev/stdin <<<"<domain type='qemu'><name>uefi</name><memory unit='MiB'>64</memory><features><acpi/></features>
-    <os><type arch='x86_64' machine='q35'>hvm</type><loader readonly='yes' type='pflash'>/srv/shared/code.fd</loader>
-    <nvram>/var/lib/libvirt/qemu/nvram/uefi.fd</nvram></os></domain>"
-variables_stay() { { skein_on hv2 doctor uefi hv1 -o json || :; } | jq -e 'any(.findings[]; .code == "FIRMWARE")'; }
-check "a VM that is shut off is warned that its UEFI variables would stay" wait_until 30 variables_stay
-virsh_on hv2 undefine --nvram uefi
 
 check "the host is to be emptied" wait_until 20 skein_on hv1 drain hv2 $(as operator)
 check "a plan waits" wait_until 60 plan_waits hv1

@@ -36,6 +36,7 @@ struct dom {
     bool present, persistent, job;
     bool halted;   /* paused by a migration that is over */
     bool diskless; /* goes on after one, and dies when it writes */
+    bool backup;   /* the job is a backup */
     msec job_began;
     Skein__VmState state;
 };
@@ -191,6 +192,12 @@ struct world {
     void (*manager)(struct world *w, const struct manager_call *call, struct hv_result *ret);
     int crashes;        /* the host of only_crash_after */
     bool leaves_behind; /* a migration that fails leaves a definition at the destination */
+
+    struct {
+        bool wanted, pending; /* a migration begins a transfer of state; it has begun */
+        bool arrived;         /* as the last HV_TRANSFER said */
+        unsigned failures;    /* so many more HV_TRANSFER calls fail */
+    } transfer;
 };
 
 static inline uint64_t rnd(struct world *w)

@@ -57,6 +57,7 @@ static inline void migrate_begin(struct world *w, int host, unsigned life, const
                             .ends = w->now + between(w, 300, 6000)};
     here->job = true;
     here->job_began = w->now;
+    w->transfer.pending = w->transfer.wanted;
     *there = (struct dom){.present = true, .state = SKEIN__VM_STATE__VM_INCOMING};
     if (fate == FATE_MOVES_EARLY_ERROR)
         hv_later(w, host, m->life, job->id, HV_MIGRATE, between(w, 1, 1000), ERR_HYPERVISOR,
@@ -159,6 +160,9 @@ static inline void hv_look(const struct world *w, const struct dom *d, struct hv
 {
     r->seen = (struct hv_seen){
         .present = d->present, .state = d->state, .persistent = d->persistent, .job = d->job};
+    r->seen.transfer_pending = w->transfer.pending;
+    if (d->backup)
+        snprintf(r->seen.job_name, sizeof r->seen.job_name, HV_JOB_BACKUP);
     if (d->job && !w->silent_on_age)
         r->seen.job_ms = MAX(w->now - d->job_began, (msec)1);
     if (d->halted || d->diskless)
@@ -336,7 +340,14 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
         break;
     case HV_MIGRATE:
     case HV_EXAMINE:
+        break;
     case HV_TRANSFER:
+        w->transfer.arrived = job->move.arrived;
+        w->transfer.pending = w->transfer.failures > 0;
+        if (w->transfer.pending) {
+            w->transfer.failures--;
+            err_set(&r->err, ERR_HYPERVISOR, "cannot redefine a checkpoint");
+        }
         break;
     case HV_AUTOSTART:
         w->autostarts++;

@@ -1,0 +1,53 @@
+/* execution/transfer.c - a migration does not end while the source still holds state of the VM
+ * that belongs with the VM, such as checkpoints or snapshot metadata (agent/io/libvirt/transfer.c).
+ * The hypervisor keeps that fact durably and reports it with every look, so it needs no journal. */
+#include "agent/core/execution/action.h"
+
+void transfer_give_up(struct action *a, struct step *s)
+{
+    const struct err *err = &a->transfer.err;
+    _cleanup_(freep) char *why = xasprintf(
+        "the snapshots, checkpoints or saved state of %s are not with the VM yet, and the agent on "
+        "%s keeps trying: %s",
+        a->record->vm, a->record->from,
+        err->code != ERR_OK ? err->msg : "it is not known yet which host has the VM");
+    action_needs_operator_for(a, s, err->cause, why);
+}
+
+bool transfer_is_finished(struct action *a, struct step *s, bool arrived)
+{
+    struct state_transfer *t = &a->transfer;
+    if (!t->pending && t->job == 0)
+        return true;
+    if (t->job != 0 || a->migrating || s->now.mono < t->retry_mono)
+        return false;
+    a->move.arrived = arrived;
+    if (a->state == EXEC_SETTLE && t->failing_mono != 0 &&
+        s->now.mono - t->failing_mono >= EXEC_TIDY_PATIENCE) {
+        transfer_give_up(a, s);
+        return false;
+    }
+    t->job = action_job(a, s, HV_TRANSFER);
+    return false;
+}
+
+bool transfer_hv(struct action *a, const struct step *s, const struct hv_result *result)
+{
+    struct state_transfer *t = &a->transfer;
+    if (t->job == 0 || t->job != result->job)
+        return false;
+    t->job = 0;
+    t->err = result->err;
+    if (result->err.code == ERR_OK) {
+        t->failing_mono = 0;
+        a->round = false; /* its answers may show the VM in the middle of the transfer */
+        a->look_job = a->remote_job = a->look_request = 0;
+        a->next_round_mono = s->now.mono;
+        a->deadline_mono = MAX(a->deadline_mono, s->now.mono + EXEC_TIDY_PATIENCE);
+        return true;
+    }
+    if (t->failing_mono == 0)
+        t->failing_mono = MAX(s->now.mono, (msec)1);
+    t->retry_mono = s->now.mono + EXEC_RETRY;
+    return true;
+}

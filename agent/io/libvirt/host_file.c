@@ -1,0 +1,223 @@
+#include "agent/io/libvirt/host_file.h"
+
+#include <errno.h>
+#include <libxml/entities.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "agent/io/definition/xml_priv.h"
+#include "proto/base/hash.h"
+
+#define POOL_PREFIX "skein-transfer-"
+#define CHUNK_BYTES 262120 /* the largest stream message that every libvirt accepts */
+
+/* libvirt allows one pool per directory. Concurrent migrations to a host therefore share the
+ * transient pool, and one may remove it while another uses it. An open stream is not affected. */
+#define ATTEMPTS 5
+#define RETRY_NS 200000000
+
+enum file_action { FILE_FIND, FILE_DOWNLOAD, FILE_UPLOAD, FILE_DELETE };
+
+struct host_file {
+    const char *path;
+    bool exists;             /* before the action */
+    unsigned long long size; /* FILE_UPLOAD */
+    virStreamPtr stream; /* open after FILE_UPLOAD, and after FILE_DOWNLOAD if the file exists */
+    FILE *local;
+};
+
+static void host_file_close(struct host_file *f)
+{
+    if (f->stream != NULL) {
+        virStreamAbort(f->stream);
+        virStreamFree(f->stream);
+    }
+    if (f->local != NULL)
+        fclose(f->local);
+}
+
+static char *escaped(const char *text)
+{
+    return (char *)xmlEncodeSpecialChars(NULL, (const xmlChar *)text);
+}
+
+static virStoragePoolPtr open_pool(virConnectPtr conn, const char *directory)
+{
+    uint8_t hash[HASH_SIZE];
+    char hex[HASH_HEX_SIZE];
+    virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);
+    if (pool != NULL)
+        return pool;
+    hash_sha256(directory, strlen(directory), hash);
+    hash_hex(hash, hex);
+    _xml_text_ path = escaped(directory);
+    _cleanup_(freep) char *xml = xasprintf("<pool type='dir'><name>" POOL_PREFIX
+                                           "%.8s</name><target><path>%s</path></target></pool>",
+                                           hex, path);
+    return virStoragePoolCreateXML(conn, xml, 0);
+}
+
+/* Also removes a transient pool that an interrupted agent has left. */
+static void close_pool(virStoragePoolPtr pool)
+{
+    if (strncmp(virStoragePoolGetName(pool), POOL_PREFIX, strlen(POOL_PREFIX)) == 0)
+        virStoragePoolDestroy(pool);
+    virStoragePoolFree(pool);
+}
+
+static virStorageVolPtr create_volume(virStoragePoolPtr pool, const char *name,
+                                      unsigned long long size)
+{
+    _xml_text_ text = escaped(name);
+    _cleanup_(freep) char *xml =
+        xasprintf("<volume><name>%s</name><capacity>%llu</capacity><allocation>0</allocation>"
+                  "<target><format type='raw'/><permissions><mode>0600</mode></permissions>"
+                  "</target></volume>",
+                  text, size);
+    return virStorageVolCreateXML(pool, xml, 0);
+}
+
+static int use_volume(virStorageVolPtr volume, enum file_action action, struct host_file *f,
+                      struct err *err)
+{
+    if (action == FILE_FIND)
+        return 0;
+    if (action == FILE_DELETE)
+        return virStorageVolDelete(volume, 0) < 0 ? libvirt_error(err, "cannot delete %s", f->path)
+                                                  : 0;
+    virStreamPtr stream = virStreamNew(virStorageVolGetConnect(volume), 0);
+    if (stream != NULL &&
+        (action == FILE_UPLOAD ? virStorageVolUpload(volume, stream, 0, f->size, 0)
+                               : virStorageVolDownload(volume, stream, 0, 0, 0)) == 0) {
+        f->stream = stream;
+        return 0;
+    }
+    int rc = libvirt_error(err, "cannot open %s", f->path);
+    if (stream != NULL)
+        virStreamFree(stream);
+    return rc;
+}
+
+/* *created: an earlier attempt has created the file. */
+static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host_file *f,
+                    bool *created, struct err *err)
+{
+    const char *name = strrchr(f->path, '/') + 1;
+    if (virStoragePoolRefresh(pool, 0) < 0)
+        return libvirt_error(err, "cannot read the directory of %s", f->path);
+    virStorageVolPtr volume = virStorageVolLookupByName(pool, name);
+    if (volume == NULL && virGetLastErrorCode() != VIR_ERR_NO_STORAGE_VOL)
+        return libvirt_error(err, "cannot look up %s", f->path);
+    f->exists = volume != NULL;
+    if (!f->exists && action != FILE_UPLOAD)
+        return 0;
+    if (!f->exists && (volume = create_volume(pool, name, f->size)) == NULL)
+        return libvirt_error(err, "cannot create %s", f->path);
+    *created = *created || !f->exists;
+    int rc = action == FILE_UPLOAD && !*created
+                 ? err_set(err, ERR_INCOMPATIBLE, "%s already exists", f->path)
+                 : use_volume(volume, action, f, err);
+    virStorageVolFree(volume);
+    return rc;
+}
+
+static int perform(virConnectPtr conn, enum file_action action, struct host_file *f,
+                   struct err *err)
+{
+    const char *slash = strrchr(f->path, '/');
+    if (f->path[0] != '/')
+        return err_set(err, ERR_INVALID, "\"%s\" is not an absolute path", f->path);
+    _cleanup_(freep) char *directory = xasprintf("%.*s", (int)MAX(slash - f->path, 1), f->path);
+    bool created = false;
+    for (int attempt = 1;; attempt++) {
+        struct err failure = {0};
+        virStoragePoolPtr pool = open_pool(conn, directory);
+        int rc = pool != NULL ? use_pool(pool, action, f, &created, &failure)
+                              : libvirt_error(&failure, "cannot open directory %s", directory);
+        if (pool != NULL)
+            close_pool(pool);
+        if (rc == 0)
+            return 0;
+        if (attempt == ATTEMPTS || failure.code == ERR_INCOMPATIBLE) {
+            *err = failure;
+            return rc;
+        }
+        nanosleep(&(struct timespec){.tv_nsec = (long)RETRY_NS * attempt}, NULL);
+    }
+}
+
+static int open_local(struct host_file *f, struct err *err)
+{
+    struct stat st;
+    f->local = fopen(f->path, "re");
+    if (f->local == NULL || fstat(fileno(f->local), &st) < 0)
+        return err_set(err, ERR_IO, "cannot read %s: %s", f->path, strerror(errno));
+    f->size = (unsigned long long)st.st_size;
+    return 0;
+}
+
+static int finish_stream(struct host_file *f, struct err *err)
+{
+    int rc = virStreamFinish(f->stream) < 0 ? libvirt_error(err, "cannot close %s", f->path) : 0;
+    virStreamFree(TAKE_PTR(f->stream));
+    return rc;
+}
+
+int host_file_exists(virConnectPtr conn, const char *path, struct err *err)
+{
+    struct host_file f = {.path = path};
+    int rc = perform(conn, FILE_FIND, &f, err);
+    return rc < 0 ? rc : f.exists;
+}
+
+int host_file_delete(virConnectPtr conn, const char *path, struct err *err)
+{
+    return perform(conn, FILE_DELETE, &(struct host_file){.path = path}, err);
+}
+
+int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state *ret,
+                      struct err *err)
+{
+    _cleanup_(host_file_close) struct host_file f = {.path = path};
+    if (open_local(&f, err) < 0 || perform(conn, FILE_DOWNLOAD, &f, err) < 0)
+        return -(int)err->code;
+    *ret = HOST_FILE_ABSENT;
+    if (!f.exists)
+        return 0;
+    _cleanup_(freep) char *theirs = xmalloc(CHUNK_BYTES);
+    _cleanup_(freep) char *ours = xmalloc(CHUNK_BYTES);
+    bool equal = true;
+    for (int n; (n = virStreamRecv(f.stream, theirs, CHUNK_BYTES)) != 0;) {
+        if (n < 0)
+            return libvirt_error(err, "cannot read %s", path);
+        equal = equal && fread(ours, 1, (size_t)n, f.local) == (size_t)n &&
+                memcmp(ours, theirs, (size_t)n) == 0;
+    }
+    *ret = equal && fgetc(f.local) == EOF ? HOST_FILE_EQUAL : HOST_FILE_DIFFERENT;
+    return finish_stream(&f, err);
+}
+
+int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
+                     struct err *err)
+{
+    _cleanup_(host_file_close) struct host_file f = {.path = path};
+    if (open_local(&f, err) < 0 || perform(conn, FILE_UPLOAD, &f, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
+    for (unsigned long long left = f.size; left > 0;) {
+        size_t n = fread(chunk, 1, (size_t)MIN(left, (unsigned long long)CHUNK_BYTES), f.local);
+        if (n == 0)
+            return err_set(err, ERR_IO, "cannot read %s to its end", path);
+        if (libvirt_is_cancelled(lv, uuid))
+            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", path);
+        for (size_t sent = 0; sent < n;) {
+            int k = virStreamSend(f.stream, chunk + sent, n - sent);
+            if (k <= 0)
+                return libvirt_error(err, "cannot write %s", path);
+            sent += (size_t)k;
+        }
+        left -= n;
+    }
+    return finish_stream(&f, err);
+}

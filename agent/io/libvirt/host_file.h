@@ -1,0 +1,26 @@
+/* host_file.h - reads, writes and deletes single files on a host through libvirt's storage API.
+ * The agent itself may not write below /var/lib/libvirt, and cannot reach another host's files.
+ * If no storage pool covers the file's directory, a transient pool exists during the call. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_H
+#define SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_H
+
+#include "agent/io/libvirt/libvirt.h"
+
+enum host_file_state { HOST_FILE_ABSENT, HOST_FILE_EQUAL, HOST_FILE_DIFFERENT };
+
+/* Returns 1 if conn's host has the file, 0 if not, or a negative error. */
+int host_file_exists(virConnectPtr conn, const char *path, struct err *err);
+
+/* Compares conn's file with this machine's file at the same path. */
+int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state *ret,
+                      struct err *err);
+
+/* Copies this machine's file to the same path on conn's host, where it must not exist. Stops with
+ * ERR_CANCELLED when the migration of the VM with this UUID is cancelled. A partial file stays. */
+int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
+                     struct err *err);
+
+/* Succeeds if the file does not exist. */
+int host_file_delete(virConnectPtr conn, const char *path, struct err *err);
+
+#endif
