@@ -1,63 +1,63 @@
 ---@meta skein
--- api.lua: what a policy may use, for editors that know LuaCATS annotations (lua-language-server).
--- Nothing here is run. docs/how-to/write-policies.md explains it; a quantity that is unknown is nil, never 0.
+-- api.lua: the policy API as LuaCATS annotations, for editors (lua-language-server) and docs/reference/lua.md.
+-- This file is never run. See docs/how-to/write-policies.md. An unknown quantity is nil, never 0.
 
 ---@alias celsius number
 ---@alias mib integer
 ---@alias percent number
----@alias seconds number a number of seconds; in declarations also text like "90s", "5m", "1h30m", "1d"
+---@alias seconds number a number of seconds; declarations also accept text such as "90s", "5m", "1h30m", "1d"
 
 -- ---- the declaration
 
 ---@class skein.Param
 ---@field type "number"|"integer"|"percent"|"celsius"|"duration"|"boolean"|"string"|"choice"
----@field default any the value where nobody sets another
+---@field default any the value that applies unless it is overridden
 ---@field min? any
 ---@field max? any
 ---@field unit? string
 ---@field doc? string
----@field choices? any[] for type "choice"
+---@field choices? any[] the allowed values of the type "choice"
 
 ---@class skein.Window
----@field from string "22:00"
----@field to string "06:00"; earlier than from: the next day
----@field days? string "mon-fri,sun"; the day on which the window opens
----@field zone? string "Europe/Berlin", "UTC" (default), "+02:00"
+---@field from string the start time, such as "22:00"
+---@field to string the end time, such as "06:00"; a time before `from` is on the next day
+---@field days? string the days on which the window opens, such as "mon-fri,sun"
+---@field zone? string a time zone, such as "Europe/Berlin" or "+02:00" (default: "UTC")
 
 ---@class skein.Declaration
 ---@field name string a word of at most 63 letters, digits, _ and -
 ---@field api 1
----@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" what the search is for (default: balance)
----@field class? "safety"|"drain"|"thermal"|"user"|"optimise" who goes first (default: optimise)
+---@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" what the planner optimises (default: balance)
+---@field class? "safety"|"drain"|"thermal"|"user"|"optimise" the priority of its plans when plans conflict (default: optimise)
 ---@field params? table<string, skein.Param>
----@field needs? string[] like "host.temp.cpu": the policy abstains while no host reports it
+---@field needs? string[] required fields, such as "host.temp.cpu"; the policy does not run while no host reports one of them
 ---@field schedule? skein.Window|skein.Window[]|fun(params: table): skein.Window|skein.Window[] when c.window is open (default: always)
 ---@field scope? table<string, string> tags that a VM must have to be moved
----@field cooldown? seconds no second move of a VM within (default: "30m")
+---@field cooldown? seconds the minimum time between two migrations of a VM (default: "30m")
 ---@field guards? boolean its filter also applies to all policies that optimise, and its `rules` to all policies
----@field agreement? integer evaluations in a row that want moves before they become a plan (default: 1)
----@field hold? seconds for how long they must have been wanted (default: 0)
----@field min_gain? number a plan must save so many times what its moves cost (default: as the cluster asks)
----@field moves_per_hour? integer of this policy, at most (default: what the cluster has left)
+---@field agreement? integer the number of consecutive evaluations that must propose moves before they become a plan (default: 1)
+---@field hold? seconds how long the policy must keep proposing moves before they become a plan (default: 0)
+---@field min_gain? number the minimum ratio of a plan's benefit to the cost of its moves (default: the cluster's limit)
+---@field moves_per_hour? integer the maximum number of moves per hour for this policy (default: the cluster's remaining budget)
 ---@field description? string
 
 ---@class skein.Policy
 ---@field name string
 ---@field params table<string, any>
----@field trigger fun(c: skein.Context): boolean, string? shall anything be done, and why (or why not)
+---@field trigger fun(c: skein.Context): boolean, string? returns whether to make a plan, and the reason
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
----@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms which of its VMs (default: all)
----@field filter? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): skein.Verdict|boolean|nil nil accepts
----@field score? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): number, string?, ...: any 0 (bad) to 100 (good), and why: text, or a format and its values
----@field objective? fun(c: skein.Context): skein.Objective what the search weighs
+---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
+---@field filter? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): skein.Verdict|boolean|nil decides whether the VM may go to the host; nil accepts
+---@field score? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): number, string?, ...: any rates the destination from 0 (bad) to 100 (good), with a reason as text or as a format and its values
+---@field objective? fun(c: skein.Context): skein.Objective returns the costs and limits for the planner
 ---@field rules? fun(c: skein.Context): skein.TagRule[] should rules that are derived from the tags of VMs
----@field accept? fun(c: skein.Context, plan: skein.Plan): boolean|skein.Verdict, string? is the plan worth it
----@field permit? fun(c: skein.Context, move: skein.Move): skein.Verdict|boolean|nil nil allows
----@field migration? fun(c: skein.Context, move: skein.Move): skein.Migration|nil
----@field unplaceable? fun(c: skein.Context, vm: skein.Vm, why: skein.Why): skein.Verdict|nil a VM should leave and finds no host: shutdown(why), suspend(why), or reject(code, why) in the policy's own words
----@field verify? fun(c: skein.Context, plan: skein.Plan, before: skein.Context, after: skein.Context): table<string, number>|nil what the plan is expected to change, as figures
+---@field accept? fun(c: skein.Context, plan: skein.Plan): boolean|skein.Verdict, string? decides whether to propose the finished plan
+---@field permit? fun(c: skein.Context, move: skein.Move): skein.Verdict|boolean|nil allows or denies a move, or requires an approval for it; nil allows
+---@field migration? fun(c: skein.Context, move: skein.Move): skein.Migration|nil returns the migration settings for a move
+---@field unplaceable? fun(c: skein.Context, vm: skein.Vm, why: skein.Why): skein.Verdict|nil called if a VM must leave but no host can run it; returns shutdown(why), suspend(why) or reject(code, why)
+---@field verify? fun(c: skein.Context, plan: skein.Plan, before: skein.Context, after: skein.Context): table<string, number>|nil returns named values that describe the plan's expected effect
 
----Declare the policy; stands once in a file. Hooks are set on what it returns.
+---Declare the policy. Call this function once per file, and define the hooks on the returned table.
 ---@param declaration skein.Declaration
 ---@return skein.Policy
 function policy(declaration) end
@@ -66,64 +66,66 @@ function policy(declaration) end
 
 ---@class skein.Verdict
 
----Refuse: a pair in `filter`, a move in `permit`, a plan in `accept`.
----@param code string like "HOT_INLET"
----@param fmt? string why, for people; as string.format has it
+---Refuse a destination in `filter`, a move in `permit`, or a plan in `accept`.
+---@param code string a reason code, such as "HOT_INLET"
+---@param fmt? string the explanation for users, as a format for string.format
 ---@return skein.Verdict
 function reject(code, fmt, ...) end
 
----The same as reject, for `permit`.
+---Refuse a move in `permit`. This is an alias of `reject`.
 ---@return skein.Verdict
 function deny(code, fmt, ...) end
 
+---Allow a move in `permit`.
 ---@return skein.Verdict
 function allow() end
 
----In `permit`: the move waits for someone's approval. approvers is the name of a gate rule, of a person, or "approver"
----(anybody who may approve); a standing order does not do instead. The plan waits as long as timeout says.
+---Require an approval for a move in `permit`. `approvers` is the name of an approval rule, the name of a user, or
+---"approver" for any approver. A standing order cannot replace this approval. The plan waits for at most `timeout`.
 ---@param spec { approvers?: string, timeout?: seconds, reason?: string }
 ---@return skein.Verdict
 function wait(spec) end
 
----In `unplaceable`: what could be done with the VM instead. It is said in the plan, for people to decide.
+---Suggest in `unplaceable` that the VM is shut down. The plan shows the suggestion, and users decide.
 ---@param why? string
 ---@return skein.Verdict
 function shutdown(why) end
 
+---Suggest in `unplaceable` that the VM is suspended to disk.
 ---@param why? string
 ---@return skein.Verdict
 function suspend(why) end
 
----"1h30m" -> 5400
+---Convert a duration to seconds. For example, "1h30m" becomes 5400.
 ---@param text seconds|string
 ---@return number
 function duration(text) end
 
----Shown by `skein plan make` while a policy is written; no part of the plan.
+---Print debug output, which `skein plan make` shows. The output is not part of the plan.
 function print(...) end
 
--- ---- what the policy looks at
+-- ---- the cluster state
 
 ---@class skein.Context
----@field now seconds since 1970
+---@field now seconds the current Unix time
 ---@field taken_at seconds when the snapshot was taken
 ---@field cluster string
 ---@field seed integer
----@field policy string its name
+---@field policy string the name of the policy
 ---@field params table<string, any>
----@field hosts skein.Hosts all, by name
----@field vms skein.Vms all
+---@field hosts skein.Hosts all hosts, sorted by name
+---@field vms skein.Vms all VMs
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds }
 ---@field utc skein.Date
----@field recent_moves skein.RecentMoves of all policies and people: those of the last hour, and those on their way
+---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
 ---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer }
 local Context = {}
 
 ---@alias skein.Date { year: integer, month: integer, day: integer, hour: integer, minute: integer, second: integer, weekday: string, text: string }
 
----Date and time in a zone; `text` stays in UTC.
----@param zone? string "Europe/Berlin", "UTC" (default), "+02:00"
----@param time? seconds since 1970 (default: c.now)
+---Return the date and time in a time zone. The field `text` is always in UTC.
+---@param zone? string a time zone, such as "Europe/Berlin" or "+02:00" (default: "UTC")
+---@param time? seconds a Unix time (default: c.now)
 ---@return skein.Date
 function Context:date(zone, time) end
 
@@ -135,40 +137,42 @@ function Context:host(name) end
 ---@return skein.Vm?
 function Context:vm(name) end
 
----Keep something with the decision.
+---Store a named value with the result of this evaluation.
 ---@param key string
 ---@param value any
 function Context:note(key, value) end
 
----Say in the plan why nothing is proposed for a host or VM.
+---Record in the plan why the policy proposes nothing for a host or VM.
 ---@param what skein.Host|skein.Vm
----@param verdict skein.Verdict what reject(...) gives
+---@param verdict skein.Verdict the result of reject(...)
 function Context:refuse(what, verdict) end
 
----Would the others hold the VMs of any n lost hosts? As the planner has it: memory, vCPUs, huge pages, compatibility.
+---Return whether the remaining hosts could run all VMs after any `n` hosts fail.
+---The check includes memory, vCPUs, huge pages and compatibility.
 ---@param n? integer up to 7; default: limits.n_plus
 ---@return boolean
 function Context:survives(n) end
 
----What all hosts together usually use at the time of the week that is so far ahead, in cores: of that half-hour of the
----week, or where that was not seen yet the most of this time of any day. nil where no day is known.
----@param ahead? seconds|string like "45m"; default: now
+---Return the usual CPU load of the whole cluster, in cores, for the half-hour of the week that is `ahead` from now.
+---If there is no data for that weekday, the result is the highest value at that time on any day.
+---With no data at all, the result is nil.
+---@param ahead? seconds|string such as "45m" (default: now)
 ---@return number?
 function Context:usual(ahead) end
 
----The least and the most that is usual at any time of the week, in cores; nil where nothing is known.
+---Return the lowest and the highest usual CPU load of the week, in cores, or nil if there is no data.
 ---@return number?, number?
 function Context:usual_range() end
 
 ---@class skein.Cpu
----@field cores number? (VM: nil)
+---@field cores number? the number of physical cores
 ---@field used number? cores in use
 ---@field free number?
 ---@field util percent?
----@field vcpus integer? promised to VMs
----@field capacity integer? vCPUs that may be promised
+---@field vcpus integer? vCPUs allocated to VMs
+---@field capacity integer? vCPUs that can be allocated, including overcommit
 ---@field model string?
----@field psi percent? pressure: time in which something waited for a CPU
+---@field psi percent? pressure: the share of time in which a task waited for a CPU
 local Cpu = {}
 ---@return percent? util
 function Cpu:pct() end
@@ -177,12 +181,12 @@ function Cpu:pct() end
 ---@field total mib?
 ---@field reserved mib?
 ---@field used mib? as measured
----@field needed mib? of it, what is no cache: the VMs' use and the reserve; all of it while something waits for memory
----@field committed mib? promised to VMs
----@field capacity mib? that may be promised to VMs
----@field free mib? capacity that is not promised
----@field util percent? committed of capacity
----@field psi percent? pressure: time in which something waited for memory
+---@field needed mib? used memory without caches (the VMs' usage plus the reserve); equal to `used` under memory pressure
+---@field committed mib? memory allocated to VMs
+---@field capacity mib? memory that can be allocated to VMs
+---@field free mib? capacity that is not allocated
+---@field util percent? `committed` as a share of `capacity`
+---@field psi percent? pressure: the share of time in which a task waited for memory
 local Memory = {}
 ---@return percent? util
 function Memory:pct() end
@@ -196,18 +200,18 @@ function Memory:pct() end
 ---@field cpu_max celsius?
 ---@field headroom celsius? cpu_max - cpu
 ---@field rise celsius? cpu - inlet
----@field trend number? degrees a minute
+---@field trend number? degrees per minute
 
 ---@class skein.Power
----@field watts number? as measured; in a projection, changed by as much as the CPU use changes them
----@field idle number? watts without load, by the curve
----@field model number? watts at the CPU use shown, by the curve
+---@field watts number? the measured power; a projection adjusts it for the change in CPU usage
+---@field idle number? watts without load, from the power curve
+---@field model number? watts at this CPU usage, from the power curve
 ---@field can_wake boolean?
 ---@field wake_seconds integer?
 ---@field standby_allowed boolean?
 ---@field last_wake_proof seconds?
 
----@class skein.Projection a host as it would be
+---@class skein.Projection The predicted state of a host after a move.
 ---@field cpu skein.Cpu
 ---@field mem skein.Memory
 ---@field temp skein.Temperature
@@ -219,7 +223,7 @@ function Memory:pct() end
 ---@field tags table<string, string>
 ---@field failure_domain string?
 ---@field voter boolean?
----@field age seconds? since it was observed
+---@field age seconds? the time since the host's last status update
 ---@field cpu skein.Cpu
 ---@field mem skein.Memory
 ---@field temp skein.Temperature
@@ -229,37 +233,38 @@ function Memory:pct() end
 ---@field networks string[]?
 ---@field vms skein.Vms
 ---@field neighbours skein.Hosts the other hosts of its failure domain
----@field alerts { name: string, since: number?, labels: table<string, string> }[] Alertmanager's that fire, as far as a standing order lets them in; `since` is a time like `c.now`
+---@field alerts { name: string, since: number?, labels: table<string, string> }[] the firing Alertmanager alerts that a standing order passes to this policy; `since` is a Unix time
 ---@field heat celsius? the same as temp.cpu
 ---@field qemu string?
 ---@field libvirt string?
 ---@field arch string?
 ---@field migration_mbps integer?
----@field implausible string? why its data are not believed
+---@field implausible string? the reason why the host's data is considered invalid
 local Host = {}
 
----The host with that VM on it.
+---Return the predicted state of the host after this VM arrives.
 ---@param vm skein.Vm
 ---@return skein.Projection
 function Host:after(vm) end
 
----The host without that VM.
+---Return the predicted state of the host after this VM leaves.
 ---@param vm skein.Vm
 ---@return skein.Projection
 function Host:without(vm) end
 
----What was measured before, of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "temp.inlet", "temp.cpu" or "power.watts".
+---Return the history of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "temp.inlet", "temp.cpu" or "power.watts".
 ---@param what string
 ---@return skein.History
 function Host:history(what) end
 
----Samples of the past, the mean of a minute each. A function is nil where less than half of its time is known.
+---A history has one sample per minute, which is the mean of that minute.
+---A method returns nil if less than half of its window has data.
 ---@class skein.History
 local History = {}
----@param window seconds|string like "5m"
+---@param window seconds|string such as "5m"
 ---@return number?
 function History:avg(window) end
----@param percent number p(66, "5m"): what 66 % of the samples do not pass
+---@param percent number the percentile; p(95, "5m") is the p95 of the last five minutes
 ---@param window seconds|string
 ---@return number?
 function History:p(percent, window) end
@@ -270,23 +275,24 @@ function History:max(window) end
 ---@return number?
 function History:min(window) end
 ---@param window seconds|string
----@return number? change a minute, by least squares
+---@return number? # the change per minute, from a least-squares fit
 function History:trend(window) end
----@return seconds? since the newest sample that is known
+---@return seconds? # the age of the newest sample
 function History:age() end
----Every sample of that time is known, and over the limit.
+---Return true if every sample in the period exists and is above the limit.
 ---@param limit number
 ---@param time seconds|string
 ---@return boolean
 function History:above(limit, time) end
----Hysteresis: false where it was high or more, and has not been below low since for as long as time says.
+---Apply hysteresis. After the value reaches `high`, the result is false until the value has stayed below `low` for `time`.
 ---@param high number
 ---@param low number
 ---@param time seconds|string
 ---@return boolean
 function History:settled(high, low, time) end
 
----The same of a host's history, looked up once a host: for filters, which are asked of every pair.
+---Call `History:settled` on a host's history, and cache the result per host.
+---Use this function in filters, which run for every pair of VM and host.
 ---@param host skein.Host
 ---@param what string as for Host:history
 ---@param high number
@@ -301,14 +307,14 @@ function settled(host, what, high, low, time) end
 ---@field host skein.Host?
 ---@field state "running"|"paused"|"suspended"|"stopped"|"crashed"|"unknown"
 ---@field owner string?
----@field priority integer 0 to 1000, 50 where nobody says
+---@field priority integer from 0 to 1000 (default: 50)
 ---@field tags table<string, string>
 ---@field vcpus integer?
 ---@field cpu { vcpus: integer?, used: number?, util: percent? }
 ---@field mem { max: mib?, used: mib? }
----@field heat celsius? what it adds to its host's CPU temperature, estimated
----@field dirty_rate number? MiB a second
----@field wset mib? memory that it writes to again and again
+---@field heat celsius? the VM's estimated contribution to its host's CPU temperature
+---@field dirty_rate number? the rate at which the guest dirties memory, in MiB/s
+---@field wset mib? the working set: memory that the guest writes repeatedly
 ---@field storage string[]?
 ---@field networks string[]?
 ---@field local_disk mib?
@@ -316,7 +322,7 @@ function settled(host, what, high, low, time) end
 ---@field cpu_model string?
 ---@field devices { type: string, migratable: boolean }[]
 ---@field blockers string[]?
----@field movable boolean nothing but a destination is missing
+---@field movable boolean true if nothing about the VM itself prevents a migration
 ---@field persistent boolean?
 ---@field autostart boolean?
 ---@field last_move seconds?
@@ -326,16 +332,16 @@ function settled(host, what, high, low, time) end
 
 local Vm = {}
 
----The hosts to which the planner would let it go in the snapshot, were it the only one to move. `filter` is not asked.
+---Return the hosts that can run this VM if no other VM moves. The policy's `filter` is not applied.
 ---@return skein.Hosts
 function Vm:destinations() end
 
----How long its move to that host is expected to take, alone on its links and without copying disks.
+---Return the predicted duration of a migration to this host, without concurrent migrations and without copying disks.
 ---@param host skein.Host
----@return seconds? nil where its place or size is not known
+---@return seconds? # nil if the VM's host or size is unknown
 function Vm:seconds_to(host) end
 
----What was measured before, of "cpu.used".
+---Return the history of "cpu.used".
 ---@param what string
 ---@return skein.History
 function Vm:history(what) end
@@ -345,22 +351,22 @@ function Vm:history(what) end
 
 ---@class skein.Hosts: skein.List
 ---@field [integer] skein.Host
----@field where fun(self: skein.Hosts, spec: table|fun(host: skein.Host): any): skein.Hosts those whose fields are these, or for which the function says true
----@field sort_by fun(self: skein.Hosts, key: string|fun(host: skein.Host): any, order?: "asc"|"desc"): skein.Hosts by a field like "temp.cpu"; "-" before the name, or "desc": falling. Unknown values stand last
+---@field where fun(self: skein.Hosts, spec: table|fun(host: skein.Host): any): skein.Hosts the elements that have these field values, or for which the function returns true
+---@field sort_by fun(self: skein.Hosts, key: string|fun(host: skein.Host): any, order?: "asc"|"desc"): skein.Hosts sorts by a field such as "temp.cpu"; a leading "-" or "desc" reverses the order; unknown values come last
 ---@field take fun(self: skein.Hosts, n: integer): skein.Hosts the first n
 ---@field first fun(self: skein.Hosts): skein.Host?
----@field max fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the largest value that is known, and whose it is
----@field min fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the smallest
+---@field max fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the largest known value and its element
+---@field min fun(self: skein.Hosts, key: string|fun(host: skein.Host): any): number?, skein.Host? the smallest known value and its element
 
 ---@class skein.Vms: skein.List
 ---@field [integer] skein.Vm
----@field where fun(self: skein.Vms, spec: table|fun(vm: skein.Vm): any): skein.Vms those whose fields are these, or for which the function says true
----@field sort_by fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any, order?: "asc"|"desc"): skein.Vms by a field like "cpu.used"; "-" before the name, or "desc": falling. Unknown values stand last
+---@field where fun(self: skein.Vms, spec: table|fun(vm: skein.Vm): any): skein.Vms the elements that have these field values, or for which the function returns true
+---@field sort_by fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any, order?: "asc"|"desc"): skein.Vms sorts by a field such as "cpu.used"; a leading "-" or "desc" reverses the order; unknown values come last
 ---@field take fun(self: skein.Vms, n: integer): skein.Vms the first n
 ---@field first fun(self: skein.Vms): skein.Vm?
----@field max fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the largest value that is known, and whose it is
----@field min fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the smallest
----@field movable fun(self: skein.Vms): skein.Vms those that may move at all
+---@field max fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the largest known value and its element
+---@field min fun(self: skein.Vms, key: string|fun(vm: skein.Vm): any): number?, skein.Vm? the smallest known value and its element
+---@field movable fun(self: skein.Vms): skein.Vms the VMs that can be migrated
 
 ---@class skein.Moves: skein.List
 ---@field [integer] skein.Move
@@ -372,29 +378,29 @@ function Vm:history(what) end
 ---@field class string?
 ---@field from string? a host's name
 ---@field to string?
----@field at seconds when it ended, a time like `c.now`; now, where it is on its way
+---@field at seconds the Unix time at which the move ended, or `c.now` if it is still running
 
 ---@class skein.RecentMoves: skein.List
 ---@field [integer] skein.RecentMove
 ---@field where fun(self: skein.RecentMoves, spec: table|fun(m: skein.RecentMove): any): skein.RecentMoves
 ---@field max fun(self: skein.RecentMoves, key: string): number?, skein.RecentMove?
 
----A key is a field like "temp.cpu" ("load" is short for cpu.util) or a function.
+---In these methods, a key is a function or a field name such as "temp.cpu". The key "load" is short for "cpu.util".
 ---@class skein.List
 local List = {}
 
 ---@return integer
 function List:count() end
 ---@param key string|fun(o: any): any
----@return number? sum nil as soon as one value is unknown
+---@return number? # the sum, or nil if any value is unknown
 function List:sum(key) end
 ---@param key string|fun(o: any): any
----@return number? mean nil as soon as one value is unknown
+---@return number? # the mean, or nil if any value is unknown
 function List:mean(key) end
 ---@param key string|fun(o: any): any
----@return number? deviation mean absolute deviation
+---@return number? # the mean absolute deviation
 function List:deviation(key) end
----@return string names with commas, for people: of more than ten the first nine, and how many more
+---@return string # the comma-separated names; a list of more than ten is shortened to nine and a count
 function List:names() end
 ---@return boolean
 function List:contains(o) end
@@ -405,27 +411,27 @@ function List:any(spec) end
 ---@return boolean
 function List:all(spec) end
 
--- ---- what goes to the search and comes from it
+-- ---- objectives and plans
 
----@class skein.Weights costs; what is left out keeps 0, no weights at all mean the goal's own
+---@class skein.Weights The costs that the planner minimises. An omitted weight is 0. Without any weights, the goal's defaults apply.
 ---@field imbalance? integer per 0.1 % of imbalance
 ---@field overload? integer per thousandth of a core, or MiB, above `safety`
----@field ratio? integer per MiB of memory that free vCPUs lack on a host, of what all have for each
+---@field ratio? integer per MiB by which a host's free memory falls short of its free vCPUs, at the cluster's ratio of memory per vCPU
 ---@field host_used? integer per host in use
 ---@field watt? integer per watt that a host in use draws when idle
 ---@field soft_rule? integer per violation of a should rule of weight 1
 ---@field move? integer per move
----@field move_gib? integer per GiB carried
----@field owner_moves? integer per move of the owner with the most of them
----@field distance? integer per level of the failure domain that a move's ends do not share
----@field score? integer per point of score that a move misses
+---@field move_gib? integer per GiB transferred
+---@field owner_moves? integer per move of the owner whose VMs move most
+---@field distance? integer per level of the failure domain in which source and destination differ
+---@field score? integer per point by which a move's score is below the maximum
 
----@class skein.Resource something that VMs bring and hosts have room for, such as degrees
+---@class skein.Resource A custom resource that VMs consume and hosts provide, such as degrees of temperature headroom.
 ---@field unit string
----@field load fun(vm: skein.Vm): number? what it brings; nil keeps it where it is
----@field room? fun(host: skein.Host): number? what the host can still take; nil: it takes nothing
----@field relief? fun(host: skein.Host): number? how much of it must leave (goal "relieve")
----@field gain? fun(host: skein.Host): number? how much of a VM's load counts there (1 = all)
+---@field load fun(vm: skein.Vm): number? the amount that the VM consumes; with nil, the VM does not move
+---@field room? fun(host: skein.Host): number? the host's remaining capacity; with nil, the host accepts no VMs
+---@field relief? fun(host: skein.Host): number? the amount that must leave the host (goal "relieve")
+---@field gain? fun(host: skein.Host): number? the factor that is applied to a VM's load on this host
 
 ---No move takes a destination above a limit, counting all moves of the plan. Give `of` and `max`, or `load` and `room`.
 ---@class skein.Limit
@@ -462,21 +468,21 @@ function List:all(spec) end
 ---@field exchange? boolean sources may receive VMs from other sources (goal "drain")
 ---@field weights? skein.Weights
 ---@field resource? skein.Resource
----@field max_moves? integer of one plan; 0 is no bound
----@field at_once? integer moves that run at the same time, at most: 1 makes `order` strict
+---@field max_moves? integer the maximum number of moves in a plan; 0 means no limit
+---@field at_once? integer the maximum number of concurrent moves; with 1, `order` is followed strictly
 ---@field min_gain? integer cost that each move must save (goal "balance")
----@field safety? percent of a host's capacity above which load costs (default 85)
----@field deadline? seconds from now, by when every move must have ended
----@field n_plus? integer hosts whose failure the rest must still carry
+---@field safety? percent the share of a host's capacity above which load counts as overload (default: 85)
+---@field deadline? seconds the time from now within which all moves must finish
+---@field n_plus? integer the number of host failures that the cluster must still tolerate
 ---@field copy_storage? boolean local disks may be copied
----@field effort? integer evaluations of the search at most
----@field wake? skein.Host|skein.Host[]|skein.Hosts hosts on standby that are woken in a first step, whatever follows
+---@field effort? integer the maximum number of evaluations in the search
+---@field wake? skein.Host|skein.Host[]|skein.Hosts hosts in standby to wake in the first step, even if no VM moves to them
 ---@field awake? skein.Host|skein.Host[]|skein.Hosts hosts that are neither emptied nor put on standby
----@field among? skein.Host|skein.Host[]|skein.Hosts VMs move between these hosts only, and imbalance is theirs alone
----@field even? "cpu"|"mem" what imbalance is of: cores in use, or memory that is promised (default: half each)
----@field move_cost? fun(vm: skein.Vm): number? points that moving it costs beside the weights: what costs less leaves first
----@field order? fun(vm: skein.Vm): number? which moves happen first, as far as that is safe: those of the smallest number
----@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" of this run, where it is not the policy's
+---@field among? skein.Host|skein.Host[]|skein.Hosts restricts the moves and the imbalance to these hosts
+---@field even? "cpu"|"mem" balances CPU usage or allocated memory (default: both equally)
+---@field move_cost? fun(vm: skein.Vm): number? an extra cost for moving this VM; cheaper VMs are preferred
+---@field order? fun(vm: skein.Vm): number? moves with smaller numbers run first, if that is safe
+---@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" overrides the policy's goal for this evaluation
 
 ---@class skein.Move
 ---@field vm skein.Vm
@@ -485,17 +491,17 @@ function List:all(spec) end
 ---@field step integer
 ---@field seconds number estimated
 ---@field downtime_ms number estimated
----@field mib integer to be carried
+---@field mib integer the amount of data to transfer
 
----@class skein.Why why a VM finds no host
+---@class skein.Why The reason why no host can run a VM.
 ---@field code string
 ---@field message string
----@field relax string the smallest change that would allow it
+---@field relax string the smallest change that would allow the move
 
 ---@class skein.Plan
 ---@field moves skein.Moves
----@field standby skein.Hosts hosts that it puts on standby, where whoever carries it out can
----@field wake skein.Hosts hosts that it wakes
+---@field standby skein.Hosts the hosts that the plan puts into standby, if power management is available
+---@field wake skein.Hosts the hosts that the plan wakes
 ---@field steps integer
 ---@field seconds number
 ---@field imbalance_before percent
@@ -503,24 +509,24 @@ function List:all(spec) end
 ---@field hosts_used_before integer
 ---@field hosts_used_after integer
 ---@field hosts_freed integer
----@field violations_before integer of must rules
+---@field violations_before integer the number of violations of mandatory rules
 ---@field violations_after integer
 ---@field cost_before integer
 ---@field cost_after integer
----@field relief_missing number of the objective's resource
+---@field relief_missing number the amount of the objective's resource that the plan fails to relieve
 
----@class skein.Migration pause and bandwidth may only be lowered
+---@class skein.Migration The settings of one migration. A policy can only lower the downtime and the bandwidth.
 ---@field downtime_ms? integer
 ---@field bandwidth_mib_s? integer
----@field deadline_s? integer so long after it began it has ended, or is taken back
+---@field deadline_s? integer the migration is aborted if it takes longer than this many seconds
 ---@field auto_converge? boolean
----@field postcopy? boolean where the VM allows it: short for mode = "postcopy"
----@field mode? "precopy"|"postcopy"|"postcopy-after-precopy" post-copy where the VM allows it
----@field compression? "xbzrle" pages that are sent again are sent as differences
----@field parallel? integer connections; not with post-copy or compression
----@field answers? string|string[] where its guest accepts TCP connections, like "192.0.2.7:443": tried before and after
+---@field postcopy? boolean short for mode = "postcopy"
+---@field mode? "precopy"|"postcopy"|"postcopy-after-precopy" post-copy is used only if the VM allows it
+---@field compression? "xbzrle" compresses pages that are sent more than once
+---@field parallel? integer the number of connections; incompatible with post-copy and compression
+---@field answers? string|string[] TCP addresses of the guest, such as "192.0.2.7:443", to probe before and after the migration
 
--- ---- tests (NAME_test.lua beside the policy)
+-- ---- tests (NAME_test.lua next to the policy)
 
 ---@param name string
 ---@param run fun()
@@ -528,16 +534,16 @@ function test(name, run) end
 
 ---@class skein.World
 local World = {}
----@param changes table merged into the snapshot; hosts and VMs by name; `unknown` takes a value away; `like = NAME` copies one
+---@param changes table values to merge into the snapshot, with hosts and VMs by name; `unknown` removes a value, and `like = NAME` copies a host or VM
 ---@return skein.World
 function World:with(changes) end
----@param file string "keeper.lua", a policy beside the tests that guards
+---@param file string a guard policy in the same directory as the tests, such as "keeper.lua"
 ---@return skein.World
 function World:guarded_by(file) end
 ---@param values table<string, any>
 ---@return skein.World
 function World:params(values) end
----@param time string "2026-11-22T01:30:00Z"
+---@param time string such as "2026-11-22T01:30:00Z"
 ---@return skein.World
 function World:at(time) end
 ---@param n integer
@@ -547,7 +553,7 @@ function World:seed(n) end
 function World:unchecked() end
 function World:run() end
 
----@param what string|table "three-hosts", the name of fixtures/NAME.json, or a snapshot
+---@param what string|table a snapshot, or the NAME of a file fixtures/NAME.json, such as "three-hosts"
 ---@return skein.World
 function given(what) end
 
@@ -565,17 +571,19 @@ function expect.move(vm) end
 function expect.stays(vm) end
 function expect.rejected(vm, host, code) end
 function expect.allowed(vm, host) end
----A host is put on standby, or not.
+---Assert that the plan puts the host into standby.
 function expect.standby(host) end
+---Assert that the plan does not put the host into standby.
 function expect.awake(host) end
----A host is woken, or not.
+---Assert that the plan wakes the host.
 function expect.wake(host) end
+---Assert that the plan does not wake the host.
 function expect.sleeps(host) end
 function expect.reason(part) end
 function expect.waits(vm, approvers) end
----It moves, and waits for nobody.
+---Assert that the VM moves without an additional approval.
 function expect.permitted(vm) end
----"shutdown" or "suspend", by `unplaceable`.
+---Assert that `unplaceable` suggests "shutdown" or "suspend" for the VM.
 function expect.offered(vm, what) end
 function expect.note(key, value) end
 function expect.healthy() end

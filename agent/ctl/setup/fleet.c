@@ -58,9 +58,10 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
     int rc = n > 0 ? fleet_read_packages(f->options->packages, &archive, err) : 0;
     if (rc < 0 || n == 0)
         return rc;
-    printf("the packages skein and skein-agent will be installed %s on:%s\nInstalling them starts "
-           "no service. The remaining changes are shown after the installation.\n",
-           archive.len > 0 ? "from local files" : "from apt's sources", names.data);
+    printf(
+        "the packages skein and skein-agent (%s) will be installed on:%s\nInstalling them starts "
+        "no service. The remaining changes are shown after the installation.\n",
+        archive.len > 0 ? "from local files" : "from apt's sources", names.data);
     fflush(stdout);
     if (f->options->consent == HOST_DRY_RUN)
         return 1;
