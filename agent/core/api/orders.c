@@ -29,6 +29,23 @@ static json_t *vms_json(const struct view_host *host)
     return list;
 }
 
+/* A leftover definition of a VM that runs elsewhere is not listed. */
+static json_t *shut_off_json(const struct view *view, const struct view_host *host)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        if (!vm->has_state || !view_counts(vm) || runs(vm) || vm->name == NULL || vm->uuid == NULL)
+            continue;
+        const Skein__VmDetail *counted = view_vm(view, vm->uuid, NULL);
+        if (counted == NULL || !runs(counted))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", vm->name, "uuid",
+                                                  vm->uuid, "host", host->name, "autostart",
+                                                  vm->autostart));
+    }
+    return list;
+}
+
 size_t api_host_vms(const struct api_context *c, const char *host)
 {
     size_t n = 0;
@@ -147,6 +164,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "host", json_string(r->host));
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
+    json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_object_set_new(o, "away", away_json(r));
     json_object_set_new(o, "deadline", canon_time(r->has_deadline_ms ? r->deadline_ms : 0));

@@ -5,7 +5,9 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -33,6 +35,8 @@ static const char help[] =
     "                          they can), skip (the drain is done without them), shutdown or\n"
     "                          suspend (to disk): the plan does that, behind all moves\n"
     "  --fallback VM=WHAT      of this VM, whatever is said of the others; any number of times\n"
+    "  --include-shut-off      also migrate the VMs that are shut off, to retire the hosts; each\n"
+    "                          gets its own plan. Without this option they stay, and are listed\n"
     "  --dry-run               say what would move and what cannot, and sign nothing\n"
     "  --wait[=SECONDS]        until nothing is left that can move (so long at most); exit status\n"
     "                          0 only if the hosts are empty, or the rest may be skipped\n"
@@ -46,6 +50,7 @@ static const char help[] =
     "  skein drain --dry-run hv3\n"
     "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
     "  skein drain --follow hv3\n"
+    "  skein drain --key olga.key --include-shut-off --wait hv3\n"
     "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
     "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n";
 
@@ -54,7 +59,7 @@ struct drain_args {
     struct wait_args wait;
     const char *domain, *concurrency, *deadline;
     struct drain_fallbacks fallbacks;
-    bool dry_run, follow, list;
+    bool dry_run, follow, list, include_shut_off;
     int n_concurrency;
     int64_t deadline_s;
 };
@@ -64,6 +69,8 @@ static int check_args(const struct cli *cli, struct drain_args *a)
     struct err err;
     if (a->dry_run + a->follow + a->list > 1)
         return cli_usage(cli, "--dry-run, --follow or --list: one of them");
+    if (a->include_shut_off && (a->follow || a->list))
+        return cli_usage(cli, "--include-shut-off cannot be used with --follow or --list");
     if (a->list)
         return a->domain == NULL && cli->n_operands == 0
                    ? 0
@@ -125,8 +132,27 @@ static json_t *command_of(const struct drain_args *a, const struct drain_hosts *
     return o;
 }
 
+/* Waits for the offline migrations, and reads the hosts' records again. */
+static int follow_shut_off(const struct cli *cli, const struct drain_hosts *hosts,
+                           const json_t *shut_off, msec limit, FILE *to, json_t **records,
+                           struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored;
+    int rc = shut_off_wait(cli, shut_off, limit, to, err);
+    if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
+        return rc;
+    json_t *all = json_object_get(doc, "hosts");
+    json_array_clear(*records);
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (drain_names(hosts, text_at(json_array_get(all, i), "host")))
+            json_array_append(*records, json_array_get(all, i));
+    return rc;
+}
+
+/* shut_off: the VMs whose offline migration was requested; NULL: they are to stay. */
 static int follow(const struct cli *cli, const struct drain_args *a,
-                  const struct drain_hosts *hosts, struct err *err)
+                  const struct drain_hosts *hosts, const json_t *shut_off, struct err *err)
 {
     _cleanup_json_ json_t *records = NULL, *plans = NULL;
     int seconds = 0;
@@ -134,10 +160,18 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     if (a->wait.seconds != NULL &&
         args_number("--wait", a->wait.seconds, DEADLINE_MAX_S, &seconds, err) < 0)
         return -(int)err->code;
-    int rc = drain_follow(cli, hosts, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED,
-                          (msec)seconds * 1000, to, &records, &plans, err);
+    msec began = follow_now(), limit = (msec)seconds * 1000;
+    int rc = drain_follow(cli, hosts, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit, to,
+                          &records, &plans, err);
     if (a->wait.given)
         drain_print_report(cli, plans, to);
+    if (rc == 0 && a->wait.given && shut_off != NULL) {
+        limit = limit > 0 ? MAX(limit - (follow_now() - began), 1) : 0;
+        rc = follow_shut_off(cli, hosts, shut_off, limit, to, &records, err);
+    } else if (a->wait.given) {
+        _cleanup_json_ json_t *staying = shut_off_of_records(records);
+        shut_off_print(to, staying);
+    }
     if (rc == 0 && a->wait.given)
         fprintf(to, "drained\n");
     if (cli->format == CLI_JSON && records != NULL)
@@ -153,10 +187,10 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     int rc = find_hosts(cli, a, &doc, &hosts, err);
     _cleanup_(freep) const char **names _unused_ = hosts.names;
     if (rc == 0 && a->follow)
-        return follow(cli, a, &hosts, err);
+        return follow(cli, a, &hosts, NULL, err);
     if (rc < 0 || (rc = drain_fallbacks_find(cli, &hosts, &a->fallbacks, err)) < 0 ||
-        (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks, &preview,
-                            err)) < 0)
+        (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
+                            a->include_shut_off, &preview, err)) < 0)
         return rc;
     if (json && a->dry_run)
         cli_print_json(preview);
@@ -164,8 +198,14 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         drain_print_preview(json ? stderr : stdout, preview, a->dry_run);
     if (a->dry_run)
         return 0;
-    rc = host_order_sign(cli, &a->sign, command_of(a, &hosts), &answer, err);
-    return rc < 0 ? rc : follow(cli, a, &hosts, err);
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    json_t *shut_off = a->include_shut_off ? json_object_get(preview, "shut_off") : NULL;
+    /* The preview has found every host, so their names are valid UTF-8. */
+    if ((rc = sign_open(cli, &a->sign, &signer, err)) < 0 ||
+        (rc = sign_post(cli, signer, command_of(a, &hosts), "/v1/maintenance", &answer, err)) < 0)
+        return rc;
+    shut_off_request(cli, signer, shut_off, json ? stderr : stdout);
+    return follow(cli, a, &hosts, shut_off, err);
 }
 
 int cmd_drain(int argc, char **argv)
@@ -178,6 +218,7 @@ int cmd_drain(int argc, char **argv)
                                          {"deadline", '\0', NULL, &a.deadline},
                                          {"fallback", CLI_MANY, NULL, a.fallbacks.texts},
                                          {"dry-run", '\0', &a.dry_run, NULL},
+                                         {"include-shut-off", '\0', &a.include_shut_off, NULL},
                                          {"follow", '\0', &a.follow, NULL},
                                          {"list", '\0', &a.list, NULL},
                                          {0}};

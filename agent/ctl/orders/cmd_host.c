@@ -3,6 +3,7 @@
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
+#include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -118,24 +119,25 @@ void host_order_dry_run(const json_t *command)
     printf("would sign: %s\n", text != NULL ? text : "?");
 }
 
-/* Does something run there? */
-static int check_empty(const struct cli *cli, struct err *err)
+/* Refuses hosts with active VMs, unless that is allowed, and lists the VMs that are shut off. */
+static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_shut_off,
+                       struct err *err)
 {
-    _cleanup_json_ json_t *vms = NULL;
-    size_t i;
-    const json_t *vm;
-    int rc = cli_call(cli, "/v1/vms", NULL, &vms, err);
+    const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
     if (rc < 0)
-        return rc;
-    json_array_foreach(json_object_get(vms, "vms"), i, vm)
-    {
-        for (int k = 0; k < cli->n_operands; k++)
-            if (strcmp(text_or(vm, "host", ""), cli->operands[k]) == 0 &&
-                strcmp(text_or(vm, "state", ""), "running") == 0)
-                return err_set(err, ERR_CONFLICT,
-                               "VM %.64s runs on %s; try: skein drain %s, or --force",
-                               text_or(vm, "name", "?"), cli->operands[k], cli->operands[k]);
+        return allow_active ? 0 : rc;
+    const json_t *vms = json_object_get(doc, "vms");
+    for (size_t i = 0; !allow_active && i < json_array_size(vms); i++) {
+        const json_t *vm = json_array_get(vms, i);
+        const char *host = text_at(vm, "host"), *state = text_or(vm, "state", "");
+        bool paused = strcmp(state, "paused") == 0;
+        if (drain_names(&hosts, host) && (paused || strcmp(state, "running") == 0))
+            return err_set(err, ERR_CONFLICT, "VM %.64s %s on %s; try: skein drain %s, or --force",
+                           text_or(vm, "name", "?"), paused ? "is paused" : "runs", host, host);
     }
+    *ret_shut_off = shut_off_of_vms(vms, &hosts);
     return 0;
 }
 
@@ -173,18 +175,24 @@ static int give(const struct order *order, int argc, char **argv)
     json_t *command = host_order(order->type, cli.operands, (size_t)cli.n_operands);
     if (no_return && command != NULL)
         json_object_set_new(command, "no_return", json_true());
+    _cleanup_json_ json_t *shut_off = NULL;
+    if (maintenance && check_empty(&cli, force || dry_run, &shut_off, &err) < 0) {
+        json_decref(command);
+        return cli_failed(&err);
+    }
     if (dry_run) {
         host_order_dry_run(command);
+        shut_off_print(stdout, shut_off);
         json_decref(command);
         return 0;
     }
-    if (maintenance && !force && check_empty(&cli, &err) < 0) {
-        json_decref(command);
-        return cli_failed(&err);
-    }
     if (host_order_sign(&cli, &sign, command, &answer, &err) < 0)
         return cli_failed(&err);
+    if (shut_off != NULL)
+        json_object_set(answer, "shut_off", shut_off);
     say_done(&cli, order, answer);
+    if (cli.format != CLI_JSON)
+        shut_off_print(stdout, shut_off);
     if (restore && !no_return && cli.format != CLI_JSON)
         printf(
             "what left when drained comes home by a plan to approve, what was shut down stays so; "

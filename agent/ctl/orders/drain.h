@@ -39,11 +39,13 @@ const char *drain_fallback_of(const json_t *vms, const char *uuid);
 /* Computed here from the agent's snapshot, by capacity and rules alone (the policy may narrow it):
  * {"hosts": [{"host", "vms"}], "moving": [{vm, from, to, arrives}], "moves": [{vm, from, to, ms,
  * downtime_ms, mib, step}], "blocked":
- * [{vm, host, code, message, relax, fallback}], "ms"}. */
+ * [{vm, host, code, message, relax, fallback}], "shut_off": as in drain_shut_off.h, "ms"}. With
+ * include_shut_off, the shut-off VMs have destinations. Names are not escaped. */
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,
-                  const struct drain_fallbacks *fallbacks, json_t **ret, struct err *err);
+                  const struct drain_fallbacks *fallbacks, bool include_shut_off, json_t **ret,
+                  struct err *err);
 /* Blockers always; the moves too when full. */
-void drain_print_preview(FILE *to, const json_t *preview, bool full);
+void drain_print_preview(FILE *to, const json_t *raw, bool full);
 
 enum drain_until {
     DRAIN_PLANNED, /* there is something to approve, or nothing to do */

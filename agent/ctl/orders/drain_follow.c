@@ -1,5 +1,6 @@
 /* drain_follow.c - watching a drain: its hosts, its plans one after another, what stays. */
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -23,7 +24,7 @@ struct watch {
 
 struct seen {
     json_t *records; /* of our hosts; owned */
-    size_t vms, moving, blocked, plans;
+    size_t vms, moving, blocked, plans, shut_off;
     bool taken_back;  /* a host of ours is not being drained */
     size_t bound;     /* of those VMs: may not be skipped */
     const char *plan; /* the oldest plan that has not ended: id ... */
@@ -47,6 +48,7 @@ static void add_record(struct seen *s, json_t *record)
     json_array_append(s->records, record);
     s->vms += json_array_size(json_object_get(record, "vms"));
     s->blocked += json_array_size(json_object_get(record, "blocked"));
+    s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
     s->plans += json_array_size(plans);
     json_array_foreach(json_object_get(record, "vms"), i, vm)
@@ -146,6 +148,8 @@ static void say_seen(struct watch *w, const struct seen *s)
     buf_addf(&line, "%zu VM%s left", s->vms, s->vms == 1 ? "" : "s");
     if (s->blocked > 0)
         buf_addf(&line, ", %zu cannot move", s->blocked);
+    if (s->shut_off > 0)
+        buf_addf(&line, ", and %zu shut off", s->shut_off);
     if (waits)
         buf_addf(&line, "; plan %s waits for an approval; try: skein plan approve %s", s->plan,
                  s->plan);

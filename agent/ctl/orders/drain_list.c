@@ -1,5 +1,6 @@
 /* drain_list.c - what people have ordered of hosts, and how far it is. */
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -56,5 +57,7 @@ int drain_list(const struct cli *cli, struct err *err)
         table_set(t, 9, text_or(record, "reason", ""));
     }
     table_print(t, stdout);
+    _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
+    shut_off_print(stdout, shut_off);
     return 0;
 }

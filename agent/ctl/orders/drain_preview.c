@@ -1,5 +1,6 @@
 /* drain_preview.c - what a drain would do, computed before anybody signs. */
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/planner.h"
@@ -142,7 +143,8 @@ static json_t *hosts_json(const struct model *m, const struct drain_hosts *hosts
 }
 
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,
-                  const struct drain_fallbacks *fallbacks, json_t **ret, struct err *err)
+                  const struct drain_fallbacks *fallbacks, bool include_shut_off, json_t **ret,
+                  struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
     _cleanup_(model_freep) struct model *m = NULL;
@@ -159,7 +161,10 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
     *ret = json_pack("{s:o, s:o, s:o, s:o, s:I}", "hosts", hosts_json(m, hosts), "moving",
                      moving_json(m, hosts), "moves", moves_json(m, r), "blocked",
                      blocked_json(m, r, fallbacks), "ms", (json_int_t)r->makespan_ms);
-    text_tidy_json(ret);
+    json_t *shut_off = shut_off_of_vms(json_object_get(snapshot, "vms"), hosts);
+    if (include_shut_off)
+        shut_off_place(m, hosts, shut_off);
+    json_object_set_new(*ret, "shut_off", shut_off);
     return 0;
 }
 
@@ -222,8 +227,10 @@ static void print_sum(FILE *to, const json_t *preview)
         fputs("nothing runs there\n", to);
 }
 
-void drain_print_preview(FILE *to, const json_t *preview, bool full)
+void drain_print_preview(FILE *to, const json_t *raw, bool full)
 {
+    _cleanup_json_ json_t *preview = json_deep_copy(raw);
+    text_tidy_json(&preview);
     size_t i;
     const json_t *one, *moves = json_object_get(preview, "moves"),
                        *blocked = json_object_get(preview, "blocked");
@@ -243,5 +250,6 @@ void drain_print_preview(FILE *to, const json_t *preview, bool full)
                 text_at(one, "relax") != NULL ? "; it could move if: " : "",
                 text_or(one, "relax", ""), text_or(one, "fallback", "wait"));
     }
+    shut_off_print(to, json_object_get(preview, "shut_off"));
     fflush(to);
 }

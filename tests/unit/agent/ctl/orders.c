@@ -60,7 +60,10 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
     answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
     expect_error("maintenance --key @olga.key hv1", 1, "CONFLICT: VM web1 runs on hv1");
     assert_null(posted);
-    expect("maintenance --key @olga.key hv2", 0, "hv2 is in maintenance, by olga\n", "");
+    expect("maintenance --key @olga.key hv2", 0,
+           "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"
+           "Before you retire a host, move its shut-off VMs: skein drain --include-shut-off HOST\n",
+           "");
     expect("maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n", "");
 }
 

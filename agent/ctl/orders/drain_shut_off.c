@@ -1,0 +1,201 @@
+#include "agent/ctl/orders/drain_shut_off.h"
+
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/constraints/fit.h"
+#include "planner/core/model/migration.h"
+#include "proto/canon.h"
+
+/* ---- which ---- */
+
+json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const json_t *vm = json_array_get(vms, i);
+        const char *state = text_or(vm, "state", ""), *uuid = text_or(vm, "uuid", "");
+        if (drain_names(hosts, text_at(vm, "host")) &&
+            (strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0))
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s, s:s, s:b}", "vm", text_or(vm, "name", uuid),
+                                            "uuid", uuid, "host", text_at(vm, "host"), "autostart",
+                                            json_is_true(json_object_get(vm, "autostart"))));
+    }
+    return list;
+}
+
+json_t *shut_off_of_records(const json_t *records)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(records); i++)
+        json_array_extend(list, json_object_get(json_array_get(records, i), "shut_off"));
+    return list;
+}
+
+/* ---- where to ---- */
+
+static bool rules_allow(const struct model *m, int vm, int host, struct fit_refusal *why)
+{
+    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
+        bool member = false, named = false;
+        if (!r->must || (r->type != RULE_RUN_ON && r->type != RULE_NOT_ON))
+            continue;
+        for (int i = 0; i < r->n_vms; i++)
+            member = member || r->vms[i] == vm;
+        for (int i = 0; i < r->n_hosts; i++)
+            named = named || r->hosts[i] == host;
+        if (member && named == (r->type == RULE_NOT_ON)) {
+            fit_refuse(why, FIT_RULE, "placement rule %s forbids the VM on %s", r->name,
+                       m->hosts[host].name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* [host] memory that is not allocated to VMs; to be freed. */
+static int64_t *free_memory(const struct model *m)
+{
+    int64_t *mib = xcalloc((size_t)m->n_hosts + 1, sizeof *mib);
+    for (int h = 0; h < m->n_hosts; h++)
+        mib[h] = MAX(host_memory_for_vms_mib(&m->hosts[h]), 0);
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++)
+        if (vm->host != MODEL_NONE && vm_takes_resources(vm))
+            mib[vm->host] -= MAX(vm->memory_mib, 0);
+    return mib;
+}
+
+/* The host with the most free memory is the likeliest to be able to start the VM later. */
+void shut_off_place(const struct model *m, const struct drain_hosts *hosts, json_t *list)
+{
+    _cleanup_(freep) int64_t *mib = free_memory(m);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *o = json_array_get(list, i);
+        struct fit_refusal why;
+        struct err line;
+        int vm = model_find_vm(m, text_or(o, "uuid", "")), best = MODEL_NONE;
+        err_set(&line, ERR_CONFLICT, "there is no other host");
+        for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
+            if (drain_names(hosts, m->hosts[h].name) || m->hosts[h].state != HOST_UP)
+                continue;
+            if (fit_offline(m, vm, h, &why) != FIT_OK || !rules_allow(m, vm, h, &why)) {
+                _cleanup_(freep) char *text = fit_sentence(fit_code_name(why.code), &why);
+                err_set(&line, ERR_CONFLICT, "%s", text);
+            } else if (best == MODEL_NONE || mib[h] > mib[best]) {
+                best = h;
+            }
+        }
+        if (best == MODEL_NONE) {
+            json_object_set_new(o, "message", json_string(line.msg));
+            continue;
+        }
+        json_object_set_new(o, "to", json_string(m->hosts[best].name));
+        mib[best] -= MAX(m->vms[vm].memory_mib, 0);
+    }
+}
+
+/* ---- for people ---- */
+
+void shut_off_print(FILE *to, const json_t *list)
+{
+    _cleanup_json_ json_t *shown = json_deep_copy(list);
+    size_t n = json_array_size(shown), unplanned = 0;
+    if (n == 0)
+        return;
+    text_tidy_json(&shown);
+    fprintf(to, "%zu VM%s shut off:\n", n, n == 1 ? " is" : "s are");
+    for (size_t i = 0; i < n; i++) {
+        const json_t *o = json_array_get(shown, i);
+        const char *vm = text_or(o, "vm", "?"), *host = text_or(o, "host", "?");
+        const char *message = text_at(o, "message");
+        if (text_at(o, "to") != NULL) {
+            fprintf(to, "  %s moves offline from %s to %s\n", vm, host, text_at(o, "to"));
+            continue;
+        }
+        unplanned += message == NULL;
+        fprintf(to, "  %s stays on %s%s%s%s\n", vm, host,
+                json_is_true(json_object_get(o, "autostart"))
+                    ? " (autostart: it starts when the host boots)"
+                    : "",
+                message != NULL ? ": " : "", message != NULL ? message : "");
+    }
+    if (unplanned > 0)
+        fputs("Before you retire a host, move its shut-off VMs: skein drain --include-shut-off "
+              "HOST\n",
+              to);
+    fflush(to);
+}
+
+/* ---- moving them ---- */
+
+void shut_off_request(const struct cli *cli, const struct signer *signer, json_t *list, FILE *to)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *o = json_array_get(list, i);
+        _cleanup_json_ json_t *answer = NULL;
+        struct err err;
+        if (text_at(o, "to") == NULL)
+            continue;
+        json_t *command =
+            json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm", text_at(o, "vm"),
+                      "uuid", text_at(o, "uuid"), "to", text_at(o, "to"), "parameters",
+                      migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
+        int rc = sign_post(cli, signer, command, "/v1/migrations", &answer, &err);
+        const char *plan = rc == 0 ? text_or(answer, "plan", "") : "";
+        _cleanup_(freep) char *line =
+            rc < 0 ? xasprintf("%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"), err.msg)
+                   : xasprintf("%s: the offline migration to %s needs approval: skein plan approve "
+                               "%s",
+                               text_at(o, "vm"), text_at(o, "to"), plan);
+        _cleanup_(freep) char *shown = text_escape(line);
+        fprintf(to, "%s\n", shown);
+        fflush(to);
+        if (rc == 0)
+            json_object_set_new(o, "plan", json_string(plan));
+    }
+}
+
+/* 1: the plan has succeeded; 0: it has ended otherwise. */
+static int wait_for_one(const struct cli *cli, const char *plan, msec until, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", plan);
+    for (msec answered = follow_now();; follow_pause()) {
+        _cleanup_json_ json_t *doc = NULL;
+        int rc = cli_call(cli, path, NULL, &doc, err);
+        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+            return rc;
+        if (rc == 0 && plan_has_ended(text_or(doc, "state", "")))
+            return strcmp(text_at(doc, "state"), "SUCCEEDED") == 0;
+        if (rc == 0)
+            answered = follow_now();
+        if (until != 0 && follow_now() >= until)
+            return err_set(err, ERR_TIMEOUT,
+                           "plan %s, which moves a shut-off VM, has not ended yet; see: skein plan "
+                           "show %s",
+                           plan, plan);
+    }
+}
+
+int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *to, struct err *err)
+{
+    _cleanup_(buf_done) struct buf left = {0};
+    msec until = limit > 0 ? follow_now() + limit : 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *o = json_array_get(list, i);
+        const char *plan = text_at(o, "plan");
+        _cleanup_(freep) char *vm = text_escape(text_or(o, "vm", "?"));
+        int moved = plan != NULL ? wait_for_one(cli, plan, until, err) : 0;
+        if (moved < 0)
+            return moved;
+        if (moved > 0)
+            fprintf(to, "%s has moved offline to %s\n", vm, text_or(o, "to", "?"));
+        else
+            buf_addf(&left, "%s%s", left.len > 0 ? ", " : "", vm);
+    }
+    if (left.len == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "these shut-off VMs have not moved: %.400s; do not retire their host yet; see: "
+                   "skein drain --dry-run --include-shut-off HOST",
+                   left.data);
+}
