@@ -41,15 +41,16 @@ static void name_copy(struct action *a)
 
 static void keep_evidence(struct action *a, const struct hv_disk *d)
 {
-    static const char *const places[] = {[HV_DISK_OLD] = "is where it was",
-                                         [HV_DISK_COPYING] = "is being copied",
-                                         [HV_DISK_WHOLE] = "is copied, and not used yet",
-                                         [HV_DISK_NEW] = "is the copy",
-                                         [HV_DISK_BUSY] = "has a block job of somebody else's"};
+    static const char *const places[] = {
+        [HV_DISK_OLD] = "is at its old location",
+        [HV_DISK_COPYING] = "is being copied",
+        [HV_DISK_WHOLE] = "is copied, but the VM does not use the copy yet",
+        [HV_DISK_NEW] = "is at its new location",
+        [HV_DISK_BUSY] = "has a block job that Skein did not start"};
 
     _cleanup_(freep) char *text =
         xasprintf("%s: %s %s (%s)%s", a->record->from, a->move.how.disks, places[d->place], d->path,
-                  d->running ? "" : "; the VM does not run");
+                  d->running ? "" : "; the VM is not running");
     action_set_text(&a->record->evidence, text);
 }
 
@@ -80,13 +81,14 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     struct err err = {0};
     keep_evidence(a, d);
     if (!d->running)
-        err_set(&err, ERR_CONFLICT, "%s does not run: only a running VM's disk is copied",
+        err_set(&err, ERR_CONFLICT,
+                "%s is not running; only the disk of a running VM can move to another pool",
                 a->record->vm);
     else if (d->place != HV_DISK_OLD)
-        err_set(&err, ERR_CONFLICT, "a block job runs on disk %s of %s", a->move.how.disks,
+        err_set(&err, ERR_CONFLICT, "a block job is running on disk %s of %s", a->move.how.disks,
                 a->record->vm);
     else if (d->path[0] == '\0')
-        err_set(&err, ERR_UNSUPPORTED, "disk %s of %s is no file or device of this host",
+        err_set(&err, ERR_UNSUPPORTED, "disk %s of %s is neither a file nor a block device",
                 a->move.how.disks, a->record->vm);
     bool first = !a->hooks_asked;
     a->hooks_asked = true;
@@ -120,7 +122,7 @@ static void finish(struct action *a, struct step *s, const char *kept)
     if (err.code == ERR_OK && a->cancelled)
         err_set(&err, ERR_CANCELLED, "the plan was cancelled");
     else if (err.code == ERR_OK)
-        err_set(&err, ERR_HYPERVISOR, "the copy did not come to its end");
+        err_set(&err, ERR_HYPERVISOR, "the disk copy did not complete");
     struct err whole = err;
     if (kept[0] != '\0')
         err_set_cause(&whole, err.code, err.cause, "%.300s; %.150s", err.msg, kept);
@@ -130,7 +132,7 @@ static void finish(struct action *a, struct step *s, const char *kept)
 static void tidied(struct action *a, struct step *s, const struct err *err)
 {
     _cleanup_(freep) char *kept =
-        err->code != ERR_OK ? xasprintf("a file is left: %s", err->msg) : xstrdup("");
+        err->code != ERR_OK ? xasprintf("a file was kept: %s", err->msg) : xstrdup("");
     if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
         finish(a, s, kept);
     else
@@ -173,13 +175,14 @@ static void note_progress(const struct exec *e, struct action *a, struct step *s
 static void copying(const struct exec *e, struct action *a, struct step *s, const struct hv_disk *d)
 {
     if (a->state == EXEC_SETTLE) {
-        action_goto(a, s, EXEC_ADOPTED, "a copy of an earlier life runs");
+        action_goto(a, s, EXEC_ADOPTED, "a copy from before the agent restarted is running");
         action_audit_what(a, s, "adopted");
     }
     note_progress(e, a, s, d);
     bool over = s->now.mono >= a->run_until_mono;
     if (over && a->outcome.code == ERR_OK)
-        err_set_cause(&a->outcome, ERR_TIMEOUT, CAUSE_COPY_STALLED, "the copy does not get on");
+        err_set_cause(&a->outcome, ERR_TIMEOUT, CAUSE_COPY_STALLED,
+                      "the disk copy is making no progress");
     if (over || a->cancelled)
         order(a, s, HV_DISK_ABORT);
     else if (d->place == HV_DISK_WHOLE)
@@ -197,7 +200,7 @@ static void stayed(struct action *a, struct step *s)
         a->agreed_mono = MAX(s->now.mono, (msec)1);
     msec patience = a->migrate != 0 ? EXEC_AGREE : EXEC_AGREE_ODD;
     if (s->now.mono - a->agreed_mono >= patience)
-        tidy(a, s, "the disk is where it was");
+        tidy(a, s, "the disk is at its old location");
 }
 
 static void seen(const struct exec *e, struct action *a, struct step *s, const struct hv_disk *d)
@@ -224,12 +227,12 @@ static void seen(const struct exec *e, struct action *a, struct step *s, const s
 static void seen_again(struct action *a, struct step *s, enum hv_disk_place place)
 {
     _cleanup_(freep) char *uses =
-        xasprintf("the VM uses the copy; what it used may still be there: %s",
+        xasprintf("the VM uses the copy; its old file may still exist: %s",
                   a->record->n_before > 0 ? a->record->before[0] : "?");
     if (place == HV_DISK_NEW)
         action_resolved(a, s, true, uses);
     else if (place == HV_DISK_OLD)
-        action_resolved(a, s, false, "the disk is where it was");
+        action_resolved(a, s, false, "the disk is at its old location");
 }
 
 /* ---- driven by exec.c ---- */
@@ -240,15 +243,16 @@ static void disk_tick(struct exec *e, struct action *a, struct step *s)
     msec now = s->now.mono, since = now - a->round_mono;
     if (a->state == EXEC_TIDY) {
         if (now >= a->deadline_mono)
-            finish(a, s, "a file is left: its hypervisor does not answer");
+            finish(a, s, "a file may remain, because the hypervisor is not responding");
         else if (a->job == 0 && now >= a->retry_mono)
             order(a, s, HV_DISK_TIDY);
         return;
     }
     if (now >= a->deadline_mono) { /* not a word since */
         if (a->state != EXEC_SETTLE)
-            action_goto(a, s, EXEC_SETTLE, "its hypervisor says nothing");
-        action_needs_operator(a, s, "its hypervisor does not say what became of the disk");
+            action_goto(a, s, EXEC_SETTLE, "the hypervisor is not responding");
+        action_needs_operator(
+            a, s, "the hypervisor is not responding, so the location of the disk is unknown");
     } else if (since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
         look(a, s);
     }

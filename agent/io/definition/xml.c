@@ -69,23 +69,24 @@ static void check_format(struct domain_xml *d, const struct domain_disk *disk, n
     for (size_t i = 0; type != NULL && i < ARRAY_SIZE(fixed); i++)
         if (strcmp(type, fixed[i]) == 0 && !(folder && disk->readonly))
             xml_add_blocker(
-                d->vm, "DEVICE", "shut {vm} down, and convert it (qemu-img convert -O qcow2)",
-                "disk %s is of format %s", disk->target != NULL ? disk->target : "?", type);
+                d->vm, "DEVICE", "shut {vm} down, and convert the disk (qemu-img convert -O qcow2)",
+                "disk %s has the format %s", disk->target != NULL ? disk->target : "?", type);
 }
 
 static void check_disk(struct domain_xml *d, const struct domain_disk *disk, node_t n)
 {
     const char *target = disk->target != NULL ? disk->target : "?";
     if (disk->transient)
-        xml_add_blocker(d->vm, "BLOCKED", "remove <transient/> (virsh edit {vm}), and restart it",
+        xml_add_blocker(d->vm, "BLOCKED",
+                        "remove <transient/> (virsh edit {vm}), and restart the VM",
                         "transient disk %s", target);
     check_format(d, disk, xml_child(n, "driver"));
     for (node_t layer = xml_child(n, "backingStore"); layer != NULL;
          layer = xml_child(layer, "backingStore"))
         check_format(d, disk, xml_child(layer, "format"));
     if (xml_attr_is(xml_child(n, "target"), "bus", "nvme"))
-        xml_add_blocker(d->vm, "DEVICE", "put it on virtio (virsh edit {vm}), and restart it",
-                        "disk %s is an NVMe one", target);
+        xml_add_blocker(d->vm, "DEVICE", "use the virtio bus (virsh edit {vm}), and restart the VM",
+                        "disk %s is on an emulated NVMe bus", target);
 }
 
 static void read_disk(struct domain_xml *d, node_t n)
@@ -140,7 +141,7 @@ static void read_networks(struct domain_xml *d, node_t devices)
 /* ---- CPU, memory, identity ---- */
 
 #define GIVE_FREQUENCY                                                                             \
-    "give it <timer name='tsc' frequency='...'/> (virsh edit {vm}), and restart it"
+    "add <timer name='tsc' frequency='...'/> (virsh edit {vm}), and restart the VM"
 
 /* QEMU hands an invariant clock over only where its frequency is written down. */
 static bool has_frequency(node_t root)
@@ -292,7 +293,6 @@ static int read_domain(struct domain_xml *d, node_t root, struct err *err)
     xml_read_devices(d, root);
     read_tpm(d, devices);
     xml_read_metadata(d, root);
-    d->has_variables = xml_child(xml_child(root, "os"), "nvram") != NULL;
     if (!d->active) { /* of a definition alone nothing keeps it */
         d->later = TAKE_PTR(vm->blockers);
         d->n_later = vm->n_blockers;

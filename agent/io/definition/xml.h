@@ -66,7 +66,6 @@ struct domain_xml {
     char *emulator;       /* likewise */
     bool locked_by_lease; /* a <lease>: a lock manager guards it */
     bool has_cpu_option;  /* "-cpu" goes to QEMU past libvirt */
-    bool has_variables;   /* of UEFI, in a file that only a live move copies */
     bool of_cloudstack;   /* CloudStack has made it, and may still run it */
     char warning[256];    /* the first thing wrong with our metadata, or "" */
 };

@@ -100,7 +100,7 @@ static void identify_by_wwid(const char *sysfs, const char *name, struct device 
     if (is_unique(wwid) && codec_text_ok(wwid, CODEC_NAME_MAX))
         memcpy(ret->id, wwid, sizeof wwid);
     else
-        snprintf(ret->why, sizeof ret->why, "its name (%.80s) may be that of other devices, too",
+        snprintf(ret->why, sizeof ret->why, "its identifier (%.80s) may not be unique",
                  codec_text_ok(wwid, CODEC_NAME_MAX) && wwid[0] != '\0' ? wwid : "none");
 }
 
@@ -117,7 +117,7 @@ static void identify_rbd(const char *sysfs, unsigned number, struct device *ret)
     ret->shared = true;
     if (cluster[0] == '\0' || pool[0] == '\0' || image[0] == '\0' ||
         !codec_text_ok(id, CODEC_NAME_MAX))
-        snprintf(ret->why, sizeof ret->why, "the kernel tells no id of its RBD image");
+        snprintf(ret->why, sizeof ret->why, "the kernel reports no ID for its RBD image");
     else if (strcmp(snapshot, "-") != 0)
         snprintf(ret->why, sizeof ret->why, "it is a snapshot of an RBD image");
     else
@@ -135,7 +135,7 @@ static bool identify_nameless(const char *name, struct device *ret)
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         if (starts_with(name, kinds[i].start)) {
             ret->shared = true;
-            snprintf(ret->why, sizeof ret->why, "the kernel tells no identity of a device of %s",
+            snprintf(ret->why, sizeof ret->why, "the kernel reports no identifier for %s devices",
                      kinds[i].what);
             return true;
         }
@@ -195,7 +195,7 @@ static void identify_map(const struct slaves *s, struct device *ret)
 {
     ret->shared = true;
     if (s->n == 0) {
-        snprintf(ret->why, sizeof ret->why, "it has no path left");
+        snprintf(ret->why, sizeof ret->why, "it has no working path");
     } else if (strcmp(s->ids[0], s->ids[s->n - 1]) != 0) {
         snprintf(ret->why, sizeof ret->why, "its paths lead to different devices");
     } else {
@@ -218,7 +218,7 @@ static void identify_volume(const char *sysfs, const char *name, const char *uui
         return;
     }
     if (s->n == 0 || s->ids[0][0] == '\0') {
-        snprintf(ret->why, sizeof ret->why, "a disk below it has no name of its own");
+        snprintf(ret->why, sizeof ret->why, "an underlying disk has no unique identifier");
         return;
     }
     struct hash_run *run = hash_begin("skein.device/1");

@@ -79,10 +79,10 @@ static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail 
         if (!cap->storage[i]->shared && hv_has(vm->storage, vm->n_storage, cap->storage[i]->name))
             free_mib = MAX(free_mib, cap->storage[i]->free_mib);
     if (vm->local_disk_mib > free_mib)
-        return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
-                             "the disks of VM \"%s\" need %llu MiB, %llu MiB are free here",
-                             vm->name, (unsigned long long)vm->local_disk_mib,
-                             (unsigned long long)free_mib);
+        return err_set_cause(
+            err, ERR_CAPACITY, CAUSE_NO_SPACE,
+            "the disks of VM \"%s\" need %llu MiB, but the destination has %llu MiB free", vm->name,
+            (unsigned long long)vm->local_disk_mib, (unsigned long long)free_mib);
     return 0;
 }
 

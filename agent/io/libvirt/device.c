@@ -147,30 +147,29 @@ int host_check_device(const Skein__BlockDisk *disk, const struct device *here, s
     const char *there = disk->device != NULL ? disk->device : "";
     bool same = here != NULL && here->id[0] != '\0' && strcmp(here->id, there) == 0;
     if (!disk->shared)
-        return !same
-                   ? 0
-                   : err_set(err, ERR_INCOMPATIBLE,
-                             "DEVICE_SAME: disk %s (%s) is the same device on both hosts (%s), and "
-                             "would be copied onto itself; reach it through multipath, so that it "
-                             "is known as shared",
-                             target, path, there);
+        return !same ? 0
+                     : err_set(err, ERR_INCOMPATIBLE,
+                               "DEVICE_SAME: disk %s (%s) is the same device on both hosts (%s), "
+                               "and would be copied onto itself; access the device through "
+                               "multipath, so that Skein recognizes it as shared",
+                               target, path, there);
     if (here == NULL)
         return err_set(err, ERR_INCOMPATIBLE,
-                       "DEVICE_ABSENT: disk %s: there is no block device %s here; map %s to this "
-                       "host and rescan, or activate the volume (lvchange -ay)",
+                       "DEVICE_ABSENT: disk %s: the destination has no block device %s; map %s to "
+                       "the destination and rescan, or activate the volume (lvchange -ay)",
                        target, path, there);
     if (!same)
         return err_set(
             err, ERR_INCOMPATIBLE,
-            "DEVICE_DIFFERS: disk %s: %s is %s here, and %s where the VM runs; name it by "
-            "/dev/disk/by-id, or give the multipath map the same alias on all hosts",
+            "DEVICE_DIFFERS: disk %s: %s is %s on the destination, but %s on the source; use a "
+            "path in /dev/disk/by-id, or give the multipath map the same alias on all hosts",
             target, path, here->id[0] != '\0' ? here->id : here->why, there);
     if (here->sectors != disk->sectors)
-        return err_set(
-            err, ERR_INCOMPATIBLE,
-            "DEVICE_SIZE: disk %s: %s has %llu sectors here, and %llu where the VM runs; "
-            "rescan it, or refresh the volume (lvchange --refresh)",
-            target, path, (unsigned long long)here->sectors, (unsigned long long)disk->sectors);
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "DEVICE_SIZE: disk %s: %s has %llu sectors on the destination, but %llu on "
+                       "the source; rescan the device, or refresh the volume (lvchange --refresh)",
+                       target, path, (unsigned long long)here->sectors,
+                       (unsigned long long)disk->sectors);
     return 0;
 }
 
@@ -184,8 +183,8 @@ int host_admit_devices(virConnectPtr conn, const Skein__VmDetail *vm, struct err
             return -(int)err->code;
         if (found && disk->locked && !libvirt_locks_devices(LIBVIRT_CONF_DIRECTORY, here.volume))
             return err_set(err, ERR_INCOMPATIBLE,
-                           "NO_DISK_LOCK: disk %s is locked where the VM runs, and libvirt here "
-                           "would not lock it; " DEVICE_LOCK_REMEDY,
+                           "NO_DISK_LOCK: disk %s is locked on the source, but libvirt on the "
+                           "destination would not lock it; " DEVICE_LOCK_REMEDY,
                            disk->target != NULL ? disk->target : "?");
     }
     return 0;

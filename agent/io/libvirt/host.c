@@ -47,7 +47,7 @@ static void read_cpu_features(virConnectPtr conn, const struct caps_xml *c, cons
     _cleanup_(freep) char *full = virConnectBaselineHypervisorCPU(
         conn, c->emulator, c->arch, NULL, type, cpus, 1, VIR_CONNECT_BASELINE_CPU_EXPAND_FEATURES);
     if (full == NULL) {
-        libvirt_error(&err, "the host's CPU features");
+        libvirt_error(&err, "cannot read the host's CPU features");
         log_debug("%s", err.msg);
     }
     if (cpu_xml_parse(full != NULL ? full : cpu, cap, &err) < 0)
@@ -103,7 +103,7 @@ static int read_domain_capabilities(virConnectPtr conn, const struct caps_xml *c
         if (text == NULL)
             return virGetLastErrorCode() == VIR_ERR_NO_SUPPORT
                        ? 0
-                       : libvirt_error(err, "domain capabilities");
+                       : libvirt_error(err, "cannot read the domain capabilities");
         if (domcaps_xml_parse(text, cap, &cpu, err) < 0)
             return -(int)err->code;
         if (i == 0 && !kvm_is_real(cap)) {
@@ -121,7 +121,7 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
 {
     _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
     if (text == NULL)
-        return libvirt_error(err, "the host's capabilities");
+        return libvirt_error(err, "cannot read the host's capabilities");
     _cleanup_(skein_capability_drop) Skein__HostCapability *cap = xmalloc(sizeof *cap);
     skein__host_capability__init(cap);
     struct caps_xml c = {0};
@@ -249,7 +249,7 @@ static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct hos
     virStoragePoolPtr *list = NULL;
     int n = virConnectListAllStoragePools(conn, &list, VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
     if (n < 0 && !pools->far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
-        return libvirt_error(err, "storage pools");
+        return libvirt_error(err, "cannot list the storage pools");
     for (int i = 0; i < n; i++) {
         add_pool(list[i], cap, pools);
         virStoragePoolFree(list[i]);
@@ -303,7 +303,7 @@ static int read_networks(virConnectPtr conn, bool far, Skein__HostCapability *ca
     virNetworkPtr *list = NULL;
     int n = virConnectListAllNetworks(conn, &list, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
     if (n < 0 && !far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
-        return libvirt_error(err, "networks");
+        return libvirt_error(err, "cannot list the networks");
     for (int i = 0; i < n; i++) {
         add_network(cap, virNetworkGetName(list[i]));
         virNetworkFree(list[i]);
@@ -418,7 +418,7 @@ int host_memory(virConnectPtr conn, bool local, struct host_memory *ret, struct 
     if (!memory_stats(conn, &m)) {
         virNodeInfo info;
         if (virNodeGetInfo(conn, &info) < 0)
-            return libvirt_error(err, "the host's memory");
+            return libvirt_error(err, "cannot read the host's memory size");
         m.total_mib = info.memory >> 10;
         m.available_mib = virNodeGetFreeMemory(conn) >> 20;
     }

@@ -99,7 +99,7 @@ void subject_done(struct subject *s);
     "hosts share"
 
 #define DEVICE_NAME_REMEDY                                                                         \
-    "give the VM a whole disk or a linear volume, and the disk an NAA or EUI name at its target"
+    "give the VM a whole disk or a linear volume, and assign the disk an NAA or EUI identifier"
 
 /* What stands behind the VM's disks that are block devices. */
 void host_find_devices(virConnectPtr conn, struct domain_xml *d);

@@ -17,7 +17,9 @@ static int node_put(void *arg, unsigned level, uint64_t index, const uint8_t has
     sqlite3_bind_int64(s, 1, level);
     sqlite3_bind_int64(s, 2, (sqlite3_int64)index);
     sqlite3_bind_blob(s, 3, hash, HASH_SIZE, SQLITE_STATIC);
-    return sqlite3_step(s) == SQLITE_DONE ? 0 : store_db_error(db, "write the audit's tree", err);
+    return sqlite3_step(s) == SQLITE_DONE
+               ? 0
+               : store_db_error(db, "write the audit log's Merkle tree", err);
 }
 
 static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_SIZE],
@@ -32,8 +34,8 @@ static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_
     if (level > 0)
         sqlite3_bind_int64(s, 2, (sqlite3_int64)index);
     if (sqlite3_step(s) != SQLITE_ROW || sqlite3_column_bytes(s, 0) != HASH_SIZE)
-        return err_set(err, ERR_NOT_FOUND, "%s: the audit's tree lacks node %u/%llu", db->path,
-                       level, (unsigned long long)index);
+        return err_set(err, ERR_NOT_FOUND, "%s: the audit log's Merkle tree lacks node %u/%llu",
+                       db->path, level, (unsigned long long)index);
     memcpy(ret, sqlite3_column_blob(s, 0), HASH_SIZE);
     return 0;
 }
@@ -81,7 +83,7 @@ int store_db_audit_load(struct store_db *db, struct err *err)
     if (s == NULL)
         return -ERR_IO;
     if (sqlite3_step(s) != SQLITE_ROW)
-        return store_db_error(db, "read the audit's end", err);
+        return store_db_error(db, "read the last audit record", err);
     uint64_t size = (uint64_t)sqlite3_column_int64(s, 0);
     store_db_reset(&s);
     struct err lost = {0};
@@ -102,7 +104,7 @@ int store_db_audit_append(struct store_db *db, sqlite3_stmt *s, const struct sto
     sqlite3_bind_blob(s, 3, hash, HASH_SIZE, SQLITE_STATIC);
     sqlite3_bind_text64(s, 4, (const char *)op->data, op->len, SQLITE_STATIC, SQLITE_UTF8);
     if (sqlite3_step(s) != SQLITE_DONE)
-        return store_db_error(db, "append to the audit", err);
+        return store_db_error(db, "append to the audit log", err);
     return merkle_append(&db->audit, hash, node_put, db, err);
 }
 
@@ -116,7 +118,7 @@ int store_db_audit_proof(struct store_db *db, enum store_proof kind, uint64_t fr
                          struct merkle_proof *ret, struct err *err)
 {
     if (size > db->audit.size)
-        return err_set(err, ERR_INVALID, "the audit has %llu records, not %llu",
+        return err_set(err, ERR_INVALID, "the audit log has %llu records, not %llu",
                        (unsigned long long)db->audit.size, (unsigned long long)size);
     return kind == STORE_PROOF_INCLUSION ? merkle_inclusion(node_get, db, from, size, ret, err)
                                          : merkle_consistency(node_get, db, from, size, ret, err);
@@ -144,7 +146,7 @@ static int same_node(void *arg, unsigned level, uint64_t index, const uint8_t ha
                 sqlite3_column_bytes(w->node, 0) == HASH_SIZE &&
                 memcmp(sqlite3_column_blob(w->node, 0), hash, HASH_SIZE) == 0;
     sqlite3_reset(w->node);
-    return same ? 0 : err_set(err, ERR_CONFLICT, "completes a node of the tree that differs");
+    return same ? 0 : err_set(err, ERR_CONFLICT, "does not match the stored Merkle tree");
 }
 
 static int take_row(struct walk *w, struct err *err)
@@ -195,7 +197,7 @@ static int walk(struct walk *w, struct audit_verdict *ret, struct err *err)
         merkle_root(&w->tree, ret->root);
     }
     if (rc != SQLITE_DONE)
-        return err_set(err, ERR_IO, "%s: read the audit: %s", w->path, sqlite3_errmsg(w->db));
+        return err_set(err, ERR_IO, "%s: read the audit log: %s", w->path, sqlite3_errmsg(w->db));
     if (w->n_expect == 0)
         return 0;
     err_set(err, ERR_CONFLICT, "is missing: %llu records are what %s",

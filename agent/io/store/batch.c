@@ -44,7 +44,7 @@ static bool within(struct store_batch *b, const char *what, size_t len, size_t m
     if (len <= max)
         return true;
     if (b->err.code == ERR_OK)
-        err_set(&b->err, ERR_INVALID, "%s of %zu bytes: at most %zu", what, len, max);
+        err_set(&b->err, ERR_INVALID, "%s has %zu bytes, but the limit is %zu", what, len, max);
     return false;
 }
 

@@ -70,8 +70,10 @@ int store_db_error(struct store_db *db, const char *what, struct err *err)
     case SQLITE_NOTADB:
         return err_set(err, ERR_IO, "%s: %s: this is not a database", db->path, what);
     case SQLITE_BUSY:
-        return err_set(err, ERR_CONFLICT, "%s: %s: another process holds it: end that (see fuser)",
-                       db->path, what);
+        return err_set(
+            err, ERR_CONFLICT,
+            "%s: %s: another process has locked the database; find it with fuser, and stop it",
+            db->path, what);
     case SQLITE_NOMEM:
         return err_set(err, ERR_NO_MEMORY, "%s: %s: out of memory", db->path, what);
     default:
@@ -117,9 +119,10 @@ static int wait_for_other(void *arg, int looks)
     if (waited >= (atomic_load(&db->closing) ? MIN(db->patience, BUSY_LAST) : db->patience))
         return 0;
     if (waited >= BUSY_TOLD && !db->busy_told) {
-        log_warn("%s: another process holds it (a backup? see fuser): nothing begins here until it "
-                 "lets go, for %lld s at most",
-                 db->path, (long long)db->patience / 1000);
+        log_warn(
+            "%s: another process, perhaps a backup, has locked the database (see fuser); the agent "
+            "waits for up to %lld s, and starts no action meanwhile",
+            db->path, (long long)db->patience / 1000);
         db->busy_told = true;
     }
     poll(NULL, 0, BUSY_LOOK);
@@ -129,7 +132,7 @@ static int wait_for_other(void *arg, int looks)
 void store_db_note_free(struct store_db *db)
 {
     if (db->busy_told)
-        log_info("%s: the other process let go after %lld s", db->path,
+        log_info("%s: the other process released the lock after %lld s", db->path,
                  (long long)(clock_mono() - db->busy_since) / 1000);
     db->busy_told = false;
 }
@@ -151,7 +154,7 @@ static int lock_path(struct store_db *db, struct err *err)
     if (flock(db->lock, LOCK_EX | LOCK_NB) == 0)
         return 0;
     if (errno == EWOULDBLOCK)
-        return err_set(err, ERR_CONFLICT, "%s: another agent holds it", path);
+        return err_set(err, ERR_CONFLICT, "%s: another agent is using the database", path);
     return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
 }
 
@@ -203,10 +206,12 @@ static int not_of_this_kind(const struct store_db *db, int application, struct e
 {
     if (application == schemas[STORE_OF_HOST].application)
         return err_set(err, ERR_INVALID,
-                       "%s holds no voter's log: is " STORE_CONSENSUS_FILE " beside it?", db->path);
+                       "%s contains no Raft log; check that " STORE_CONSENSUS_FILE
+                       " is in the same directory",
+                       db->path);
     if (application == schemas[STORE_OF_CONSENSUS].application)
-        return err_set(err, ERR_INVALID, "%s holds a voter's log, no journal", db->path);
-    return err_set(err, ERR_IO, "%s: a database of another program", db->path);
+        return err_set(err, ERR_INVALID, "%s contains a Raft log instead of a journal", db->path);
+    return err_set(err, ERR_IO, "%s: the database belongs to another program", db->path);
 }
 
 static int migrate(struct store_db *db, struct err *err)
@@ -222,8 +227,8 @@ static int migrate(struct store_db *db, struct err *err)
     int newest = schema->first + schema->n_steps - 1;
     if (version > newest)
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s: written by a newer skein (schema %d, this one knows %d)", db->path,
-                       version, newest);
+                       "%s: written by a newer skein (schema %d, this version supports %d)",
+                       db->path, version, newest);
     if (version != 0 && version < schema->first)
         return err_set(err, ERR_UNSUPPORTED,
                        "%s: written by a skein from before the first release (schema %d, this one "

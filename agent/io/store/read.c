@@ -55,7 +55,7 @@ static int add_entry_of_journal(struct store_db *db, sqlite3_stmt *s, struct sto
     uint8_t sum[STORE_SUM_SIZE];
     store_db_journal_sum(pair->key, pair->value, pair->len, sum);
     if (!sum_holds(s, 2, sum))
-        return err_set(err, ERR_IO, "%s: the journal's entry %s is damaged", db->path, pair->key);
+        return err_set(err, ERR_IO, "%s: journal entry %s is damaged", db->path, pair->key);
     return 0;
 }
 
@@ -164,7 +164,7 @@ int store_db_audit_list(struct store_db *db, uint64_t from_seq, size_t limit,
         if ((rv = add_audit(db, s, &list, err)) < 0)
             return rv;
     if (rc != SQLITE_DONE)
-        return store_db_error(db, "read the audit", err);
+        return store_db_error(db, "read the audit log", err);
     *ret = list;
     list = (struct store_audit_entries){0};
     return 0;
@@ -214,7 +214,7 @@ static int raft_snapshot_row(sqlite3_stmt *s, struct store_raft_snapshot *ret, s
 {
     int64_t index = sqlite3_column_int64(s, 0), term = sqlite3_column_int64(s, 1);
     if (index < 1 || term < 1)
-        return err_set(err, ERR_IO, "raft's stored snapshot is damaged");
+        return err_set(err, ERR_IO, "the stored Raft snapshot is damaged");
     struct store_raft_snapshot snap = {.index = (uint64_t)index, .term = (uint64_t)term};
     int rv = store_uncompress(sqlite3_column_blob(s, 3), (size_t)sqlite3_column_bytes(s, 3),
                               &snap.data, &snap.len, err);
@@ -232,9 +232,9 @@ int store_db_raft_snapshot(struct store_db *db, struct store_raft_snapshot *ret,
         return -ERR_IO;
     int rc = sqlite3_step(s);
     if (rc == SQLITE_DONE)
-        return err_set(err, ERR_NOT_FOUND, "no snapshot of raft's log");
+        return err_set(err, ERR_NOT_FOUND, "there is no Raft snapshot");
     if (rc != SQLITE_ROW)
-        return store_db_error(db, "read raft's snapshot", err);
+        return store_db_error(db, "read the Raft snapshot", err);
     int rv = raft_snapshot_row(s, ret, err);
     return rv < 0 ? err_wrap(err, "%s", db->path) : 0;
 }
@@ -248,7 +248,7 @@ static int load_meta(struct store_db *db, struct store_raft_state *state, struct
     if (rc == SQLITE_DONE)
         return 0;
     if (rc != SQLITE_ROW)
-        return store_db_error(db, "read raft's term", err);
+        return store_db_error(db, "read the Raft term", err);
     state->term = (uint64_t)sqlite3_column_int64(s, 0);
     state->vote = (uint64_t)sqlite3_column_int64(s, 1);
     return 0;
@@ -266,10 +266,10 @@ static int add_entry(struct store_db *db, sqlite3_stmt *s, struct store_raft_sta
     uint8_t sum[STORE_SUM_SIZE];
     store_db_entry_sum(e->index, e->term, e->type, e->data, e->len, sum);
     if (!sum_holds(s, 4, sum))
-        return err_set(err, ERR_IO, "%s: entry %llu of raft's log is damaged", db->path,
+        return err_set(err, ERR_IO, "%s: entry %llu of the Raft log is damaged", db->path,
                        (unsigned long long)e->index);
     if (state->n_entries > 1 && (e->index != e[-1].index + 1 || e->term < e[-1].term))
-        return err_set(err, ERR_IO, "%s: raft's log has a gap before entry %llu", db->path,
+        return err_set(err, ERR_IO, "%s: the Raft log has a gap before entry %llu", db->path,
                        (unsigned long long)e->index);
     return 0;
 }
@@ -284,7 +284,7 @@ static int load_entries(struct store_db *db, struct store_raft_state *state, str
     while ((rc = sqlite3_step(s)) == SQLITE_ROW)
         if ((rv = add_entry(db, s, state, &cap, err)) < 0)
             return rv;
-    return rc == SQLITE_DONE ? 0 : store_db_error(db, "read raft's log", err);
+    return rc == SQLITE_DONE ? 0 : store_db_error(db, "read the Raft log", err);
 }
 
 int store_db_raft_load(struct store_db *db, struct store_raft_state *ret, struct err *err)

@@ -265,7 +265,7 @@ static int admit(struct store *s, const struct store_batch *b, struct err *err)
         return err_set(err, b->err.code, "%s", b->err.msg);
     REQUIRE(!b->raft || s->conf.kind == STORE_OF_CONSENSUS);
     if (!b->raft && is_full(s, b->bytes))
-        return err_set(err, ERR_LIMIT, "too much waits to be written to %s", s->path);
+        return err_set(err, ERR_LIMIT, "the write queue for %s is full", s->path);
     return 0;
 }
 
@@ -306,7 +306,7 @@ int store_ask_later(struct store *s, struct request *question, struct err *err)
     if (s->closing)
         return err_set(err, ERR_IO, "%s is being closed", s->path);
     if (is_full(s, 0))
-        return err_set(err, ERR_LIMIT, "too much waits for %s", s->path);
+        return err_set(err, ERR_LIMIT, "the request queue for %s is full", s->path);
     post_request(s, TAKE_PTR(r));
     return 0;
 }

@@ -97,7 +97,7 @@ static int set_raft(struct store_db *db, sqlite3_stmt *s, const struct store_op 
 {
     sqlite3_bind_int64(s, 1, (sqlite3_int64)op->term);
     sqlite3_bind_int64(s, 2, (sqlite3_int64)op->vote);
-    return finish(db, s, "write raft's term", err);
+    return finish(db, s, "write the Raft term", err);
 }
 
 static int append_raft(struct store_db *db, sqlite3_stmt *s, const struct store_op *op,
@@ -110,14 +110,14 @@ static int append_raft(struct store_db *db, sqlite3_stmt *s, const struct store_
     sqlite3_bind_int64(s, 3, op->type);
     bind_bytes(s, 4, op->data, op->len);
     bind_bytes(s, 5, sum, sizeof sum);
-    return finish(db, s, "append to raft's log", err);
+    return finish(db, s, "append to the Raft log", err);
 }
 
 static int truncate_raft(struct store_db *db, sqlite3_stmt *s, const struct store_op *op,
                          struct err *err)
 {
     sqlite3_bind_int64(s, 1, (sqlite3_int64)op->index);
-    return finish(db, s, "truncate raft's log", err);
+    return finish(db, s, "truncate the Raft log", err);
 }
 
 static int put_raft_snapshot(struct store_db *db, sqlite3_stmt *s, const struct store_op *op,
@@ -132,9 +132,9 @@ static int put_raft_snapshot(struct store_db *db, sqlite3_stmt *s, const struct 
     sqlite3_bind_int64(s, 2, (sqlite3_int64)op->term);
     bind_bytes(s, 3, op->config, op->config_len);
     bind_bytes(s, 4, packed, len);
-    if ((rv = finish(db, s, "write raft's snapshot", err)) < 0)
+    if ((rv = finish(db, s, "write the Raft snapshot", err)) < 0)
         return rv;
-    return delete_by(db, STORE_SQL_RAFT_COMPACT, op->keep_from, "compact raft's log", err);
+    return delete_by(db, STORE_SQL_RAFT_COMPACT, op->keep_from, "compact the Raft log", err);
 }
 
 static const struct {

@@ -104,7 +104,7 @@ static void it_is_copied_switched_and_tidied(void **state)
     const struct action *a = the_action(&t);
     assert_int_equal(a->state, EXEC_DONE);
     assert_int_equal(a->record->transferred_mib, 100);
-    assert_non_null(strstr(a->record->evidence, "vda is the copy"));
+    assert_non_null(strstr(a->record->evidence, "vda is at its new location"));
     assert_int_equal(t.w.disk.begun, 1);
     assert_int_equal(t.w.disk.switched, 1);
     assert_string_equal(t.w.disk.removed, "/old/x");
@@ -237,8 +237,9 @@ static void silence_ends_with_an_operator(void **state)
     t.w.disk.place = HV_DISK_OLD;
     run(&t.w, 40000);
     assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
-    assert_non_null(strstr(the_action(&t)->record->message,
-                           "the disk is where it was; it had needed an operator: its hypervisor"));
+    assert_non_null(
+        strstr(the_action(&t)->record->message,
+               "the disk is at its old location; it had needed an operator: the hypervisor"));
     attempt_done(&t);
 }
 
@@ -252,7 +253,7 @@ static void a_restart_keeps_what_needs_an_operator(void **state)
     t.w.disk.place = HV_DISK_NEW;
     run(&t.w, 40000);
     assert_int_equal(the_action(&t)->state, EXEC_DONE);
-    assert_non_null(strstr(the_action(&t)->record->message, "may still be there: /old/x;"));
+    assert_non_null(strstr(the_action(&t)->record->message, "may still exist: /old/x;"));
     attempt_done(&t);
 }
 

@@ -159,7 +159,7 @@ static void maps_are_what_their_paths_are(void **state)
     assert_string_equal(d.id, NAA);
     assert_int_equal(d.sectors, 1024);
     assert_non_null(strstr(identify(&t, "dm-1").why, "different devices"));
-    assert_non_null(strstr(identify(&t, "dm-2").why, "no path"));
+    assert_non_null(strstr(identify(&t, "dm-2").why, "no working path"));
 
     static const char *const unnamed[] = {"dm-1", "dm-2", "dm-3", "dm-4"};
     for (size_t i = 0; i < ARRAY_SIZE(unnamed); i++) {

@@ -77,7 +77,7 @@ static void test_limits_are_refused_at_submit(void **state)
     key[STORE_KEY_MAX + 1] = '\0';
     struct store_batch *b = store_batch_new();
     store_journal_put(b, key, "", 0);
-    assert_err(store_submit(w->store, b, NULL, NULL, &err), &err, ERR_INVALID, "at most 255");
+    assert_err(store_submit(w->store, b, NULL, NULL, &err), &err, ERR_INVALID, "limit is 255");
     free(key);
     b = store_batch_new();
     store_kv_put(b, "", "", 0);
@@ -108,7 +108,7 @@ static void test_a_full_queue_refuses(void **state)
             taken++;
     }
     assert_int_equal(taken, 4096);
-    assert_err(rv, &err, ERR_LIMIT, "too much waits");
+    assert_err(rv, &err, ERR_LIMIT, "queue for");
     settle(w);
     assert_int_equal(w->done, taken);
     assert_int_equal(w->failed, 0);
@@ -316,7 +316,7 @@ static void test_a_second_agent_is_refused(void **state)
     open_store(w);
     struct store *other;
     struct err err = {0};
-    assert_err(store_open(&w->conf, &other, &err), &err, ERR_CONFLICT, "another agent holds it");
+    assert_err(store_open(&w->conf, &other, &err), &err, ERR_CONFLICT, "another agent is using");
     close_store(w);
     open_store(w);
 }

@@ -67,9 +67,9 @@ static void test_tampering_is_found(void **state)
     expect_broken(w,
                   "UPDATE audit SET seq = -1 WHERE seq = 5; UPDATE audit SET seq = 5 WHERE seq"
                   " = 6; UPDATE audit SET seq = 6 WHERE seq = -1",
-                  6, "completes a node");
+                  6, "does not match the stored Merkle tree");
     expect_broken(w, "UPDATE audit_node SET hash = zeroblob(32) WHERE level = 1 AND idx = 3", 8,
-                  "completes a node");
+                  "does not match the stored Merkle tree");
     expect_broken(w, "DELETE FROM audit WHERE seq = 3", 3, "is missing");
     expect_broken(w, "DELETE FROM audit WHERE seq = 1", 1, "is missing");
     expect_broken(w, "UPDATE audit SET hash = zeroblob(32) WHERE seq = 4", 4, "was changed");

@@ -95,7 +95,7 @@ static void test_one_that_never_lets_go_fails_closed(void **state)
     submit(w, b);
     settle(w);
     assert_int_equal(w->failed, 1);
-    assert_non_null(strstr(w->err.msg, "another process holds it"));
+    assert_non_null(strstr(w->err.msg, "another process has locked"));
     sqlite3_close(other);
     expect_failed_closed(w);
 }
