@@ -2,11 +2,14 @@
 
 #include "agent/core/base/hv_needs.h"
 
-/* Of "present@kernel:/opt/vmlinuz" or "sought@sda:/data/a.iso"; NULL: it is another need. */
-static const char *path_of(const char *need)
+/* Of "present@kernel:/opt/vmlinuz" or "sought@sda:/data/a.iso"; NULL: it is another need.
+ * "inspect@" asks for a checksum or for the state of a copy's target. It is optional, because the
+ * destination checks those again, and so it must not displace the other paths. */
+static const char *path_of(const char *need, bool optional_too)
 {
     const char *colon = strchr(need, ':');
-    bool seeks = strncmp(need, "present@", 8) == 0 || strncmp(need, "sought@", 7) == 0;
+    bool seeks = strncmp(need, "present@", 8) == 0 || strncmp(need, "sought@", 7) == 0 ||
+                 (optional_too && strncmp(need, "inspect@", 8) == 0);
     return seeks && colon != NULL ? colon + 1 : NULL;
 }
 
@@ -16,10 +19,10 @@ static size_t needs_of(const Skein__VmDetail *vm)
     return vm->manager == NULL ? vm->n_needs : 0;
 }
 
-static void take(Skein__Sought *sought, const Skein__VmDetail *vm)
+static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional_too)
 {
     for (size_t i = 0; i < needs_of(vm) && sought->n_paths < SOUGHT_MAX; i++) {
-        const char *path = path_of(vm->needs[i]);
+        const char *path = path_of(vm->needs[i], optional_too);
         if (path != NULL && !hv_has(sought->paths, sought->n_paths, path))
             sought->paths[sought->n_paths++] = xstrdup(path);
     }
@@ -35,11 +38,12 @@ Skein__Sought *sought_gather(const struct view *view)
     Skein__Sought *sought = xmalloc(sizeof *sought);
     skein__sought__init(sought);
     sought->paths = xcalloc(SOUGHT_MAX, sizeof *sought->paths);
-    for (size_t h = 0; h < view_count(view); h++) {
-        const struct view_host *host = view_at(view, h);
-        for (size_t v = 0; v < host->n_vms; v++)
-            take(sought, host->vms[v]);
-    }
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t h = 0; h < view_count(view); h++) {
+            const struct view_host *host = view_at(view, h);
+            for (size_t v = 0; v < host->n_vms; v++)
+                take(sought, host->vms[v], pass == 1);
+        }
     qsort(sought->paths, sought->n_paths, sizeof *sought->paths, by_text);
     return sought;
 }
@@ -50,7 +54,7 @@ bool sought_lacks(const Skein__Sought *sought, Skein__VmDetail *const *vms, size
         return false;
     for (size_t v = 0; v < n_vms; v++)
         for (size_t i = 0; i < needs_of(vms[v]); i++) {
-            const char *path = path_of(vms[v]->needs[i]);
+            const char *path = path_of(vms[v]->needs[i], true);
             if (path != NULL && (sought == NULL || !hv_has(sought->paths, sought->n_paths, path)))
                 return true;
         }

@@ -110,9 +110,9 @@ static bool is_defined_so(virDomainPtr dom, const struct disk_state *s, const ch
 {
     struct disk_xml defined = {0};
     struct err err;
-    bool same = virDomainIsPersistent(dom) != 1 ||
-                (read_disk(dom, VIR_DOMAIN_XML_INACTIVE, target, &defined, &err) == 0 &&
-                 is_copy(s, defined.path));
+    int rc = read_disk(dom, VIR_DOMAIN_XML_INACTIVE, target, &defined, &err);
+    bool same = virDomainIsPersistent(dom) != 1 || rc == -(int)ERR_NOT_FOUND || /* hot-plugged */
+                (rc == 0 && is_copy(s, defined.path));
     disk_xml_done(&defined);
     return same;
 }
@@ -140,27 +140,6 @@ static void look(virDomainPtr dom, const struct disk_state *s, const char *targe
 }
 
 /* ---- the copy ---- */
-
-/* libvirt switches the persistent definition only if it names the same file as the running one. */
-static int check_definitions(virDomainPtr dom, const struct disk_state *s,
-                             const struct hv_move *move, struct err *err)
-{
-    struct disk_xml defined = {0};
-    struct err ignored;
-    bool differs =
-        read_disk(dom, VIR_DOMAIN_XML_INACTIVE, move->how.disks, &defined, &ignored) == 0 &&
-        s->xml.path != NULL && (defined.path == NULL || strcmp(defined.path, s->xml.path) != 0);
-    disk_xml_done(&defined);
-    if (differs)
-        return err_set(err, ERR_INCOMPATIBLE,
-                       "the persistent definition of VM %s has another source for disk %s; restart "
-                       "the VM first",
-                       move->vm, move->how.disks);
-    if (s->xml.path != NULL && is_below(s->xml.path, s->pool->xml.path))
-        return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
-                       move->how.pool);
-    return 0;
-}
 
 /* Repeats the leader's checks on fresh facts. On success, *ret is the XML of the copy: libvirt
  * writes plain text unless that XML repeats the <encryption> element. */
@@ -196,7 +175,10 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (!s->active || seen.place != HV_DISK_OLD)
         return err_set(err, ERR_CONFLICT, "cannot copy disk %s: %s", move->how.disks,
                        s->active ? "a block job is running on it" : "the VM is not running");
-    if (check_definitions(dom, s, move, err) < 0 || describe_copy(dom, s, move, &to, err) < 0)
+    if (s->xml.path != NULL && is_below(s->xml.path, s->pool->xml.path))
+        return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
+                       move->how.pool);
+    if (describe_copy(dom, s, move, &to, err) < 0)
         return -(int)err->code;
     if (move->bandwidth_mib_s > 0)
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,

@@ -179,6 +179,12 @@ static int check_device(const struct disk_move *move, const Skein__DiskImage *di
                              "DEVICE_ABSENT: cannot copy disk %s of VM %s: %s is not a local block "
                              "device on %s; create the device first",
                              disk->target, move->vm->name, disk->path, move->to);
+    if (strcmp(disk->format, "raw") == 0 && here.sectors * 512 != disk->capacity_bytes)
+        return err_set_cause(
+            err, ERR_INCOMPATIBLE, "DEVICE_SIZE",
+            "DEVICE_SIZE: cannot copy disk %s of VM %s: %s on %s does not have %" PRIu64
+            " bytes; resize the device",
+            disk->target, move->vm->name, disk->path, move->to, disk->capacity_bytes);
     return 0;
 }
 
@@ -346,8 +352,11 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
     const struct disk_move check = {vm, &move->how, move->to};
     if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks == 0)
         return 0;
-    if (vm->name == NULL)
-        return err_set(err, ERR_INVALID, "the description of VM %s has no name", move->uuid);
+    bool complete = vm->name != NULL && vm->uuid != NULL;
+    for (size_t i = 0; i < vm->n_disks; i++)
+        complete = complete && vm->disks[i]->target != NULL && vm->disks[i]->format != NULL;
+    if (!complete)
+        return err_set(err, ERR_INVALID, "the description of VM %s is incomplete", move->uuid);
     if (disk_check_source(&check, err) < 0 || disk_check_backing(&check, cap, err) < 0 ||
         leftovers_lock(err) < 0)
         return -(int)err->code;

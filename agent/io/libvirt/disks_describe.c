@@ -1,13 +1,11 @@
 /* libvirt/disks_describe.c - describes every layer of a VM's disks, from the definition and from
  * the image headers. */
-#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "agent/core/fleet/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/digest.h"
-#include "agent/io/host/files.h"
 #include "agent/io/host/image.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
@@ -93,7 +91,8 @@ struct context {
     virDomainPtr dom;
     const struct host_pools *pools;
     struct domain_xml *d;
-    char *checkpoints; /* the XML of all checkpoints, one after the other */
+    const struct disk_chains *persistent; /* of a running VM; otherwise empty */
+    char *checkpoints;                    /* the XML of all checkpoints, one after the other */
 };
 
 static char *read_checkpoints(virDomainPtr dom)
@@ -169,7 +168,6 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
                          const struct image *image, Skein__DiskImage *disk)
 {
     const struct disk_layer *top = &chain->layers[0];
-    virDomainBlockInfo info;
     disk->has_device = disk->has_encrypted = disk->has_checkpoints = disk->has_bitmaps = 1;
     disk->path = xml_clean(top->path);
     disk->format = xstrdup(top->format);
@@ -195,9 +193,6 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
     /* The old file is never deleted if it is a device or on shared storage. */
     if (!image->readable && !disk->device && !disk->shared)
         set_unsupported(&disk->unsupported, "an image file that the agent cannot read");
-    if (disk->device && !disk->shared && virDomainGetBlockInfo(c->dom, disk->target, &info, 0) == 0)
-        disk->capacity_bytes = info.capacity;
-    disk->has_capacity_bytes = disk->capacity_bytes != 0;
     if (top->kind == DISK_VOLUME)
         set_unsupported(&disk->unsupported_in_pool_move, "a source of type 'volume'");
     if (disk->shareable)
@@ -260,6 +255,17 @@ static void describe_layers(const struct context *c, const struct disk_chain *ch
     disk->has_incomplete = disk->incomplete;
 }
 
+/* A pool move switches the persistent definition only if it names the same source. */
+static void check_next_start(const struct context *c, const struct disk_chain *chain,
+                             Skein__DiskImage *disk)
+{
+    const struct disk_chain *next = disk_chains_find(c->persistent, chain->target);
+    const char *path = chain->layers[0].path;
+    if (next != NULL && path != NULL && !xml_text_is(next->layers[0].path, path))
+        set_unsupported(&disk->unsupported_in_pool_move,
+                        "another source in the persistent definition");
+}
+
 static Skein__DiskImage *describe_disk(const struct context *c, const struct domain_disk *known,
                                        const struct disk_chain *chain)
 {
@@ -276,7 +282,10 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
     disk->flattens =
         !shared && !disk->read_only &&
         (chain->n_layers == 1 || !c->d->active || !names_backing_files(c, disk->target));
+    disk->has_capacity_bytes = known->device != NULL;
+    disk->capacity_bytes = known->device != NULL ? known->device->sectors * 512 : 0;
     describe_layers(c, chain, disk);
+    check_next_start(c, chain, disk);
     return disk;
 }
 
@@ -290,7 +299,12 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
         disks_read_chains(virDomainGetConnect(dom), pools->mounts, text, &chains, &err) < 0)
         return;
     _cleanup_(freep) char *checkpoints = read_checkpoints(dom);
-    const struct context c = {dom, pools, d, checkpoints};
+    _cleanup_(freep) char *next =
+        d->active ? virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE) : NULL;
+    _cleanup_(disk_chains_done) struct disk_chains persistent = {0};
+    if (next != NULL)
+        disk_chains_parse(next, &persistent, &err);
+    const struct context c = {dom, pools, d, &persistent, checkpoints};
     vm->disks = xcalloc(d->n_disks, sizeof *vm->disks);
     for (const struct domain_disk *known = d->disks; known < d->disks + d->n_disks; known++) {
         const struct disk_chain *chain =
@@ -321,7 +335,7 @@ static void refresh_read(Skein__VmDetail *vm, const Skein__DiskImage *disk, Skei
         return;
     read->digest = xstrdup(digest);
     _cleanup_(freep) char *value = xasprintf("%s %s", read->path, digest);
-    add_need(vm, "sought", disk, read->path);
+    add_need(vm, "inspect", disk, read->path);
     if (!disk->flattens && !add_need(vm, read->backing ? "same/backing" : "same", disk, value))
         xml_add_blocker(vm, "DISK_UNSUPPORTED", "use a shorter path, or shared storage",
                         "disk %s reads from a local file whose path is too long to compare",
@@ -371,7 +385,7 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
             take_sizes(&image, disk);
             /* Other hosts report the files in their pools without being asked. */
             if (vm->state != SKEIN__VM_STATE__VM_STOPPED && !leftovers_pool_of(pools, disk->path))
-                add_need(vm, "sought", disk, disk->path);
+                add_need(vm, "inspect", disk, disk->path);
         }
         total += disk_copy_mib(disk, &full_copy);
     }
