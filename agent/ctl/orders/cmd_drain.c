@@ -20,39 +20,40 @@ static const char help[] =
     "       skein drain --key FILE --domain DOMAIN [OPTION]...\n"
     "       skein drain --dry-run HOST...\n"
     "       skein drain --follow HOST...\n"
-    "       skein drain --list [-o json]\n"
-    "\n"
-    "Empty hosts: nothing comes to them any more, and what runs there moves elsewhere, by plans "
-    "that\nwait for an approval. What cannot move is said first, and never holds up the rest. The "
-    "drain\noutlives agents and planners; it ends with skein restore, or is stopped with skein "
-    "cordon.\nWithout --wait, this returns as soon as there is a plan to approve. Of two "
-    "orders\nthe later one counts, with its options alone; --follow and --list order nothing.\n"
-    "\n" SIGN_HELP
-    "  --domain DOMAIN         every host of this failure domain (\"dc1/room2/rack7\")\n"
-    "  --concurrency N         at most so many moves of this drain at once\n"
-    "  --deadline TIME         by then (2h) it should be over: it is a warning when it is not\n"
-    "  --fallback WHAT         of VMs that cannot move: wait (the default: they move as soon as\n"
-    "                          they can), skip (the drain is done without them), shutdown or\n"
-    "                          suspend (to disk): the plan does that, behind all moves\n"
-    "  --fallback VM=WHAT      of this VM, whatever is said of the others; any number of times\n"
-    "  --include-shut-off      also migrate the VMs that are shut off, to retire the hosts; each\n"
-    "                          gets its own plan. Without this option they stay, and are listed\n"
-    "  --dry-run               say what would move and what cannot, and sign nothing\n"
-    "  --wait[=SECONDS]        until nothing is left that can move (so long at most); exit status\n"
-    "                          0 only if the hosts are empty, or the rest may be skipped\n"
-    "  --follow                as --wait, of a drain that was ordered before\n"
-    "  --list                  the hosts that are cordoned, drained or worked on: how many VMs "
-    "run\n"
-    "                          there, are moving, cannot move, and will come home\n"
-    "  -o json                 the hosts' records at the end (with --dry-run: the preview)\n"
-    "\n"
+    "       skein drain --list [-o json]\n\n"
+    "Migrate all VMs off the hosts, and stop placing VMs on them. The migrations are proposed as\n"
+    "plans that need approval. The command first lists the VMs that cannot migrate; these VMs do\n"
+    "not delay the others. Without --wait, it returns as soon as there is a plan to approve.\n"
+    "Requires the operator or admin role, except with --dry-run, --follow and --list.\n\n"
+    "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
+    "skein cordon. If you drain a host again, the new options replace all earlier "
+    "ones.\n\n" SIGN_HELP
+    "  --domain DOMAIN         drain every host in this failure domain, such as\n"
+    "dc1/room2/rack7\n"
+    "  --concurrency N         run at most N migrations of this drain at a time\n"
+    "  --deadline TIME         raise a health warning if the drain takes longer than TIME\n"
+    "  --fallback WHAT         what to do with VMs that cannot migrate: wait until they can (the\n"
+    "                          default), skip them, or shutdown or suspend (to disk) after all\n"
+    "                          migrations\n"
+    "  --fallback VM=WHAT      override the fallback for one VM (repeatable)\n"
+    "  --include-shut-off      also migrate the VMs that are shut off, for example to retire the\n"
+    "                          hosts; each gets its own plan. By default, these VMs stay and are\n"
+    "                          listed\n"
+    "  --dry-run               show which VMs can migrate, without starting a drain\n"
+    "  --wait[=SECONDS]        wait until no remaining VM can migrate; the exit status is 0 only\n"
+    "                          if the hosts are empty, apart from skipped VMs\n"
+    "  --follow                wait for a drain that is already in progress\n"
+    "  --list                  list the hosts that are cordoned, draining or in maintenance.\n"
+    "                          STUCK counts the VMs that cannot migrate, and AWAY those that\n"
+    "                          skein restore will migrate back\n"
+    "  -o json                 print the final state of the hosts, or the preview of a dry run\n\n"
     "Examples:\n"
     "  skein drain --dry-run hv3\n"
     "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
     "  skein drain --follow hv3\n"
-    "  skein drain --key olga.key --include-shut-off --wait hv3\n"
     "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
-    "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n";
+    "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n"
+    "  skein drain --key olga.key --include-shut-off --wait hv3\n";
 
 struct drain_args {
     struct sign_args sign;
@@ -68,15 +69,15 @@ static int check_args(const struct cli *cli, struct drain_args *a)
 {
     struct err err;
     if (a->dry_run + a->follow + a->list > 1)
-        return cli_usage(cli, "--dry-run, --follow or --list: one of them");
+        return cli_usage(cli, "specify only one of --dry-run, --follow and --list");
     if (a->include_shut_off && (a->follow || a->list))
         return cli_usage(cli, "--include-shut-off cannot be used with --follow or --list");
     if (a->list)
         return a->domain == NULL && cli->n_operands == 0
                    ? 0
-                   : cli_usage(cli, "--list wants neither hosts nor --domain");
+                   : cli_usage(cli, "--list cannot be used with hosts or --domain");
     if ((a->domain != NULL) == (cli->n_operands > 0))
-        return cli_usage(cli, "wants hosts, or --domain");
+        return cli_usage(cli, "specify either hosts or --domain");
     if (a->concurrency != NULL &&
         args_number("--concurrency", a->concurrency, CONCURRENCY_MAX, &a->n_concurrency, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
@@ -107,8 +108,10 @@ static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t 
         if (name == NULL || !host_order_within(text_or(host, "failure_domain", ""), a->domain))
             continue;
         if (ret->n == HOST_ORDER_MAX)
-            return err_set(err, ERR_LIMIT, "more than %d hosts are in %.64s: name them",
-                           HOST_ORDER_MAX, a->domain);
+            return err_set(
+                err, ERR_LIMIT,
+                "more than %d hosts are in the failure domain %.64s; list the hosts by name",
+                HOST_ORDER_MAX, a->domain);
         ret->names[ret->n++] = name;
     }
     if (ret->n == 0)

@@ -9,50 +9,42 @@
 #include "proto/canon.h"
 
 static const char cordon_help[] =
-    "usage: skein cordon --key FILE [--reason TEXT] HOST...\n"
-    "\n"
-    "Nothing new comes to the hosts; what runs there stays. A drain that goes on is stopped by "
-    "it.\n"
-    "Operators and admins may.\n"
-    "\n" SIGN_HELP "  --dry-run               say what would be signed, and sign nothing\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "usage: skein cordon --key FILE [--reason TEXT] HOST...\n\n"
+    "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
+    "progress. Requires the operator or admin role.\n\n" SIGN_HELP
+    "  --dry-run               show the command without signing or sending it\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
-    "  skein cordon --key olga.key --reason \"new kernel to be tried\" hv3\n";
+    "  skein cordon --key olga.key --reason \"testing a new kernel\" hv3\n";
 
 static const char uncordon_help[] =
-    "usage: skein uncordon --key FILE [--reason TEXT] HOST...\n"
-    "\n"
-    "Cordoned hosts take VMs again. A host that is draining or in maintenance is given back with\n"
-    "skein restore.\n"
-    "\n" SIGN_HELP "  --dry-run               say what would be signed, and sign nothing\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "usage: skein uncordon --key FILE [--reason TEXT] HOST...\n\n"
+    "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
+    "restore instead. Requires the operator or admin role.\n\n" SIGN_HELP
+    "  --dry-run               show the command without signing or sending it\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein uncordon --key olga.key hv3\n";
 
 static const char maintenance_help[] =
-    "usage: skein maintenance --key FILE [--reason TEXT] [--force] HOST...\n"
-    "\n"
-    "Say that people work on the hosts: nothing comes, and that they are silent is no alarm. A\n"
-    "host on which VMs run is refused: drain it first.\n"
-    "\n" SIGN_HELP
-    "  --force                 although VMs run there; they are moved away as by a drain\n"
-    "  --dry-run               say what would be signed, and sign nothing\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "usage: skein maintenance --key FILE [--reason TEXT] [--force] HOST...\n\n"
+    "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
+    "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
+    "first. Requires the operator or admin role.\n\n" SIGN_HELP
+    "  --force                 continue even if VMs are running; they are migrated as\n"
+    "in a drain\n"
+    "  --dry-run               show the command without signing or sending it\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n";
 
 static const char restore_help[] =
-    "usage: skein restore --key FILE [--reason TEXT] [--no-return] HOST...\n"
-    "\n"
-    "The hosts take VMs again, and the VMs that left when they were drained come home: by a plan "
-    "that\nwaits for an approval like any other.\n"
-    "\n" SIGN_HELP "  --no-return             what left stays where it is\n"
-    "  --dry-run               say what would be signed, and sign nothing\n"
-    "  -o json                 the agent's answer\n"
-    "\n"
+    "usage: skein restore --key FILE [--reason TEXT] [--no-return] HOST...\n\n"
+    "Return hosts to service after a drain or maintenance. A plan, which needs approval, migrates\n"
+    "the drained VMs back. Requires the operator or admin role.\n\n" SIGN_HELP
+    "  --no-return             leave the drained VMs on their current hosts\n"
+    "  --dry-run               show the command without signing or sending it\n"
+    "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein restore --key olga.key hv3\n"
     "  skein restore --key olga.key --no-return hv3 hv4\n";
@@ -194,9 +186,8 @@ static int give(const struct order *order, int argc, char **argv)
     if (cli.format != CLI_JSON)
         shut_off_print(stdout, shut_off);
     if (restore && !no_return && cli.format != CLI_JSON)
-        printf(
-            "what left when drained comes home by a plan to approve, what was shut down stays so; "
-            "try: skein plan list\n");
+        printf("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
+               "that the drain shut down are not started\n");
     return 0;
 }
 

@@ -102,10 +102,13 @@ static int place_read(const struct how_args *a, struct migration_choice *c, stru
 {
     size_t disk = strcspn(a->place, "=");
     if (way_given(a))
-        return err_set(err, ERR_INVALID, "--storage goes with no other way of moving");
+        return err_set(err, ERR_INVALID,
+                       "--storage cannot be combined with other migration options");
     if (disk >= sizeof c->disks || a->place[disk] == '\0' ||
         strlen(a->place + disk + 1) >= sizeof c->pool)
-        return err_set(err, ERR_INVALID, "--storage: \"%.200s\" is not like vda=POOL", a->place);
+        return err_set(err, ERR_INVALID,
+                       "--storage: \"%.200s\" must have the form DISK=POOL, such as vda=fast",
+                       a->place);
     *c = (struct migration_choice){.mode = MIGRATE_STORAGE};
     memcpy(c->disks, a->place, disk);
     snprintf(c->pool, sizeof c->pool, "%s", a->place + disk + 1);
@@ -119,7 +122,7 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
         return place_read(a, c, err);
     *c = (struct migration_choice){.xbzrle = a->xbzrle, .plain = a->plain};
     if (a->mode != NULL && !migrate_mode_find(a->mode, &c->mode))
-        return err_set(err, ERR_INVALID, "--mode: \"%s\" is no mode", a->mode);
+        return err_set(err, ERR_INVALID, "--mode: \"%s\" is not a migration mode", a->mode);
     c->auto_converge =
         !a->steady && c->mode != MIGRATE_OFFLINE && c->mode != MIGRATE_POSTCOPY_AFTER_PRECOPY;
     if (a->copies)
@@ -129,7 +132,7 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
         return err_set(err, ERR_INVALID, "--copy-storage: \"%s\" is neither all nor incremental",
                        a->storage);
     if (a->disks != NULL && strlen(a->disks) >= sizeof c->disks)
-        return err_set(err, ERR_LIMIT, "--disks: too many");
+        return err_set(err, ERR_LIMIT, "--disks: the list is too long");
     if (a->disks != NULL)
         snprintf(c->disks, sizeof c->disks, "%s", a->disks);
     if (number_read("--parallel", a->parallel, 255, &c->parallel, err) < 0 ||
@@ -208,8 +211,10 @@ int cmd_migrate(int argc, char **argv)
     if (how_read(&args, &how, &err) < 0 || losses_read(args.losses, &how, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
     if ((cli.n_operands == 1) != (args.place != NULL))
-        return cli_usage(&cli, args.place != NULL ? "a VM whose disk moves stays on its host"
-                                                  : "which host is it to move to?");
+        return cli_usage(&cli,
+                         args.place != NULL
+                             ? "--storage keeps the VM on its host, so do not specify a destination"
+                             : "the destination host is missing");
     _cleanup_json_ json_t *parameters = way_given(&args) || args.place != NULL || how.accepted != 0
                                             ? migration_request(&how)
                                             : NULL;

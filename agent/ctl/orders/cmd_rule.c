@@ -13,11 +13,9 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein rule list [-o table|json] [--socket PATH]\n"
-    "\n"
-    "The rules of the cluster, which every plan keeps: which VMs go together, apart, where; by\n"
-    "whose signature.\n"
-    "\n"
+    "usage: skein rule list [-o table|json] [--socket PATH]\n\n"
+    "List the placement rules and the users who added them. Placement rules keep VMs together,\n"
+    "apart, or on certain hosts.\n\n"
     "Examples:\n"
     "  skein rule list\n"
     "  skein rule list -o json | jq '.rules[].rule'\n";
@@ -78,25 +76,27 @@ static int cmd_rule_list(int argc, char **argv)
 /* ---- add ---- */
 
 static const char add_help[] =
-    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) --key FILE [OPTION]... NAME\n"
-    "\n"
-    "Sign a rule that every plan keeps from now on. What breaks it already is not moved by that:\n"
-    "the policy enforce_rules proposes what mends it. Operators and admins may.\n"
-    "\n"
+    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) --key FILE [OPTION]... NAME\n\n"
+    "Add a placement rule, which applies to all later plans. Adding a rule does not migrate the\n"
+    "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
+    "operator or admin role.\n\n"
     "  --type TYPE             anti-affinity, affinity, run-on, not-on, spread, at-most,\n"
-    "                          depends-on (the first VM on the others), exclusive, keep\n"
-    "  --vms LIST              names or UUIDs, separated by commas; UUIDs are signed\n"
-    "  --select TAGS           all VMs with these tags: \"role=web,tier=front\"\n"
-    "  --hosts LIST            run-on, not-on: which\n"
-    "  --select-hosts TAGS     run-on, not-on: all hosts with these tags, whichever they are then\n"
-    "  --should                it may be broken where that is worth it (default: it must hold)\n"
-    "  --weight N              should: how much (default: 1)\n"
-    "  --scope SCOPE           host or failure_domain\n"
-    "  --level N               the leading parts of a failure domain that count (default: all)\n"
-    "  --minimum N             spread: over so many at least\n"
-    "  --maximum N             at-most: on so many at most, as licences allow\n" SIGN_HELP
-    "  --dry-run               say what would be signed, and sign nothing\n"
-    "\n"
+    "                          exclusive, keep, or depends-on (the first VM shares a host with\n"
+    "                          one of the others)\n"
+    "  --vms LIST              comma-separated VM names or UUIDs; the rule stores the UUIDs\n"
+    "  --select TAGS           all VMs with these tags, such as \"role=web,tier=front\"\n"
+    "  --hosts LIST            for run-on and not-on: the hosts\n"
+    "  --select-hosts TAGS     for run-on and not-on: all current and future hosts with these\n"
+    "                          tags\n"
+    "  --should                make the rule a preference that plans may violate (default: the\n"
+    "                          rule is mandatory)\n"
+    "  --weight N              the weight of a preference (default: 1)\n"
+    "  --scope SCOPE           apply the rule per host or per failure_domain\n"
+    "  --level N               compare only the first N parts of failure domains (default: all)\n"
+    "  --minimum N             for spread: use at least N failure domains or hosts\n"
+    "  --maximum N             for at-most: use at most N hosts or failure domains, for example\n"
+    "                          because of licences\n" SIGN_HELP
+    "  --dry-run               show the command without signing or sending it\n\n"
     "Examples:\n"
     "  skein rule add --type anti-affinity --vms db1,db2 --key olga.key db-apart\n"
     "  skein rule add --type spread --select role=web --minimum 2 --key olga.key web-spread\n"
@@ -208,7 +208,7 @@ static int check_args(const struct cli *cli, const struct rule_args *a)
     if (a->type == NULL)
         return cli_usage(cli, "--type is missing");
     if ((a->vms == NULL) == (a->select == NULL))
-        return cli_usage(cli, "wants --vms or --select");
+        return cli_usage(cli, "specify either --vms or --select");
     return 0;
 }
 
@@ -255,10 +255,8 @@ static int cmd_rule_add(int argc, char **argv)
 /* ---- remove ---- */
 
 static const char remove_help[] =
-    "usage: skein rule remove --key FILE [--cert FILE] [--reason TEXT] NAME\n"
-    "\n"
-    "Take a rule back: no later plan is held to it. Operators and admins may.\n"
-    "\n" SIGN_HELP "\n"
+    "usage: skein rule remove --key FILE [--cert FILE] [--reason TEXT] NAME\n\n"
+    "Remove a placement rule. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein rule remove --key olga.key --reason \"one database now\" db-apart\n";
 
@@ -270,9 +268,9 @@ static int cmd_rule_remove(int argc, char **argv)
 int cmd_rule(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", "the rules of the cluster", cmd_rule_list},
-        {"add", "sign a rule that every plan keeps", cmd_rule_add},
-        {"remove", "take one back", cmd_rule_remove},
+        {"list", "List the placement rules", cmd_rule_list},
+        {"add", "Add a placement rule", cmd_rule_add},
+        {"remove", "Remove a placement rule", cmd_rule_remove},
     };
     return commands_run("skein rule", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -20,12 +20,14 @@ int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f)
         const char *equals = strrchr(*text, '='), *what = equals != NULL ? equals + 1 : *text;
         if (!is_known(what) || equals == *text)
             return cli_usage(cli,
-                             "--fallback %.64s: wait, skip, shutdown or suspend is wanted; of one "
-                             "VM: web1=shutdown",
+                             "--fallback %.64s: must be wait, skip, shutdown or suspend; for one "
+                             "VM, use the form web1=shutdown",
                              *text);
         if (equals == NULL && f->all != NULL)
-            return cli_usage(cli, "--fallback %s and %s: which one? Of one VM: web1=%s", f->all,
-                             what, what);
+            return cli_usage(cli,
+                             "--fallback %s conflicts with %s; to set the fallback of one VM, use "
+                             "the form web1=%s",
+                             f->all, what, what);
         if (equals == NULL)
             f->all = what;
     }
@@ -42,10 +44,11 @@ static int add(struct drain_fallbacks *f, const json_t *vms, const struct drain_
         return err_wrap(err, "--fallback %.64s", text);
     const char *uuid = text_or(vm, "uuid", ""), *host = text_or(vm, "host", "?");
     if (!drain_names(hosts, host))
-        return err_set(err, ERR_CONFLICT, "--fallback %.64s: it is on %.64s, which is not drained",
-                       text, host);
+        return err_set(err, ERR_CONFLICT,
+                       "--fallback %.64s: the VM is on %.64s, which is not being drained", text,
+                       host);
     if (drain_fallback_of(f->vms, uuid) != NULL)
-        return err_set(err, ERR_INVALID, "--fallback %.64s: that VM has one already", text);
+        return err_set(err, ERR_INVALID, "--fallback %.64s: this VM already has a fallback", text);
     json_array_append_new(f->vms, json_pack("{s:s, s:s, s:s}", "vm", text_or(vm, "name", uuid),
                                             "uuid", uuid, "fallback", equals + 1));
     return 0;

@@ -174,11 +174,10 @@ static int stays(const struct seen *s, struct err *err)
                 buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "vm", "?"));
         }
     }
-    return err_set(
-        err, ERR_CONFLICT,
-        "%zu VM%s cannot move for now: %.400s; the drain goes on, and moves them as soon "
-        "as that is possible; try: skein drain --dry-run",
-        s->bound, s->bound == 1 ? "" : "s", names.data != NULL ? names.data : "?");
+    return err_set(err, ERR_CONFLICT,
+                   "%zu VM%s cannot move for now: %.400s; the drain continues, and migrates them "
+                   "when possible; try: skein drain --dry-run",
+                   s->bound, s->bound == 1 ? "" : "s", names.data != NULL ? names.data : "?");
 }
 
 /* 1: over, and well; 0: not yet; negative: over otherwise. */
@@ -189,7 +188,7 @@ static int judge(struct watch *w, const struct seen *s, enum drain_until until, 
     msec now = follow_now();
     if (s->taken_back)
         return err_set(err, ERR_CANCELLED,
-                       "the drain was taken back, or there is none; try: skein drain --list");
+                       "the drain was stopped, or was never started; try: skein drain --list");
     if (s->vms == 0 && quiet)
         return 1;
     if (until == DRAIN_PLANNED && (s->plans > 0 || now - begun >= PLANNED_MS))
@@ -232,7 +231,7 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
                 return MIN(rc, 0);
         }
         if (limit > 0 && follow_now() - begun >= limit)
-            return err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain goes on",
+            return err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues",
                            s.vms, (long long)limit / 1000);
         follow_pause();
     }

@@ -155,7 +155,7 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
     mark_draining(snapshot, hosts, concurrency);
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     if (text == NULL)
-        return err_set(err, ERR_INTERNAL, "the agent's snapshot cannot be written");
+        return err_set(err, ERR_INTERNAL, "cannot serialise the cluster snapshot");
     if ((rc = model_parse(text, strlen(text), &m, err)) < 0 || (rc = plan(m, hosts, &r, err)) < 0)
         return rc;
     *ret = json_pack("{s:o, s:o, s:o, s:o, s:I}", "hosts", hosts_json(m, hosts), "moving",
@@ -193,7 +193,7 @@ static void print_moves(FILE *to, const json_t *moves)
         table_set(t, 2, text_mib(number_at(move, "mib"), a));
         _cleanup_(freep) char *time = xasprintf("~%s", text_ms(number_at(move, "ms"), a));
         _cleanup_(freep) char *pause =
-            xasprintf("pause ~%s", text_ms(number_at(move, "downtime_ms"), a));
+            xasprintf("downtime ~%s", text_ms(number_at(move, "downtime_ms"), a));
         table_set(t, 3, time);
         table_set(t, 4, pause);
     }
@@ -207,9 +207,11 @@ static void print_moving(FILE *to, const json_t *preview)
     const json_t *vm;
     json_array_foreach(json_object_get(preview, "moving"), i, vm)
     {
-        fprintf(to, "  %s is on its way from %s to %s%s\n", text_or(vm, "vm", "?"),
+        fprintf(to, "  %s is migrating from %s to %s%s\n", text_or(vm, "vm", "?"),
                 text_or(vm, "from", "?"), text_or(vm, "to", "?"),
-                json_is_true(json_object_get(vm, "arrives")) ? ", and then leaves again" : "");
+                json_is_true(json_object_get(vm, "arrives"))
+                    ? ", and will then be migrated away again"
+                    : "");
     }
 }
 
@@ -224,7 +226,7 @@ static void print_sum(FILE *to, const json_t *preview)
     else if (blocked > 0)
         fprintf(to, "%zu cannot move:\n", blocked);
     else if (json_array_size(json_object_get(preview, "moving")) == 0)
-        fputs("nothing runs there\n", to);
+        fputs("no VMs are running on these hosts\n", to);
 }
 
 void drain_print_preview(FILE *to, const json_t *raw, bool full)

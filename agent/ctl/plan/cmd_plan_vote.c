@@ -13,55 +13,47 @@
 #include "proto/canon.h"
 
 #define ANSWER_HELP                                                                                \
-    "  -o json                 the agent's answer, or with --wait the plan at its end\n"
+    "  -o json                 print the agent's response, or with --wait the finished plan\n"
 #define COMMON_HELP SIGN_HELP WAIT_HELP ANSWER_HELP
 #define END_HELP SIGN_HELP WAIT_END_HELP ANSWER_HELP
 
 static const char approve_help[] =
-    "usage: skein plan approve --key FILE [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n"
-    "\n"
-    "Show a plan, ask, and sign its digest: you say that exactly these moves may be made. The\n"
-    "agents verify your signature and your role (approver or admin) themselves.\n"
-    "\n" COMMON_HELP "  --rollback              putting everything back is approved too\n"
-    "  --ticket TEXT           the change ticket, where a gate rule asks for one\n"
-    "\n"
+    "usage: skein plan approve --key FILE [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
+    "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
+    "covers exactly the actions that are shown. Requires the approver or admin "
+    "role.\n\n" COMMON_HELP "  --rollback              also approve a later rollback of this plan\n"
+    "  --ticket TEXT           the change ticket, if an approval rule requires one\n\n"
     "Examples:\n"
     "  skein plan approve --key ~/.skein/anna.key 3f2a9c1b7d10\n"
     "  SKEIN_KEY=anna.key skein plan approve --yes --wait=300 3f2a9c1b7d10\n";
 
 static const char reject_help[] =
-    "usage: skein plan reject --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n"
-    "\n"
-    "Sign that a plan must not be carried out. One rejection by an approver or admin suffices.\n"
-    "\n" END_HELP "\n"
+    "usage: skein plan reject --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
+    "admin role.\n\n" END_HELP "\n"
     "Examples:\n"
     "  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n";
 
 static const char cancel_help[] =
-    "usage: skein plan cancel --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n"
-    "\n"
-    "Sign that a plan ends: nothing new of it starts, and moves that run are stopped where that "
-    "is\nsafe. What wanted it may want another one: a drain goes on by a new plan until skein "
-    "cordon\nor skein restore ends it. Operators, approvers and admins may.\n"
-    "\n" END_HELP "\n"
+    "usage: skein plan cancel --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Cancel a plan. No further migration starts, and running migrations are aborted if that is\n"
+    "safe. Requires the operator, approver or admin role.\n\n"
+    "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
+    "cordon or skein restore.\n\n" END_HELP "\n"
     "Examples:\n"
     "  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n";
 
 static const char pause_help[] =
-    "usage: skein plan pause --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n"
-    "\n"
-    "Sign that nothing new of a running plan starts until it is resumed; moves that run come to "
-    "their\nend. Operators, approvers and admins may.\n"
-    "\n" COMMON_HELP "\n"
+    "usage: skein plan pause --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
+    "migrations finish. Requires the operator, approver or admin role.\n\n" COMMON_HELP "\n"
     "Examples:\n"
     "  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n";
 
 static const char resume_help[] =
-    "usage: skein plan resume --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n"
-    "\n"
-    "Sign that a paused plan goes on, as far as its approvals still count. Operators, approvers "
-    "and\nadmins may.\n"
-    "\n" COMMON_HELP "\n"
+    "usage: skein plan resume --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
+    "the operator, approver or admin role.\n\n" COMMON_HELP "\n"
     "Examples:\n"
     "  skein plan resume --key olga.key --wait 3f2a9c1b7d10\n";
 
@@ -93,19 +85,19 @@ static int check_plan(const char *asked, json_t **doc, char ret_digest[HASH_HEX_
 {
     json_t *body = json_object_get(*doc, "body");
     if (!json_is_object(body))
-        return err_set(err, ERR_INTERNAL, "the agent's answer is no plan");
+        return err_set(err, ERR_INTERNAL, "the agent's response is not a plan");
     int rc = plan_body_digest(body, ret_digest, err);
     if (rc < 0)
         return rc;
     const char *stated = text_or(*doc, "digest", "");
     if (strcmp(ret_digest, stated) != 0)
         return err_set(err, ERR_CONFLICT,
-                       "plan %.12s: its body has the digest %s, not the stated %.64s: altered on "
-                       "the way; nothing was signed",
+                       "plan %.12s was altered: its content has the digest %s, but the agent "
+                       "reports %.64s; nothing was signed",
                        asked, ret_digest, stated);
     if (strncmp(ret_digest, asked, strlen(asked)) != 0)
-        return err_set(err, ERR_CONFLICT, "plan %.64s was asked for, %.12s was given", asked,
-                       ret_digest);
+        return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
+                       asked, ret_digest);
     text_tidy_json(doc);
     return 0;
 }
@@ -166,7 +158,8 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
     printf(plan_has_ended(state) ? "\n" : "; try: skein plan show -f %s\n", plan);
     if (drain && strcmp(verb->type, "cancel") == 0)
-        printf("the drain goes on by a new plan; to end it: skein cordon HOST, or skein restore\n");
+        printf("the drain continues with a new plan; to end it, run skein cordon HOST or skein "
+               "restore HOST\n");
 }
 
 static int vote(const struct verb *verb, int argc, char **argv)
@@ -186,12 +179,12 @@ static int vote(const struct verb *verb, int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     if ((args.rollback || args.ticket != NULL) && strcmp(verb->type, "approve") != 0)
-        return cli_usage(&cli, "--rollback and --ticket belong to approve");
+        return cli_usage(&cli, "--rollback and --ticket can only be used with skein plan approve");
     if ((rc = cli_plan_id(&cli, cli.operands[0])) != 0 ||
         (rc = wait_check(&cli, &args.wait)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
         return rc;
     if (!args.sign.yes && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "there is no terminal to ask on: say --yes");
+        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
     if (sign_vote(&cli, verb, &args, digest, &drain, &answer, &err) < 0)
         return cli_failed(&err);
     if (!args.wait.given || cli.format != CLI_JSON)

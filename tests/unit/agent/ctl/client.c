@@ -496,7 +496,7 @@ static void test_odd_answers(void **unused _unused_)
     assert_int_equal(skein("hosts"), 0);
     answer_with("GET", "/v1/plans/abc", 200, "{\"body\":[]}");
     assert_int_equal(skein("plan show abc"), 0);
-    expect_error("plan approve --yes --key @anna.key abc", 1, "is no plan");
+    expect_error("plan approve --yes --key @anna.key abc", 1, "is not a plan");
 }
 
 static void test_no_agent(void **unused _unused_)

@@ -38,8 +38,8 @@ static void test_cordon_and_restore(void **unused _unused_)
     assert_true(json_is_true(json_object_get(restored, "no_return")));
     expect("restore --key @olga.key hv3", 0,
            "hv3 is up, by olga\n"
-           "what left when drained comes home by a plan to approve, what was shut down stays so; "
-           "try: skein plan list\n",
+           "drained VMs migrate back after you approve their plan (see skein plan list); "
+           "VMs that the drain shut down are not started\n",
            "");
     expect("restore --dry-run hv3", 0, "would sign: {\"hosts\":[\"hv3\"],\"type\":\"restore\"}\n",
            "");
@@ -86,10 +86,10 @@ static void test_drain_says_first_what_stays(void **unused _unused_)
     assert_int_equal(skein("drain --dry-run --domain dc1/r1"), 0);
     assert_says("hv1: 2 VMs\n");
     expect_error("drain --dry-run --domain dc1/r2", 1, "no host is in the failure domain");
-    expect_error("drain --dry-run --domain dc1/r1 hv1", 2, "wants hosts, or --domain");
-    expect_error("drain --dry-run", 2, "wants hosts, or --domain");
-    expect_error("drain --dry-run --follow hv1", 2, "one of them");
-    expect_error("drain --list hv1", 2, "--list wants neither hosts");
+    expect_error("drain --dry-run --domain dc1/r1 hv1", 2, "either hosts or --domain");
+    expect_error("drain --dry-run", 2, "either hosts or --domain");
+    expect_error("drain --dry-run --follow hv1", 2, "only one of");
+    expect_error("drain --list hv1", 2, "--list cannot be used with hosts");
     expect_error("drain --dry-run --fallback kill hv1", 2, "wait, skip, shutdown or suspend");
     expect_error("drain --dry-run --concurrency 0 hv1", 2, "--concurrency \"0\"");
     expect_error("drain hv1", 2, "--key (or SKEIN_KEY) is missing");
@@ -140,11 +140,12 @@ static void test_drain_says_what_becomes_of_single_vms(void **unused _unused_)
     assert_string_equal(text_at(one, "fallback"), "suspend");
     expect_error("drain --dry-run --fallback bgi1=skip hv1", 1, "did you mean \"big1\"?");
     expect_error("drain --dry-run --fallback web1=skip hv1", 1,
-                 "it is on hv2, which is not drained");
+                 "the VM is on hv2, which is not being drained");
     expect_error("drain --dry-run --fallback big1=skip --fallback big1=wait hv1", 1,
-                 "has one already");
+                 "already has a fallback");
     expect_error("drain --dry-run --fallback big1=kill hv1", 2, "web1=shutdown");
-    expect_error("drain --dry-run --fallback skip --fallback wait hv1", 2, "which one?");
+    expect_error("drain --dry-run --fallback skip --fallback wait hv1", 2,
+                 "skip conflicts with wait");
 }
 
 static void test_drain_ends(void **unused _unused_)
@@ -168,7 +169,7 @@ static void test_drain_ends(void **unused _unused_)
     forget_answers();
     can_drain("{\"hosts\":[]}");
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 1);
-    assert_non_null(strstr(complained, "error: CANCELLED: the drain was taken back"));
+    assert_non_null(strstr(complained, "error: CANCELLED: the drain was stopped"));
 }
 
 /* What moves already is no obstacle, and what comes to a host leaves it again. */
@@ -181,10 +182,9 @@ static void test_drain_knows_what_moves_already(void **unused _unused_)
     json_decref(doc);
     answer_with("GET", "/v1/snapshot", 200, text);
     assert_int_equal(skein("drain --dry-run hv1 hv1"), 0);
-    assert_says(
-        "hv1: 2 VMs\n  web1 is on its way from hv1 to hv2\n1 cannot move:\n  big1 on hv1: ");
+    assert_says("hv1: 2 VMs\n  web1 is migrating from hv1 to hv2\n1 cannot move:\n  big1 on hv1: ");
     assert_int_equal(skein("drain --dry-run hv2"), 0);
-    assert_says("  web1 is on its way from hv1 to hv2, and then leaves again\n");
+    assert_says("  web1 is migrating from hv1 to hv2, and will then be migrated away again\n");
 }
 
 static void test_drain_follow_and_list_sign_nothing(void **unused _unused_)
@@ -196,7 +196,7 @@ static void test_drain_follow_and_list_sign_nothing(void **unused _unused_)
     assert_says("HOST STATE    VMS MOVING STUCK AWAY UNTIL BY");
     assert_says("hv1  draining   1      0     1    0 -     olga");
     assert_null(posted);
-    expect_error("drain --follow hv2", 1, "or there is none; try: skein drain --list");
+    expect_error("drain --follow hv2", 1, "or was never started; try: skein drain --list");
 }
 
 static void test_freeze(void **unused _unused_)
@@ -328,7 +328,7 @@ static void test_rules(void **unused _unused_)
            "");
     expect_error("rule add --key @olga.key --type keep --vms web9 x", 1, "there is no VM \"web9\"");
     expect_error("rule add --key @olga.key --type keep --select role x", 1, "is not KEY=VALUE");
-    expect_error("rule add --key @olga.key --type keep x", 2, "wants --vms or --select");
+    expect_error("rule add --key @olga.key --type keep x", 2, "either --vms or --select");
     expect_error("rule add --key @olga.key --vms web1 x", 2, "--type is missing");
     expect("rule remove --key @olga.key apart", 0, "", "");
     _cleanup_json_ json_t *removed = posted_command("olga");

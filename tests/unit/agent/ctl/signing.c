@@ -41,9 +41,9 @@ static void test_cancel(void **unused _unused_)
     _cleanup_(freep) char *line = xasprintf("plan cancel %.12s --yes --key @anna.key", digest);
     assert_int_equal(skein(line), 0);
     assert_says("  CANCELLED  the plan was cancelled");
-    assert_says(
-        "cancelled by anna: plan x is CANCELLED\nthe drain goes on by a new plan; to end it: "
-        "skein cordon HOST, or skein restore\n");
+    assert_says("cancelled by anna: plan x is CANCELLED\nthe drain continues with a new plan; to "
+                "end it, run "
+                "skein cordon HOST or skein restore HOST\n");
 }
 
 /* Who cancels has what was wanted when the plan has ended so. */
@@ -88,7 +88,7 @@ static void test_approve_refuses(void **unused _unused_)
     json_object_set_new(json_object_get(doc, "body"), "reason", json_string("hut"));
     can_plan(doc, digest, path);
     _cleanup_(freep) char *line = xasprintf("plan approve %.12s --yes --key @anna.key", digest);
-    expect_error(line, 1, "altered on the way; nothing was signed");
+    expect_error(line, 1, "was altered: its content has the digest");
     assert_null(posted);
 
     /* another plan than the one asked for, sound in itself */
@@ -96,17 +96,17 @@ static void test_approve_refuses(void **unused _unused_)
     _cleanup_json_ json_t *another = plan_json(body_json("cold"), "PENDING_APPROVAL", other);
     _cleanup_(freep) char *text = json_dumps(another, 0);
     answer_with("GET", path, 200, text);
-    expect_error(line, 1, "was asked for");
+    expect_error(line, 1, "but the agent returned plan");
     assert_null(posted);
 
     _cleanup_(freep) char *ask = xasprintf("plan approve %.12s --key @anna.key", digest);
-    expect_error(ask, 2, "there is no terminal to ask on: say --yes");
+    expect_error(ask, 2, "without a terminal; use --yes");
     expect_error("plan approve abc --yes", 2, "--key (or SKEIN_KEY) is missing");
     expect_error("plan approve --yes --key x --wait=soon abc", 2, "--wait");
     expect_error("plan approve --yes --key x --lifetime 0 abc", 2, "--lifetime");
     expect_error("plan approve --yes --key x --lifetime 8d abc", 2, "between 1 second and 7 days");
     expect_error("plan reject --rollback --yes --key x abc", 2,
-                 "--rollback and --ticket belong to approve");
+                 "--rollback and --ticket can only be used with skein plan approve");
 }
 
 static void test_approve_refuses_keys(void **unused _unused_)
@@ -151,7 +151,7 @@ static void test_migrate(void **unused _unused_)
     expect_error("migrate --key @olga.key web9 hv7", 1, "NOT_FOUND: there is no VM \"web9\"");
     expect_error("migrate --key @olga.key twin hv7", 1, "2 VMs are named twin");
     assert_int_equal(skein("migrate --key @olga.key " UUID_TWO " hv7"), 0);
-    expect_error("migrate --key @olga.key web1", 2, "which host");
+    expect_error("migrate --key @olga.key web1", 2, "the destination host is missing");
     assert_int_equal(skein("migrate --key @olga.key --deadline 5m web1 hv7"), 0);
     _cleanup_json_ json_t *timed = posted_command("olga");
     assert_int_equal(number_at(timed, "parameters.deadline_s"), 300);
