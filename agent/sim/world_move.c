@@ -50,7 +50,7 @@ static int check_begin(const struct world *w, size_t host, const struct hv_move 
     if (there != NULL && domain_active(there))
         return err_set(err, ERR_EXISTS, "%s: VM \"%s\" is already active on that host", to->name,
                        (*ret)->guest->detail->name);
-    if (domain_active(*ret) && host_memory_available(to) < (*ret)->guest->memory_mib)
+    if (domain_active(*ret) && host_memory_available(to) < (*ret)->guest->used_mib)
         return err_set(err, ERR_HYPERVISOR,
                        "%s: cannot set up guest memory: cannot allocate memory", to->name);
     return 0;

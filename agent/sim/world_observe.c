@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/base/memory.h"
 #include "agent/sim/world_priv.h"
 #include "proto/base/hash.h"
 #include "proto/codec.h"
@@ -228,10 +229,10 @@ int world_admit(const struct world *w, size_t host, const struct hv_move *move,
         hv_admit_places(h->capability, vm, err) < 0)
         return -(int)err->code;
     double free_mib = host_memory_available(h);
-    if (free_mib < (double)vm->memory_mib)
+    if (free_mib < (double)memory_resident_mib(vm))
         return err_set(err, ERR_CAPACITY,
                        "VM \"%s\" needs %llu MiB, but only %.0f MiB are available", name,
-                       (unsigned long long)vm->memory_mib, free_mib);
+                       (unsigned long long)memory_resident_mib(vm), free_mib);
     if (h->disk_full)
         return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE, "the disk of %s is full", h->name);
     return 0;

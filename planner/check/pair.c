@@ -488,6 +488,12 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
         return "something else that the VM wants of its host is missing";
     if (stopped) /* it takes no memory of any kind */
         return NULL;
+    const json_t *memory = json_object_get(there, "memory");
+    if (vm->counts && vm->page_kib == 0 && number(memory, "overcommit") > 1 &&
+        number(memory, "used_mib") >= 0 &&
+        MIN(number(o, "memory_used_mib"), (double)vm->memory) >
+            number(memory, "total_mib") - number(memory, "used_mib"))
+        return "the memory that the VM uses is not physically available there";
     if (!numa_fits(o, there))
         return "no NUMA nodes hold the VM";
     return pages_known(vm, there) ? NULL : "huge pages of that size are missing or not known";

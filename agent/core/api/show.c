@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/base/memory.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
 #include "agent/core/fleet/snapshot.h"
@@ -60,6 +61,14 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));
     if (s != NULL && s->has_vms)
         json_object_set_new(o, "vms", json_integer(s->vms));
+    json_t *memory = json_object_get(o, "memory");
+    if (s != NULL && s->has_memory_allocated_mib)
+        json_object_set_new(
+            memory, "allocated_mib",
+            json_integer((json_int_t)MIN(s->memory_allocated_mib, (uint64_t)INT64_MAX)));
+    if (s != NULL && s->has_memory_total_mib && host->capability != NULL)
+        json_object_set_new(memory, "capacity_mib",
+                            json_integer(memory_capacity_mib(s, host->capability)));
     if (s != NULL && s->has_in_flight)
         json_object_set_new(o, "in_flight", json_integer(s->in_flight));
     if (s != NULL && s->has_hypervisor_ok)

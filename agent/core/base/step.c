@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "agent/core/base/memory.h"
 #include "proto/codec.h"
 
 struct hv_job hv_job_take(struct hv_job *job)
@@ -288,6 +289,8 @@ Skein__HostDetail *step_own_detail(const struct step *s, const Skein__HostDetail
     Skein__HostDetail *detail = (Skein__HostDetail *)codec_copy(&vms.base);
     detail->summary = (Skein__HostSummary *)lay_over(observed->summary, own->summary);
     detail->capability = (Skein__HostCapability *)lay_over(observed->capability, own->capability);
+    /* A manager has its own accounting of what its hosts need for themselves. */
+    memory_account(detail, s->conf->manager.name == NULL);
     return detail;
 }
 

@@ -1,5 +1,6 @@
 /* reserve_room.c - is there room? What this host offers, what is taken of it here and by what is
  * expected, what one VM more needs. */
+#include "agent/core/base/memory.h"
 #include "agent/core/execution/reserve_priv.h"
 
 bool reserve_takes_room(const Skein__VmDetail *vm)
@@ -59,16 +60,6 @@ static struct need need_of_hold(const struct hold *h, uint32_t page_kib)
     return need;
 }
 
-static int64_t hugepage_pools_mib(const struct room *room)
-{
-    int64_t sum = 0;
-    const Skein__HostCapability *c = room->capability;
-    for (size_t i = 0; c != NULL && i < c->n_hugepages; i++)
-        sum =
-            sat_add(sum, sat_mul(clamp(c->hugepages[i]->total), c->hugepages[i]->size_kib) / 1024);
-    return sum;
-}
-
 static int64_t free_pages(const struct room *room, uint32_t page_kib)
 {
     const Skein__HostCapability *c = room->capability;
@@ -98,11 +89,8 @@ static int check_host(const struct room *room, struct err *err)
 static struct need offer_of(const struct room *room, uint32_t page_kib)
 {
     const Skein__HostSummary *s = room->summary;
-    int64_t memory = clamp(s->memory_total_mib) - clamp(s->memory_reserved_mib);
-    memory = MAX(sat_sub(memory, hugepage_pools_mib(room)), (int64_t)0);
-    int64_t memory_milli = s->has_memory_overcommit_milli ? s->memory_overcommit_milli : 1000;
     int64_t cpu_milli = s->has_cpu_overcommit_milli ? s->cpu_overcommit_milli : 1000;
-    return (struct need){.memory_mib = sat_mul(memory, memory_milli) / 1000,
+    return (struct need){.memory_mib = memory_capacity_mib(s, room->capability),
                          .vcpus = sat_mul(s->cores, cpu_milli) / 1000,
                          .pages = free_pages(room, page_kib)};
 }

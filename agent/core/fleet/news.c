@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "agent/core/base/memory.h"
 #include "agent/core/fleet/disk_check.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
@@ -65,6 +66,8 @@ static bool load_is_news(const Skein__HostSummary *a, const Skein__HostSummary *
 {
     uint64_t cores = (uint64_t)b->cores * 1000;
     return a->vms != b->vms ||
+           differs(a->memory_reserved_mib, b->memory_reserved_mib,
+                   (uint64_t)2 * MEMORY_OWN_USE_STEP_MIB) ||
            differs(a->used_millicores, b->used_millicores, cores * LOAD_PERCENT / 100) ||
            differs(a->memory_used_mib, b->memory_used_mib,
                    b->memory_total_mib * MEMORY_PERCENT / 100);

@@ -6,11 +6,14 @@
  * starts. */
 #include <stdio.h>
 
+#include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/idle_guards.h"
+#include "agent/core/fleet/judge.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/check/recheck.h"
 #include "planner/core/model/blocker.h"
+#include "proto/refusals.h"
 
 #define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
 #define RETRY_MS 1000        /* between two validations of an action that must wait */
@@ -187,8 +190,9 @@ static char *moves_text(const struct leader *d, const struct state *state, const
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_OPEN &&
             (asked++ < PREVIEW_MOVES_MAX || a[i].step == plan_step(p)))
-            json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "vm", a[i].uuid, "to", a[i].to,
-                                                  "action", p->body->moves[i].id));
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", a[i].uuid, "to",
+                                                  a[i].to, "action", p->body->moves[i].id, "later",
+                                                  a[i].step > plan_step(p)));
     return json_dumps(list, JSON_COMPACT);
 }
 
@@ -346,7 +350,8 @@ static void hold_back(const struct drive *v, enum recheck_verdict verdict, const
  * are valid, and uses up no attempts. */
 static bool waits_for_job(const struct drive *v)
 {
-    static const char *const temporary[] = {"BACKUP", "BLOCK_JOB", "JOB_RUNS", "STALE_STATE"};
+    static const char *const temporary[] = {"BACKUP", "BLOCK_JOB", "JOB_RUNS", "STALE_STATE",
+                                            "STORAGE_HUNG"};
     const struct plan_move *m = v->i->move;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
@@ -365,6 +370,50 @@ static bool waits_for_job(const struct drive *v)
     return false;
 }
 
+/* What the destination last reported about the paths that the VM's disks are copied to. */
+static int check_disks(const struct view *view, const struct plan_move *m, struct err *err)
+{
+    const struct view_host *to = view_find(view, m->to);
+    const struct disk_move move = {view_vm_on(view, m->from, m->uuid), &m->how, m->to};
+    if (to == NULL || move.vm == NULL || (m->type != PLAN_MIGRATE && m->type != PLAN_COPY_STORAGE))
+        return 0;
+    return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
+}
+
+static void note_temporary(void *arg, const char *code, const char *message,
+                           const char *remedy _unused_)
+{
+    enum fit_code c = fit_code_from_name(code);
+    if (c == FIT_STORAGE_HUNG || c == FIT_CHECKSUM_PENDING)
+        err_set(arg, ERR_UNAVAILABLE, "%s", message);
+}
+
+/* A mount that hangs or a checksum that is being computed. The hosts refuse for any other reason
+ * themselves, from newer facts. */
+static bool waits_for_storage(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *to = view_find(v->view, m->to);
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    const struct view_host *from = view_find(v->view, m->from);
+    struct err why = {0};
+    if (to == NULL || vm == NULL || to->capability == NULL || vm->carried)
+        return false;
+    const struct judge_pair pair = {.vm = vm,
+                                    .from = from->capability,
+                                    .to = to->capability,
+                                    .to_name = m->to,
+                                    .copy_storage = m->how.storage != MIGRATE_STORAGE_NONE,
+                                    .offline = m->how.mode == MIGRATE_OFFLINE};
+    struct err disks, ignored;
+    judge_pair(&pair, note_temporary, &why, &ignored);
+    if (why.code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
+        note_temporary(&why, disks.cause, disks.msg, "");
+    if (why.code != ERR_OK)
+        hold_back(v, RECHECK_WAIT, why.msg);
+    return why.code != ERR_OK;
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -379,7 +428,7 @@ bool leader_validate(const struct drive *v)
     }
     if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) || !knows_the_fleet(v))
         return false;
-    if (m->type == PLAN_MIGRATE && waits_for_job(v))
+    if (m->type == PLAN_MIGRATE && (waits_for_job(v) || waits_for_storage(v)))
         return false;
     struct validation *x = validation_of(v->d, v->p);
     bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
@@ -439,8 +488,12 @@ json_t *leader_objections(const struct leader *d, const struct step *s, const st
     const struct validation *x = find_validation(d, p->body->id);
     _cleanup_(freep) struct recheck_action *verdicts =
         recheck(d, s, view, state, p, x != NULL ? x->vetoes : NULL);
-    for (size_t i = 0; i < p->body->n_moves; i++)
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        struct err disks;
         if (verdicts[i].verdict == RECHECK_REFUSED)
             json_array_append_new(list, json_string(verdicts[i].message));
+        else if (check_disks(view, &p->body->moves[i], &disks) < 0)
+            json_array_append_new(list, json_string(disks.msg));
+    }
     return list;
 }

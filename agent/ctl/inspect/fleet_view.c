@@ -22,6 +22,7 @@ static const struct table_column host_columns[] = {
     {.name = "QEMU", .wide = true},
     {.name = "LIBVIRT", .wide = true},
     {.name = "AGE", .right = true},
+    {.name = "ALLOCATED", .right = true},
 };
 
 enum {
@@ -39,7 +40,8 @@ enum {
     HOST_VOTES,
     HOST_QEMU,
     HOST_LIBVIRT,
-    HOST_AGE
+    HOST_AGE,
+    HOST_ALLOCATED
 };
 
 /* "3.2 / 16" */
@@ -65,6 +67,8 @@ static void add_host(struct table *t, const json_t *host)
            text_number(number_at(host, "cpu.cores"), b));
     set_of(t, HOST_MEMORY, text_mib(number_at(host, "memory.used_mib"), a),
            text_mib(number_at(host, "memory.total_mib"), b));
+    set_of(t, HOST_ALLOCATED, text_mib(number_at(host, "memory.allocated_mib"), a),
+           text_mib(number_at(host, "memory.capacity_mib"), b));
     table_set(t, HOST_INLET, text_milli(milli_at(host, "temperature.inlet_celsius"), a));
     table_set(t, HOST_CPU_TEMPERATURE, text_milli(milli_at(host, "temperature.cpu_celsius"), a));
     table_set(t, HOST_OUTLET, text_milli(milli_at(host, "temperature.outlet_celsius"), a));

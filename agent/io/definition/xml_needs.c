@@ -353,6 +353,8 @@ int needs_xml_parse(const char *text, struct vm_needs *ret, struct err *err)
     xml_read_paths(&n, root);
     read_clock(&n, root);
     read_ties(&n, root);
+    if (n.active)
+        xml_read_node_pages(root, &n.lines, &n.n_lines);
     read_label(&n, root);
     foreach (disk, devices, "disk")
         read_disk(&n, disk);

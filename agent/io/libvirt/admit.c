@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/base/memory.h"
 #include "agent/core/fleet/judge.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
@@ -107,10 +108,11 @@ static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
     }
     if (host_memory(conn, libvirt_is_local(lv), &memory, err) < 0)
         return -(int)err->code;
-    return memory.available_mib >= vm->memory_mib
+    return memory.available_mib >= memory_resident_mib(vm)
                ? 0
-               : err_set(err, ERR_CAPACITY, "VM \"%s\" needs %llu MiB, %llu MiB are available",
-                         vm->name, (unsigned long long)vm->memory_mib,
+               : err_set(err, ERR_CAPACITY,
+                         "VM \"%s\" uses %llu MiB of memory, but only %llu MiB are available",
+                         vm->name, (unsigned long long)memory_resident_mib(vm),
                          (unsigned long long)memory.available_mib);
 }
 

@@ -9,6 +9,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
+#include "planner/core/constraints/physical_memory.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
@@ -317,6 +318,23 @@ static int read_networks(virConnectPtr conn, bool far, Skein__HostCapability *ca
     return 0;
 }
 
+/* Nodes may be numbered with gaps, for which libvirt returns an error. */
+static void offer_node_pages(virConnectPtr conn, unsigned size, Skein__HostCapability *cap)
+{
+    size_t found = 0;
+    for (int node = 0; node < 64 && found < cap->n_numa; node++) {
+        unsigned long long count;
+        if (virNodeGetFreePages(conn, 1, &size, node, 1, &count, 0) != 1) {
+            if (node == 0 || cap->n_numa == 1)
+                return;
+            continue;
+        }
+        _cleanup_(freep) char *line = xasprintf(OFFER_FREE_PAGES ":%u %d %llu", size, node, count);
+        strings_add(&cap->offers, &cap->n_offers, line);
+        found++;
+    }
+}
+
 void host_free_pages(virConnectPtr conn, Skein__HostCapability *cap)
 {
     for (size_t i = 0; i < cap->n_hugepages; i++) {
@@ -326,6 +344,7 @@ void host_free_pages(virConnectPtr conn, Skein__HostCapability *cap)
         h->has_free = virNodeGetFreePages(conn, 1, &size, -1, 1, &count, 0) == 1;
         h->total = MAX(h->total, (uint64_t)count); /* pages were added since the total was read */
         h->free = h->has_free ? count : 0;
+        offer_node_pages(conn, size, cap);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "planner/core/constraints/fit.h"
 #include "planner/core/constraints/needs.h"
+#include "planner/core/constraints/physical_memory.h"
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
@@ -671,7 +672,9 @@ enum fit_code fit_from(const struct model *m, int v, int source, int host, bool 
         return fit_refuse(ret, FIT_HOST_IS_SOURCE, "%s is on %s", vm_label(&m->vms[v]),
                           m->hosts[host].name);
     enum fit_code c = check_host_state(&m->hosts[host], ret);
-    return c == FIT_OK ? fit_next(m, v, source, host, copy_storage, &at, ret) : c;
+    if (c == FIT_OK)
+        c = fit_next(m, v, source, host, copy_storage, &at, ret);
+    return c == FIT_OK ? physical_check_resident(&m->vms[v], &m->hosts[host], ret) : c;
 }
 
 enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_storage,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/physical_memory.h"
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
 
@@ -408,7 +409,7 @@ static void add_strings(struct buf *b, const struct model_strings *s)
 }
 
 /* Everything fit_compatible() reads of the VM and its source. */
-static void class_key(const struct lower *l, int v, struct buf *b)
+static void class_key(const struct lower *l, int v, int64_t least_available_mib, struct buf *b)
 {
     const struct model_vm *vm = &l->m->vms[v];
     const struct model_host *from = &l->m->hosts[vm->host];
@@ -443,6 +444,9 @@ static void class_key(const struct lower *l, int v, struct buf *b)
         buf_add(b, &vm->memory_mib, sizeof vm->memory_mib);
         buf_add(b, &vm->vcpus, sizeof vm->vcpus);
     }
+    int64_t resident = MIN(vm->memory_used_mib, vm->memory_mib);
+    if (resident > least_available_mib)
+        buf_add(b, &resident, sizeof resident);
     if (numbers[1] != 0)
         add_pointer(b, from->name); /* which storages are local is the source's matter */
     for (int i = 0; i < vm->storage.n; i++)
@@ -506,10 +510,11 @@ static void find_classes(struct lower *l)
 {
     struct class_table t = {0};
     _cleanup_(buf_done) struct buf key = {0};
+    int64_t least_available_mib = physical_least_available_mib(l->m);
     l->class_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->class_of);
     for (int v = 0; v < l->m->n_vms; v++)
         if (takes_part(&l->m->vms[v])) {
-            class_key(l, v, &key);
+            class_key(l, v, least_available_mib, &key);
             l->class_of[v] = class_number(&t, &key);
         }
     l->n_classes = t.n;

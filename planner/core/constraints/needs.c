@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/util.h"
 
@@ -241,6 +242,8 @@ enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h,
 {
     while (*item < vm->n_needs) {
         const struct model_need *need = &vm->needs[(*item)++];
+        if (physical_check_node_pages(vm, h, need, ret) != FIT_OK)
+            return FIT_HUGEPAGES;
         if (!is_met(need, h))
             return refuse(vm, h, need, ret);
     }

@@ -82,6 +82,9 @@ int evaluation_load(struct evaluation *e, struct err *err);
 int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,
                         struct err *err);
 
+/* What its first call does beforehand: afterwards the guards and e->limits are there. */
+int evaluation_prepare_may_move(struct evaluation *e, struct err *err);
+
 /* Add the policy's tag rules to e->model, unless it has rules of these names already. */
 int evaluation_add_rules(struct evaluation *e, struct hooks *hooks, struct err *err);
 

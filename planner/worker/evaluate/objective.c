@@ -182,8 +182,8 @@ bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
     return false;
 }
 
-/* Hooks may rely on what the trigger has stored, so it is called first. */
-static int prepare(struct evaluation *e, struct err *err)
+/* Hooks may rely on what trigger and sources have stored, so these are called first. */
+int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
 {
     char why[FIT_TEXT_MAX];
     int rc = hook_trigger(&e->hooks, &e->triggered, why, err);
@@ -191,6 +191,9 @@ static int prepare(struct evaluation *e, struct err *err)
         return rc;
     guards_load(e);
     e->is_source = xcalloc((size_t)e->model->n_hosts, sizeof *e->is_source);
+    if (e->triggered && e->policy.has[HOOK_SOURCES] &&
+        (rc = hook_sources(&e->hooks, e->is_source, err)) < 0)
+        return rc;
     /* The objective of a policy that is not triggered may fail. It then sets no limits. */
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
@@ -210,7 +213,7 @@ static int prepare(struct evaluation *e, struct err *err)
 int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,
                         struct err *err)
 {
-    int rc = e->is_source == NULL ? prepare(e, err) : 0;
+    int rc = e->is_source == NULL ? evaluation_prepare_may_move(e, err) : 0;
     if (rc < 0 || evaluation_objective_refuses(e, vm, host, ret))
         return rc;
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, ret);

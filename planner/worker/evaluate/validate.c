@@ -6,49 +6,44 @@
 #include "planner/worker/evaluate/guard.h"
 #include "proto/canon.h"
 
-/* A filter may use what the hooks before it have computed, so they run as in an evaluation. Their
- * answers and errors do not matter. */
-static void prepare(struct evaluation *e)
+static bool one_leaves(const struct model *m, const struct planner_move *moves, int n, int host)
 {
-    char why[FIT_TEXT_MAX];
-    struct err ignored;
-    _cleanup_(freep) bool *sources = xcalloc((size_t)e->model->n_hosts + 1, sizeof *sources);
-    _cleanup_(freep) bool *selected = xcalloc((size_t)e->model->n_vms + 1, sizeof *selected);
-    if (hook_trigger(&e->hooks, &e->triggered, why, &ignored) == 0 && e->triggered &&
-        e->policy.has[HOOK_SOURCES])
-        hook_sources(&e->hooks, sources, &ignored);
-    for (int h = 0; h < e->model->n_hosts; h++)
-        if (sources[h])
-            hook_select(&e->hooks, h, selected, &ignored);
-    guards_load(e);
+    for (int i = 0; i < n; i++)
+        if (m->vms[moves[i].vm].host == host)
+            return true;
+    return false;
 }
 
-static void ask_filters(struct evaluation *e, int view, struct planner_move m,
-                        struct planner_verdict *ret)
-{
-    hook_judge(&e->hooks, view, m.vm, m.to, JUDGE_FILTER, ret);
-    if (!ret->reject)
-        guards_refuse(e->guards, view, m.vm, m.to, ret);
-}
-
-/* Judges moves[n], after moves[0] to moves[n - 1]. */
-static int policy_refuses(struct evaluation *e, const struct planner_move *moves, int n,
+/* Judges moves[n]: in the snapshot, and after moves[0] to moves[n - 1]. The snapshot says nothing
+ * about a move of a later step to a host that an earlier move makes room on. */
+static int policy_refuses(struct evaluation *e, const struct planner_move *moves, int n, bool later,
                           struct planner_verdict *ret, struct err *err)
 {
-    *ret = (struct planner_verdict){0};
+    const struct planner_move m = moves[n];
+    int rc = 0;
     if (e->unguarded[0] != '\0') {
         ret->reject = true;
         snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(FIT_GUARD_BROKEN));
         snprintf(ret->message, sizeof ret->message, "%s", e->unguarded);
         return 0;
     }
-    int rc = n > 0 ? api_project(e->api, moves, n, err) : 0;
-    if (rc == 0 && n > 0)
-        rc = guards_project(e->guards, moves, n, err);
-    if (rc < 0)
+    if (!later || !one_leaves(e->model, moves, n, m.to))
+        rc = evaluation_may_move(e, m.vm, m.to, ret, err);
+    if (rc < 0 || ret->reject || n == 0 || (rc = api_project(e->api, moves, n, err)) < 0 ||
+        (rc = guards_project(e->guards, moves, n, err)) < 0)
         return rc;
-    ask_filters(e, n > 0 ? API_PROJECTED : API_SNAPSHOT, moves[n], ret);
+    hook_judge(&e->hooks, API_PROJECTED, m.vm, m.to, JUDGE_FILTER, ret);
+    if (!ret->reject)
+        guards_refuse(e->guards, API_PROJECTED, m.vm, m.to, ret);
     return evaluation_fail_if_spent(e, err);
+}
+
+/* The objective's limits hold for all arrivals on a host together. */
+static void take_room(struct evaluation *e, struct planner_move m)
+{
+    for (const struct planner_limit *l = e->limits; l < e->limits + e->n_limits; l++)
+        if (l->room[m.to] != QUANTITY_UNKNOWN && l->load[m.vm] != QUANTITY_UNKNOWN)
+            l->room[m.to] = MAX(l->room[m.to] - l->load[m.vm], 0);
 }
 
 static bool find_move(const struct model *m, const json_t *o, struct planner_move *ret)
@@ -70,9 +65,9 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
     if (req->moves == NULL)
         return err_set(err, ERR_INVALID, "the request names no migrations to validate");
     int rc = canon_parse(req->moves, strlen(req->moves), "moves", &list, err), n = 0;
-    if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
+    if (rc < 0 || (rc = evaluation_load(&e, err)) < 0 ||
+        (rc = evaluation_prepare_may_move(&e, err)) < 0)
         return rc;
-    prepare(&e);
     _cleanup_(freep) struct planner_move *moves = xcalloc(json_array_size(list) + 1, sizeof *moves);
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *action = json_object_get(json_array_get(list, i), "action");
@@ -81,10 +76,11 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
             continue;
         /* A host in standby has no measurements yet. It is judged after it has woken. */
         bool judged = action != NULL && e.model->hosts[moves[n].to].state != HOST_STANDBY;
-        if (judged && (rc = policy_refuses(&e, moves, n, &v, err)) < 0)
+        bool later = json_is_true(json_object_get(json_array_get(list, i), "later"));
+        if (judged && (rc = policy_refuses(&e, moves, n, later, &v, err)) < 0)
             return rc;
         if (!v.reject) {
-            n++;
+            take_room(&e, moves[n++]);
             continue;
         }
         _cleanup_(freep) char *message = sandbox_clean_text(v.message, strlen(v.message));

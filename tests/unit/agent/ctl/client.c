@@ -64,13 +64,14 @@ static void test_hosts(void **unused _unused_)
     answer_with("GET", "/v1/hosts", 200,
                 "{\"hosts\":[{\"name\":\"hv2\",\"state\":\"up\",\"planner\":true,\"vms\":3,"
                 "\"in_flight\":1,\"cpu\":{\"cores\":16,\"used_cores\":3.25},"
-                "\"memory\":{\"total_mib\":65536,\"used_mib\":1536},"
+                "\"memory\":{\"total_mib\":65536,\"used_mib\":1536,"
+                "\"allocated_mib\":4096,\"capacity_mib\":64512},"
                 "\"temperature\":{\"inlet_celsius\":24.5,\"cpu_celsius\":71},\"age_seconds\":1},"
                 "{\"name\":\"hv1\",\"state\":\"offline\",\"age_seconds\":null}]}");
     expect("hosts", 0,
-           "HOST  STATE   VMS MOVES      CPU           MEMORY INLET C CPU C   AGE\n"
-           "hv1   offline   -     -    - / -            - / -       -     - never\n"
-           "hv2 * up        3     1 3.3 / 16 1.5 GiB / 64 GiB    24.5    71   1 s\n",
+           "HOST  STATE   VMS MOVES      CPU           MEMORY INLET C CPU C   AGE      ALLOCATED\n"
+           "hv1   offline   -     -    - / -            - / -       -     - never          - / -\n"
+           "hv2 * up        3     1 3.3 / 16 1.5 GiB / 64 GiB    24.5    71   1 s 4 GiB / 63 GiB\n",
            "");
     expect("hosts -o name", 0, "hv1\nhv2\n", "");
     assert_int_equal(skein("hosts -o wide"), 0);

@@ -355,6 +355,8 @@ static void test_refusals(void **state)
     assert_ok(world_admit(w, 1, &m, d->vms[1], &err), &err);
     assert_err(world_admit(w, 0, &m, d->vms[1], &err), &err, ERR_EXISTS, "active here");
     d->vms[1]->memory_mib = 60000;
+    assert_ok(world_admit(w, 1, &m, d->vms[1], &err), &err); /* it uses less */
+    d->vms[1]->memory_used_mib = 60000;
     assert_err(world_admit(w, 1, &m, d->vms[1], &err), &err, ERR_CAPACITY, "60000 MiB");
     d->vms[1]->machine = xstrdup("pc-i440fx");
     assert_err(world_admit(w, 1, &m, d->vms[1], &err), &err, ERR_INCOMPATIBLE, "pc-i440fx");

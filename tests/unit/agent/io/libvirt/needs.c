@@ -393,9 +393,45 @@ static void spoilt_xml_is_survived(void **state)
     drop(host);
 }
 
+#define HUGE_PAGES "<memoryBacking><hugepages/></memoryBacking>"
+#define TWO_CELLS                                                                                  \
+    "<cpu><numa><cell id='0' memory='131072'/><cell id='1' memory='393216'/></numa></cpu>"
+
+/* The VM has 512 MiB, which are 256 pages. */
+static void huge_pages_are_needed_on_the_bound_nodes(void **state _unused_)
+{
+    static const struct {
+        const char *top, *needs;
+    } cases[] = {
+        {HUGE_PAGES "<numatune><memory mode='strict' nodeset='0'/></numatune>", "2048 1 256;"},
+        {HUGE_PAGES "<numatune><memory nodeset='0-3,^1'/></numatune>", "2048 d 256;"},
+        {HUGE_PAGES "<numatune><memory mode='preferred' nodeset='0'/></numatune>", ""},
+        {"<numatune><memory mode='strict' nodeset='0'/></numatune>", ""},
+        {HUGE_PAGES TWO_CELLS "<numatune><memory nodeset='0-1'/>"
+                              "<memnode cellid='1' mode='strict' nodeset='1'/></numatune>",
+         "2048 2 192;2048 3 256;"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err;
+        struct vm_needs n;
+        struct buf found = {0};
+        _cleanup_(freep) char *text = definition(cases[i].top, "");
+        assert_ok(needs_xml_parse(text, &n, &err), &err);
+        strings_sort(n.lines, n.n_lines);
+        for (size_t k = 0; k < n.n_lines; k++)
+            if (strncmp(n.lines[k], "node-pages:", 11) == 0)
+                buf_addf(&found, "%s;", n.lines[k] + 11);
+        _cleanup_(freep) char *needs = buf_take(&found);
+        assert_string_equal(needs, cases[i].needs);
+        needs_done(&n);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(huge_pages_are_needed_on_the_bound_nodes),
         cmocka_unit_test(definitions_are_judged),
         cmocka_unit_test(definition_alone_moves),
         cmocka_unit_test(hosts_that_differ_in_one_thing),

@@ -1,0 +1,27 @@
+/* physical_memory.h - memory that a destination must have free at the moment, whatever its capacity
+ * allows (docs/concepts/memory.md). Pure. */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_PHYSICAL_MEMORY_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_PHYSICAL_MEMORY_H
+
+#include "planner/core/constraints/fit.h"
+
+/* A VM that is bound to NUMA nodes needs "node-pages:KIB MASK COUNT": so many free huge pages of
+ * that size on the nodes of that hexadecimal mask. A host offers "free-pages:KIB NODE COUNT". The
+ * two kinds differ so that an older planner, which cannot add them up, finds no such offer and
+ * leaves the check to the destination. */
+#define NEED_NODE_PAGES "node-pages"
+#define OFFER_FREE_PAGES "free-pages"
+
+/* FIT_OK if the need is met or the host does not report its pages per node; else FIT_HUGEPAGES. */
+enum fit_code physical_check_node_pages(const struct model_vm *vm, const struct model_host *h,
+                                        const struct model_need *need, struct fit_refusal *ret);
+
+/* On a host that overcommits memory, the memory that the VM uses must be available: FIT_OK or
+ * FIT_MEMORY. Without overcommit, the host's capacity already guarantees that. */
+enum fit_code physical_check_resident(const struct model_vm *vm, const struct model_host *h,
+                                      struct fit_refusal *ret);
+
+/* A VM that uses at most this much passes physical_check_resident() on every host. */
+int64_t physical_least_available_mib(const struct model *m);
+
+#endif

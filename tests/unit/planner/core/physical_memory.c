@@ -1,0 +1,68 @@
+/* Memory that must be physically free on a destination: for a guest under overcommit, and huge
+ * pages on the NUMA nodes to which a guest is bound. */
+#include "tests/lib/test.h"
+
+#include "planner/core/planner.h"
+#include "proto/base/util.h"
+
+/* Can the VM "big" be drained from h1 to h2? "small" is like it, but uses little. */
+static void expect(const char *host, const char *vm, const char *refusal)
+{
+    struct err err;
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_(freep) char *text =
+        xasprintf("{'schema':'skein.snapshot/1','hosts':["
+                  "{'name':'h1','state':'draining','cpu':{'cores':8},'memory':{'total_mib':65536}},"
+                  "{'name':'h2','state':'up','cpu':{'cores':8},%s}],'vms':["
+                  "{'name':'a-small','host':'h1','state':'running','vcpus':1,'memory_mib':64,"
+                  "'memory_used_mib':8},"
+                  "{'name':'big','host':'h1','state':'running','vcpus':1,%s}]}",
+                  host, vm);
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    int source = model_find_host(m, "h1");
+    const struct planner_problem p = {.model = m,
+                                      .mode = PLANNER_DRAIN,
+                                      .sources = &source,
+                                      .n_sources = 1,
+                                      .n_plus = QUANTITY_UNKNOWN};
+    assert_ok(planner_run(&p, &r, &err), &err);
+    assert_int_equal(r->n_actions, refusal == NULL ? 2 : 1);
+    bool said = refusal == NULL;
+    for (int i = 0; i < r->n_refusals && !said; i++)
+        said = strstr(r->refusals[i].why.message, refusal) != NULL;
+    assert_true(said);
+}
+
+#define OVERCOMMITS "'memory':{'total_mib':8192,'used_mib':6192,'overcommit':4}"
+
+static void under_overcommit_the_used_memory_must_be_available(void **state _unused_)
+{
+    expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':2000", NULL);
+    expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':2001",
+           "big uses 2001 MiB of memory, but h2 has only 2000 MiB of physical memory available");
+}
+
+#define POOL "'memory':{'total_mib':8192},'hugepages':[{'size_kib':2048,'total':40,'free':40}]"
+#define BY_NODE POOL ",'offers':['free-pages:2048 0 8','free-pages:2048 1 32']"
+#define BOUND(mask) "'memory_mib':64,'hugepages_kib':2048,'needs':['node-pages:2048 " mask " 32']"
+
+static void huge_pages_must_be_free_on_the_bound_nodes(void **state _unused_)
+{
+    expect(BY_NODE, BOUND("1"),
+           "big needs 32 huge pages of 2048 KiB on NUMA node 0, but h2 has 8 free there");
+    expect(BY_NODE, BOUND("2"), NULL);
+    expect(BY_NODE, BOUND("3"), NULL);
+    expect(POOL, BOUND("1"), NULL); /* an older agent */
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(under_overcommit_the_used_memory_must_be_available),
+        cmocka_unit_test(huge_pages_must_be_free_on_the_bound_nodes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
