@@ -5,7 +5,6 @@
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/hash.h"
 
-#define NVRAM_DIRECTORY "/var/lib/libvirt/qemu/nvram"
 #define FILTER_DEPTH_MAX 64 /* bounds the recursion; libvirt itself rejects cycles */
 
 void state_strings_done(struct state_strings *list)
@@ -33,7 +32,7 @@ char *state_nvram_path(const char *domain)
     _xml_text_ name = xml_content(xml_child(root, "name"));
     bool automatic = xml_attr_is(os, "firmware", "efi") && source == NULL && name != NULL &&
                      !xml_attr_is(xml_child(os, "loader"), "stateless", "yes");
-    return automatic ? xasprintf(NVRAM_DIRECTORY "/%s_VARS.fd", name) : NULL;
+    return automatic ? xasprintf(STATE_NVRAM_DIRECTORY "/%s_VARS.fd", name) : NULL;
 }
 
 /* ---- snapshots ---- */

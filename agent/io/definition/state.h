@@ -5,6 +5,7 @@
 
 #include "agent/io/definition/xml.h"
 
+#define STATE_NVRAM_DIRECTORY "/var/lib/libvirt/qemu/nvram"
 #define STATE_DIGEST_SIZE 17 /* 16 hexadecimal digits */
 
 struct state_strings {

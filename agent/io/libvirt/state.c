@@ -72,14 +72,34 @@ bool state_has_managed_save(virDomainPtr dom, bool local)
     return virDomainHasManagedSaveImage(dom, 0) == 1 || (local && access(path, F_OK) == 0);
 }
 
+/* The file is copied before the migration, so the destination needs only its directory. */
+static void require_nvram_directory(Skein__VmDetail *vm)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < vm->n_needs; i++)
+        if (begins(vm->needs[i], "present@nvram:") || begins(vm->needs[i], "present@+nvram:"))
+            free(vm->needs[i]);
+        else
+            vm->needs[kept++] = vm->needs[i];
+    vm->n_needs = kept;
+    const char *slash = strrchr(vm->nvram_path, '/');
+    _cleanup_(freep) char *need =
+        xasprintf("present@nvram:%.*s", (int)MAX(slash - vm->nvram_path, 1), vm->nvram_path);
+    if (strcmp(strchr(need, ':') + 1, STATE_NVRAM_DIRECTORY) != 0 &&
+        codec_text_ok(need, CODEC_NAME_MAX))
+        strings_add(&vm->needs, &vm->n_needs, need);
+}
+
 static void describe_nvram(const char *text, const struct host_pools *pools, struct domain_xml *d)
 {
     _cleanup_(freep) char *path = state_nvram_path(text);
     if (path == NULL || require_if_shared(pools, path, d->vm))
         return;
     d->vm->nvram_path = text_label(path, CODEC_NAME_MAX);
-    if (!pools->far)
-        file_record_forget(path); /* the VM has returned, so the file is no leftover */
+    if (pools->far)
+        return;
+    require_nvram_directory(d->vm);
+    file_record_forget(path); /* the VM has returned, so the file is no leftover */
 }
 
 /* ---- snapshots ---- */
@@ -310,9 +330,7 @@ static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__H
     Skein__VmDetail *start = read_start_needs(text, home, pools);
     for (size_t i = 0; i < start->n_needs; i++) {
         const char *need = start->needs[i];
-        bool nvram = begins(need, "present@nvram:"); /* its directory, or the file itself */
-        if (nvram ? !same_text(strchr(need, ':') + 1, vm->nvram_path)
-                  : saved || begins(need, "secret@") || begins(need, "filter:"))
+        if (saved || begins(need, "secret@") || begins(need, "filter:"))
             strings_add(&vm->needs, &vm->n_needs, need);
     }
     skein__vm_detail__free_unpacked(start, NULL);
@@ -323,11 +341,11 @@ void state_describe(virDomainPtr dom, const char *text, const Skein__HostCapabil
 {
     if (d->vm->manager != NULL) /* its manager migrates it, and keeps its state */
         return;
-    describe_nvram(text, pools, d);
     if (d->active)
         describe_next_start(dom, home, pools, d);
     else
         describe_shut_off(dom, text, home, pools, d);
+    describe_nvram(text, pools, d);
     describe_snapshots(dom, pools, d);
     if (virDomainListAllCheckpoints(dom, NULL, 0) > 0)
         add_item(d->vm, ITEM_CHECKPOINTS);

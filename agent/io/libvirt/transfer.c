@@ -220,7 +220,7 @@ static int collect_nvram(struct transfer *t, virDomainPtr dom, const struct host
     if (xml == NULL)
         return libvirt_error(err, "cannot read the definition");
     _cleanup_(freep) char *path = state_nvram_path(xml);
-    if (path == NULL || state_is_shared(pools, path))
+    if (path == NULL || !is_ours(t, ITEM_NVRAM) || state_is_shared(pools, path))
         return 0;
     return record_text(t->record, "nvram", path, err);
 }
@@ -275,6 +275,8 @@ static int check_no_old_nvram(const struct transfer *t, const char *path, struct
         t->move->to, path);
 }
 
+/* A live migration carries the variables too, but QEMU needs a file of the right size to start,
+ * and writes to it only when the guest resumes (pflash_post_load). */
 static int send_nvram(struct transfer *t, const char *path, struct err *err)
 {
     enum host_file_state state;
@@ -349,11 +351,8 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
     }
     if (json_object_size(t->record) == 0)
         return 0;
-    /* QEMU writes migrated variables to the file only when the guest resumes (pflash_post_load). */
-    bool copy_nvram = is_ours(t, ITEM_NVRAM) || flag_of(t, "paused");
     const char *nvram = text_of(t, "nvram"), *save = text_of(t, "save");
-    if (record_write(t, err) < 0 ||
-        (nvram != NULL && copy_nvram && send_nvram(t, nvram, err) < 0) ||
+    if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, err) < 0) ||
         (save != NULL && !state_is_shared(pools, save) && send_save(t, dom, save, err) < 0))
         return -(int)err->code;
     return json_object_get(t->record, "snapshots") != NULL ? remove_snapshots(dom, err) : 0;

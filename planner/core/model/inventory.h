@@ -68,9 +68,8 @@ enum inventory_handling {
       "The VM is refused unless all disk and memory files of all snapshots are on shared "         \
       "storage. The metadata is removed for the migration, and restored if the migration fails.",  \
       "The snapshots are redefined.")                                                              \
-    X(NVRAM, "nvram", "UEFI variables, such as boot entries and Secure Boot keys", LIBVIRT,        \
-      LIBVIRT, SKEIN, NONE, NVRAM_IN_USE, false,                                                   \
-      "A local file stays. It is replaced if the VM returns.",                                     \
+    X(NVRAM, "nvram", "UEFI variables, such as boot entries and Secure Boot keys", SKEIN, SKEIN,   \
+      SKEIN, NONE, NVRAM_IN_USE, false, "A local file stays. It is replaced if the VM returns.",   \
       "An old file of this VM is replaced. The migration is refused if another VM uses the path.") \
     X(TPM_STATE, "tpm-state", "The state of an emulated TPM", LIBVIRT, LIBVIRT, REFUSED, NONE,     \
       TPM, false,                                                                                  \
