@@ -57,17 +57,18 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
     Skein__HostSummary *s = detail->summary;
     const char *name = f->targets[i].name;
     if (s == NULL || detail->capability == NULL || (name == NULL && s->host == NULL))
-        return err_set(err, ERR_INVALID, "it does not say its name");
+        return err_set(err, ERR_INVALID, "the host does not report its name");
     if (name != NULL)
         name_it(&s->host, name);
     const struct view_host *same = same_machine(f->view, detail->capability->hypervisor_uuid);
     if (same != NULL)
-        return err_set(err, ERR_EXISTS,
-                       "it is the same machine as %s, or has its number: then set host_uuid in its "
-                       "libvirtd.conf, as no VM moves between such hosts",
-                       same->name);
+        return err_set(
+            err, ERR_EXISTS,
+            "it is the same machine as %s, or has the same host UUID; in that case set host_uuid "
+            "in its libvirtd.conf, because libvirt does not migrate between such hosts",
+            same->name);
     if (view_find(f->view, s->host) != NULL)
-        return err_set(err, ERR_EXISTS, "another host calls itself %s, too", s->host);
+        return err_set(err, ERR_EXISTS, "another host is also named %s", s->host);
     name_it(&detail->capability->host, s->host);
     s->has_state = s->has_incarnation = s->has_sequence = s->has_cpu_overcommit_milli = 1;
     s->state = SKEIN__HOST_STATE__HOST_UP;

@@ -38,7 +38,7 @@ static int ssh_failed(char *said, struct err *err)
         said[--n] = '\0';
     const char *last = strrchr(said, '\n');
     last = last != NULL ? last + 1 : said;
-    return err_set(err, ERR_UNAVAILABLE, "%s", *last != '\0' ? last : "ssh does not get there");
+    return err_set(err, ERR_UNAVAILABLE, "%s", *last != '\0' ? last : "ssh cannot connect");
 }
 
 /* The answer is "" where there is no shell. */
@@ -112,10 +112,9 @@ int look_prepare(struct err *err)
     void *module;
     if (module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &module, err) == 0)
         return 0;
-    return err_set(
-        err, ERR_UNSUPPORTED,
-        "what speaks with libvirt cannot be loaded: install libvirt's client library (libvirt0) "
-        "and the package skein");
+    return err_set(err, ERR_UNSUPPORTED,
+                   "cannot load the libvirt module: install libvirt's client library (libvirt0) "
+                   "and the package skein");
 }
 
 int look_begin(const struct target *target, msec patience, struct look *ret, struct err *err)

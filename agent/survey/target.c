@@ -103,8 +103,8 @@ static int check_word(const char *word, struct err *err)
     if (good)
         return 0;
     return err_set(err, ERR_INVALID,
-                   "\"%.80s\" is no host: write hv1, anna@hv1:2222, or a libvirt URI such as "
-                   "qemu+ssh://hv1/system",
+                   "\"%.80s\" is not a valid host; write hv1, anna@hv1:2222, or a libvirt URI such "
+                   "as qemu+ssh://hv1/system",
                    word);
 }
 
@@ -114,7 +114,7 @@ int target_read(const char *word, struct target *ret, struct err *err)
     if (!whole && check_word(word, err) < 0)
         return -(int)err->code;
     if (whole && (!isalpha((unsigned char)word[0]) || !codec_text_ok(word, CODEC_TEXT_MAX)))
-        return err_set(err, ERR_INVALID, "\"%.80s\" is no libvirt URI", word);
+        return err_set(err, ERR_INVALID, "\"%.80s\" is not a libvirt URI", word);
     struct target t = {.uri = whole ? xstrdup(word) : uri_of_word(word)};
     _cleanup_(freep) char *where = authority(t.uri);
     _cleanup_(freep) char *host = host_of(where);

@@ -125,15 +125,15 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
         return "the VM's memory or vCPUs are not known";
     if (state == NULL || strcmp(state, "standby") == 0 || strcmp(state, "offline") == 0 ||
         strcmp(state, "unknown") == 0)
-        return "nothing can leave its host";
+        return "the VM's host is not available";
     if (text(vm->json, "manager")[0] != '\0')
         return "another manager runs the VM";
     if (world_is_blocked(vm))
         return "the VM has a blocker";
     if (!offline && has_fixed_device(vm->json))
-        return "the VM holds a device that cannot move";
+        return "the VM has a device that cannot be migrated";
     if (in_flight(c, v))
-        return "the VM is being moved already";
+        return "the VM is already being migrated";
     return held(c, vm->json) ? "the VM is held" : NULL;
 }
 
@@ -209,14 +209,14 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     struct w_vm *vm = &c->w.vms[v];
     const char *state = text(vm->json, "state");
     if (vm->counts || (strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0))
-        find(c, id, FIT_PLACE, "%s runs already, or it is not known that it does not", name);
+        find(c, id, FIT_PLACE, "%s is not known to be stopped", name);
     if (vm->counts || c->to[v] >= 0)
         return;
     if (c->standby[to])
         find(c, id, FIT_ORDER, "%s is in standby", c->w.hosts[to].name);
     if (vm->memory < 0 || vm->vcpus < 0)
         find(c, id, FIT_MOVABLE, "%s: its memory or vCPUs are not known", name);
-    const char *problem = vm->home < 0 ? "where it was is not known"
+    const char *problem = vm->home < 0 ? "its previous host is not known"
                                        : world_incompatible(&c->w, v, vm->home, to, false);
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
@@ -244,12 +244,13 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
         find(c, id, FIT_MOVABLE, "%s does not run, or is being moved", name);
     if (text(c->w.vms[v].json, "manager")[0] != '\0' ||
         text(c->w.vms[v].json, "carrier")[0] != '\0')
-        find(c, id, FIT_MOVABLE, "%s is another manager's", name);
+        find(c, id, FIT_MOVABLE, "%s belongs to another manager", name);
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s moves in the same step", name);
     if (strcmp(text(c->body, "class"), "drain") != 0 || state == NULL ||
         strcmp(state, "draining") != 0 || strcmp(ordered, type) != 0)
-        find(c, id, FIT_ORDER, "no drain of %s orders that of a VM", c->w.hosts[from].name);
+        find(c, id, FIT_ORDER, "no drain of %s allows this VM to be stopped",
+             c->w.hosts[from].name);
 }
 
 /* A disk goes to another pool of its host: the VM stays, and only a person asks for that. */
@@ -276,7 +277,7 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s moves in the same step", name);
     if (strcmp(text(c->body, "class"), "user") != 0)
-        find(c, id, FIT_ORDER, "nobody asked for a disk of %s to move", name);
+        find(c, id, FIT_ORDER, "no user requested a pool move for %s", name);
 }
 
 static bool is_empty(const struct checker *c, int host)
@@ -595,7 +596,7 @@ static void check_ids(struct checker *c, const json_t *steps)
         {
             const char *id = text(a, "id");
             if (id[0] == '\0' || json_object_get(seen, id) != NULL)
-                find(c, id, FIT_ID, "an action's id is missing or stands twice");
+                find(c, id, FIT_ID, "an action's ID is missing or not unique");
             json_object_set_new(seen, id, json_true());
         }
     }

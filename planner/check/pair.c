@@ -425,7 +425,7 @@ static const char *version_problem(const json_t *host, const json_t *from)
         return NULL;
     if (b == NULL || sscanf(a, "%u.%u", &am, &an) != 2 || sscanf(b, "%u.%u", &bm, &bn) != 2)
         return "a QEMU version is not known";
-    return bm < am || (bm == am && bn < an) ? "QEMU is older there" : NULL;
+    return bm < am || (bm == am && bn < an) ? "QEMU is older on the destination" : NULL;
 }
 
 /* More vCPUs than cores, and fewer of those than its own host has. */
@@ -474,7 +474,7 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
         return problem;
     bool alike = text(o, "cpu_model") != NULL && host->processor == w->hosts[source].processor;
     if (!alike && !cpu_runs(o, there, from, vm->home >= 0 ? w->hosts[vm->home].json : from))
-        return "the processor cannot run what the VM was started with";
+        return "the host's CPU cannot run the VM's CPU model";
     const char *state = text(o, "state");
     bool stopped = state != NULL && strcmp(state, "stopped") == 0;
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
@@ -485,7 +485,7 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";
     if (!needs_met(vm, there))
-        return "something else that the VM wants of its host is missing";
+        return "the host lacks something else that the VM needs";
     if (stopped) /* it takes no memory of any kind */
         return NULL;
     const json_t *memory = json_object_get(there, "memory");

@@ -116,12 +116,11 @@ void action_late(const struct action *a, struct err *err)
         err_set_cause(err, ERR_TIMEOUT, CAUSE_DEADLINE, "its deadline of %u s has passed",
                       a->move.how.deadline_s);
     else
-        err_set_cause(
-            err, ERR_TIMEOUT, CAUSE_DEADLINE,
-            "its deadline of %u s has passed: %llu MiB were left, %u MiB/s were dirtied and "
-            "%u MiB/s sent",
-            a->move.how.deadline_s, (unsigned long long)p->remaining_mib,
-            p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000);
+        err_set_cause(err, ERR_TIMEOUT, CAUSE_DEADLINE,
+                      "its deadline of %u s has passed: %llu MiB were left, the dirty rate was %u "
+                      "MiB/s and the transfer rate %u MiB/s",
+                      a->move.how.deadline_s, (unsigned long long)p->remaining_mib,
+                      p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000);
 }
 
 void action_set_text(char **at, const char *text)
@@ -432,7 +431,7 @@ void action_done(struct action *a, struct step *s, const char *message)
         buf_addf(&b, "%sskein leftovers lists any disk files that remain on %.200s",
                  b.len > 0 ? "; " : "", s->conf->host);
     if (a->changed[0] != '\0')
-        buf_addf(&b, "%snot as before: %s", b.len > 0 ? "; " : "", a->changed);
+        buf_addf(&b, "%schanged by the migration: %s", b.len > 0 ? "; " : "", a->changed);
     struct err line; /* makes it one line of UTF-8 */
     err_set(&line, ERR_UNKNOWN, "%s", b.len > 0 ? b.data : "");
     snprintf(none.msg, sizeof none.msg, "%s", line.msg);
@@ -462,7 +461,7 @@ void action_needs_operator_for(struct action *a, struct step *s, const char *cau
     struct err err = {0};
     const char *first = a->outcome.code != ERR_OK ? a->outcome.msg : "";
     err_set_cause(&err, ERR_UNKNOWN, cause, "%s%s%s", why,
-                  first[0] != '\0' ? "; it began with: " : "", first);
+                  first[0] != '\0' ? "; the first error was: " : "", first);
     action_end(a, s, EXEC_NEEDS_OPERATOR, SKEIN__JOURNAL_STATE__JOURNAL_NEEDS_OPERATOR, &err,
                "needs operator");
 }
@@ -471,7 +470,7 @@ void action_resolved(struct action *a, struct step *s, bool done, const char *no
 {
     Skein__JournalRecord *r = a->record;
     _cleanup_(freep) char *text =
-        xasprintf("%s; it had needed an operator: %s", now, action_text(r->message));
+        xasprintf("%s; it previously needed an operator: %s", now, action_text(r->message));
     action_goto(a, s, done ? EXEC_DONE : EXEC_UNDONE, now);
     action_set_text(&r->code, done ? "" : err_name(ERR_CONFLICT));
     action_set_text(&r->message, text);

@@ -32,16 +32,16 @@ int carry_choose(const struct exec *e, struct action *a, const struct step *s, s
         return 0;
     if (!vm->carried)
         return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_MANAGER,
-                             "MANAGED: VM \"%s\" is run by %s; %s", a->record->vm, vm->manager,
+                             "MANAGED: VM \"%s\" is managed by %s; %s", a->record->vm, vm->manager,
                              manager_remedy(vm->manager));
     if (a->move.how.mode == MIGRATE_OFFLINE)
         return err_set_cause(
             err, ERR_INCOMPATIBLE, CAUSE_MANAGER,
-            "MANAGED: VM \"%s\" is run by %s, which is asked for live migrations alone",
+            "MANAGED: VM \"%s\" is run by %s, through which Skein supports only live migrations",
             a->record->vm, vm->manager);
     if (e->holder[0] == '\0')
         return err_set_cause(err, ERR_UNAVAILABLE, CAUSE_MANAGER,
-                             "no holder of the credentials of %s has answered", vm->manager);
+                             "no host with credentials for %s has responded", vm->manager);
     a->record->holder = xstrdup(e->holder);
     a->record->persistent = a->move.persistent = a->autostart = false; /* the manager's matter */
     return 0;
@@ -56,7 +56,7 @@ static Skein__CarryWish wish_of(struct action *a, const struct step *s)
     if (over && a->outcome.code == ERR_OK && action_is_late(a, s))
         action_late(a, &a->outcome);
     else if (over && a->outcome.code == ERR_OK)
-        err_set(&a->outcome, ERR_TIMEOUT, "the move took longer than it may");
+        err_set(&a->outcome, ERR_TIMEOUT, "the migration timed out");
     if (a->cancelled || a->outcome.code != ERR_OK || action_is_terminal(a))
         return SKEIN__CARRY_WISH__WISH_ABORT;
     msec ran = s->now.mono - a->carry.runs_since;
@@ -156,7 +156,9 @@ static void ended(struct action *a, struct step *s, const Skein__Carried *said)
     a->carry.done = said->phase == SKEIN__CARRY_PHASE__CARRY_DONE;
     if (!a->carry.done && a->outcome.code == ERR_OK)
         err_set_cause(&a->outcome, code_of(said->code), CAUSE_MANAGER, "%s",
-                      said->message != NULL ? said->message : "its holder has no record of it");
+                      said->message != NULL
+                          ? said->message
+                          : "the credential holder has no record of the migration");
     if (a->carry.done && a->progress.transferred_mib > 0) {
         a->record->has_transferred_mib = 1;
         a->record->transferred_mib = a->progress.transferred_mib + a->progress.remaining_mib;
@@ -180,8 +182,9 @@ static void refused(struct action *a, struct step *s, const Skein__Reply *reply)
         return;
     }
     if (a->outcome.code == ERR_OK && (!passes || s->now.mono >= a->start_by_mono))
-        err_set_cause(&a->outcome, code, CAUSE_MANAGER, "%s refuses to ask the manager: %s",
-                      a->record->holder, action_text(reply->message));
+        err_set_cause(&a->outcome, code, CAUSE_MANAGER,
+                      "%s refuses to send the request to the manager: %s", a->record->holder,
+                      action_text(reply->message));
     if (a->carry.wish == SKEIN__CARRY_WISH__WISH_ABORT)
         ended(a, s, &(Skein__Carried){.phase = SKEIN__CARRY_PHASE__CARRY_FAILED});
 }
@@ -210,7 +213,7 @@ static void goes_on(const struct exec *e, struct action *a, struct step *s,
     action_progress(e, a, s,
                     said->message != NULL ? "waiting for the manager"
                     : word                ? p->phase
-                                          : "asked of the manager");
+                                          : "requested from the manager");
 }
 
 bool carry_reply(const struct exec *e, struct action *a, struct step *s, const char *from,

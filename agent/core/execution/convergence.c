@@ -71,11 +71,12 @@ static enum convergence_advice look_hopeless(struct convergence *l, const struct
         l->hopeless = now;
     if (now - l->hopeless < HOPELESS)
         return CONVERGENCE_GO_ON;
-    err_set(
-        err, ERR_TIMEOUT,
-        "it does not converge: %u MiB/s are dirtied, %u MiB/s are sent, a pause of %u ms would be "
-        "needed and %u ms are allowed; allow auto_converge or a longer pause",
-        p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000, l->needed_ms, l->limit_ms);
+    err_set(err, ERR_TIMEOUT,
+            "the migration does not converge: the dirty rate is %u MiB/s and the transfer rate %u "
+            "MiB/s, so it needs %u ms of downtime, but %u ms are allowed; allow auto-converge or a "
+            "longer downtime",
+            p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000, l->needed_ms,
+            l->limit_ms);
     return CONVERGENCE_ABORT;
 }
 
@@ -134,8 +135,8 @@ static enum convergence_advice look_ended(struct convergence *l, msec now, struc
     if (now - l->ended < RETURNS)
         return CONVERGENCE_GO_ON;
     err_set(err, ERR_CONFLICT,
-            "the hypervisor has given it up, but does not let go of the VM, which runs on: restart "
-            "libvirtd there, and the VM if it still cannot be moved");
+            "libvirt aborted the migration but has not released the VM, which is still running; "
+            "restart libvirtd on the source, and restart the VM if it still cannot be migrated");
     return CONVERGENCE_OVER;
 }
 
@@ -161,7 +162,7 @@ enum convergence_advice convergence_look(struct convergence *l, const struct hv_
     l->needed_ms = time_for(p->remaining_mib, p);
     note_round(l, p, now);
     if (stalls(l, p, now)) {
-        err_set(err, ERR_UNAVAILABLE, "nothing was sent for %d s: the other end is out of reach",
+        err_set(err, ERR_UNAVAILABLE, "no data was sent for %d s; the destination is unreachable",
                 STALL / 1000);
         return CONVERGENCE_ABORT;
     }
@@ -182,9 +183,9 @@ enum convergence_advice convergence_look(struct convergence *l, const struct hv_
 void convergence_phase(const struct convergence *l, char *ret, size_t size)
 {
     if (l->switched)
-        snprintf(ret, size, "post-copy: it runs at the destination");
+        snprintf(ret, size, "post-copy, running on the destination");
     else if (l->hopeless != 0)
         snprintf(ret, size, "pre-copy, does not converge");
     else
-        snprintf(ret, size, "pre-copy, pause up to %u ms", l->downtime_ms);
+        snprintf(ret, size, "pre-copy, downtime up to %u ms", l->downtime_ms);
 }

@@ -55,7 +55,7 @@ void convergence_init(struct convergence *l, uint32_t limit_ms, const struct mig
 /* One look at a running job. */
 enum convergence_advice convergence_look(struct convergence *l, const struct hv_progress *p,
                                          msec now, struct err *err);
-/* A few words for people: "pre-copy, pause up to 125 ms". */
+/* A few words for people: "pre-copy, downtime up to 125 ms". */
 void convergence_phase(const struct convergence *l, char *ret, size_t size);
 
 #endif

@@ -201,7 +201,7 @@ static void look_for_cancel(struct exec *e, struct step *s, const struct action 
     gate_check(s->conf->trust, s->conf->cluster_uuid, start->body.data, start->body.len,
                start->approvals, start->n_approvals, NULL, s->now.wall, digest, &verdict, NULL);
     if (strcmp(digest, a->record->permit->digest) == 0 && (verdict.cancelled || verdict.rejected))
-        cancel(e, s, a->record->plan, "people cancelled the plan");
+        cancel(e, s, a->record->plan, "a user cancelled the plan");
 }
 
 /* The last attempt left the VM where it was, and another permit was committed since. */
@@ -221,7 +221,8 @@ static bool answer_known(struct exec *e, struct step *s, const char *from, uint6
     struct err err;
     if (start->permit->digest != NULL &&
         strcmp(start->permit->digest, a->record->permit->digest) != 0) {
-        err_set(&err, ERR_CONFLICT, "another plan of the name %s is known here", a->record->plan);
+        err_set(&err, ERR_CONFLICT, "this host already has another plan with the ID %s",
+                a->record->plan);
         effect_reply(s, from, id, NULL, &err);
         return true;
     }
@@ -264,13 +265,14 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
     if (strcmp(permit->source, s->conf->host) != 0)
         return err_set(err, ERR_DENIED, "permit %s is for %s", permit->id, permit->source);
     if (exec_is_closed(e))
-        return err_set(err, ERR_UNAVAILABLE, "%s goes to sleep", s->conf->host);
+        return err_set(err, ERR_UNAVAILABLE, "%s is entering standby", s->conf->host);
     if (plan_move_is_power(move))
         return power_check(e, s, move, err);
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, move->uuid);
     if (vm != NULL && vm->manager != NULL && move->type != PLAN_MIGRATE)
-        return err_set(err, ERR_DENIED, "MANAGED: VM \"%s\" is run by %s, and is left to it",
-                       move->vm, vm->manager);
+        return err_set(err, ERR_DENIED,
+                       "MANAGED: VM \"%s\" is managed by %s, so Skein does not stop it", move->vm,
+                       vm->manager);
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
         bool busy = !action_is_terminal(a) && a->way != &power_way;
@@ -283,8 +285,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
     }
     unsigned by_hand = exec_moved_by_hand(e, s);
     if (move->type == PLAN_MIGRATE && outflow + by_hand >= s->conf->limit_outflow)
-        return err_set(err, ERR_LIMIT, "%u VMs leave this host%s, %u may at once",
-                       outflow + by_hand, by_hand > 0 ? ", some by hand" : "",
+        return err_set(err, ERR_LIMIT, "%u VMs are leaving this host%s, and the limit is %u",
+                       outflow + by_hand, by_hand > 0 ? " (including manual migrations)" : "",
                        s->conf->limit_outflow);
     return 0;
 }
@@ -470,7 +472,7 @@ static bool load_tick(struct exec *e, struct action *a, struct step *s)
          * on its way would then take it from under the move. It expires by itself. */
         free(TAKE_PTR(a->record->reservation));
         struct err err;
-        err_set(&err, ERR_UNAVAILABLE, "the agent was restarted before it began");
+        err_set(&err, ERR_UNAVAILABLE, "the agent was restarted before the action began");
         action_forget(e, s, a, &err);
         return true;
     }

@@ -116,10 +116,11 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     if (seen->job)
         err_set(&err, ERR_CONFLICT, "%s is being migrated by someone else", a->record->vm);
     else if (offline && (seen->state != SKEIN__VM_STATE__VM_STOPPED || !seen->persistent))
-        err_set(&err, ERR_CONFLICT, "%s is not shut off here: it is not moved offline",
+        err_set(&err, ERR_CONFLICT,
+                "%s is not shut off on the source, so it cannot be migrated offline",
                 a->record->vm);
     else if (!offline && seen->state != SKEIN__VM_STATE__VM_RUNNING && !hv_paused_by_user(seen))
-        err_set(&err, ERR_CONFLICT, "%s is not running here: it is %s%s%s%s", a->record->vm,
+        err_set(&err, ERR_CONFLICT, "%s is not running on this host: it is %s%s%s%s", a->record->vm,
                 settle_state_word(seen), seen->reason[0] != '\0' ? " (" : "", seen->reason,
                 seen->reason[0] != '\0' ? ")" : "");
     if (err.code != ERR_OK) {
@@ -355,7 +356,7 @@ static void climb(struct action *a, struct step *s)
         break;
     case CONVERGENCE_BREAK:
         if (a->outcome.code == ERR_OK)
-            err_set(&a->outcome, ERR_UNAVAILABLE, "nothing was sent any more after the switch");
+            err_set(&a->outcome, ERR_UNAVAILABLE, "no data was sent after the switch to post-copy");
         move_abort(a, s);
         break;
     case CONVERGENCE_ABORT:
@@ -376,7 +377,7 @@ void move_expire(struct action *a, struct step *s)
     if (a->outcome.code == ERR_OK && action_is_late(a, s))
         action_late(a, &a->outcome);
     else if (a->outcome.code == ERR_OK)
-        err_set(&a->outcome, ERR_TIMEOUT, "the move took longer than it may");
+        err_set(&a->outcome, ERR_TIMEOUT, "the migration timed out");
     move_abort(a, s);
 }
 
@@ -443,7 +444,7 @@ static void tick_adopted(struct action *a, struct step *s)
     }
     bool late = s->now.mono >= a->run_until_mono && !a->ladder.switched;
     if (a->here.known ? !keep_running(a, s) : late) {
-        settle_begin(a, s, "the move took longer than it may");
+        settle_begin(a, s, "the migration timed out");
         return;
     }
     a->here = (struct glance){0};
@@ -483,8 +484,8 @@ static void tick_tidy(struct action *a, struct step *s)
 {
     char message[2 * HV_NAME_MAX];
     if (s->now.mono >= a->deadline_mono) {
-        snprintf(message, sizeof message, "moved; its old definition is still on %.200s",
-                 s->conf->host);
+        snprintf(message, sizeof message,
+                 "the VM was migrated, but its old definition is still on %.200s", s->conf->host);
         action_done(a, s, message);
     } else if (a->job == 0 && s->now.mono >= a->retry_mono) {
         main_job(a, s, HV_TIDY);
@@ -521,7 +522,7 @@ static bool tick_before_start(struct exec *e, struct action *a, struct step *s)
         return false;
     }
     if (s->now.mono >= a->start_by_mono && err.code == ERR_OK)
-        err_set(&err, ERR_EXPIRED, "permit %s ran out in state %s", a->record->permit->id,
+        err_set(&err, ERR_EXPIRED, "permit %s expired in state %s", a->record->permit->id,
                 exec_state_name(a->state));
     if (a->cancelled || s->now.mono >= a->start_by_mono) {
         action_forget(e, s, a, &err);

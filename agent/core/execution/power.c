@@ -33,7 +33,8 @@ static int check_standby(const struct exec *e, const struct step *s, struct err 
 {
     const Skein__HostCapability *own = s->conf->own->capability;
     if (step_votes(s->conf, s->conf->host))
-        return err_set(err, ERR_DENIED, "%s votes: voters do not sleep", s->conf->host);
+        return err_set(err, ERR_DENIED, "%s is a voter, and voters never enter standby",
+                       s->conf->host);
     if (!has_driver(own))
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
                              "power.driver is off in its configuration");
@@ -59,7 +60,7 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
     for (size_t i = 0; i < e->n; i++)
         if (!action_is_terminal(e->actions[i]) && e->actions[i]->type == PLAN_WAKE &&
             strcmp(e->actions[i]->record->to, move->to) == 0)
-            return err_set(err, ERR_CONFLICT, "%s is being woken already", move->to);
+            return err_set(err, ERR_CONFLICT, "%s is already being woken", move->to);
     return 0;
 }
 
@@ -112,7 +113,7 @@ void power_confirmed(struct exec *e, struct action *a, struct step *s)
         a->job = action_job(a, s, HV_OBSERVE);
         a->job_mono = s->now.mono;
     } else if (is_awake(e, a, s, 0)) {
-        err_set(&err, ERR_EXISTS, "%s is awake already", a->record->to);
+        err_set(&err, ERR_EXISTS, "%s is already awake", a->record->to);
         action_undone(a, s, &err);
     } else {
         begin(e, a, s, "nothing is heard of it");
@@ -137,7 +138,8 @@ static void looked(struct exec *e, struct action *a, struct step *s, const Skein
     if (vm != NULL)
         err_set(&err, ERR_CONFLICT, "VM %s is active here", vm->name != NULL ? vm->name : "?");
     else if (seen != NULL && seen->summary != NULL && seen->summary->vms > 0)
-        err_set(&err, ERR_CONFLICT, "a VM that its manager has not named yet is active here");
+        err_set(&err, ERR_CONFLICT,
+                "a VM that its manager has not identified yet is active on this host");
     else if (e->arrivals > 0)
         err_set(&err, ERR_CONFLICT, "%zu VMs are arriving here", e->arrivals);
     else {
@@ -174,7 +176,7 @@ static void tick_announce(struct exec *e, struct action *a, struct step *s)
     if (a->cancelled) {
         action_undone(a, s, &err);
     } else if (s->now.mono >= a->start_by_mono) {
-        err_set(&err, ERR_UNAVAILABLE, "the planner did not confirm in time that it sleeps");
+        err_set(&err, ERR_UNAVAILABLE, "the leader did not confirm the standby in time");
         action_undone(a, s, &err);
     } else if (s->now.mono >= a->retry_mono) {
         tell_planner(e, a, s);
@@ -220,7 +222,7 @@ static void tick_running(struct action *a, struct step *s)
         a->job_mono = s->now.mono;
     if (s->now.mono - a->job_mono < SLEEP_JOB_PATIENCE)
         return;
-    err_set(&a->outcome, ERR_TIMEOUT, "the order was not answered");
+    err_set(&a->outcome, ERR_TIMEOUT, "the power command did not return");
     settle(a, s, "the order is not answered");
 }
 
@@ -231,11 +233,12 @@ static void settle_standby(struct action *a, struct step *s)
     char message[64];
     note_gap(a, s);
     if (a->slept_ms > 0 && a->outcome.code == ERR_OK) {
-        snprintf(message, sizeof message, "it slept for %lld s", (long long)a->slept_ms / 1000);
+        snprintf(message, sizeof message, "the host was in standby for %lld s",
+                 (long long)a->slept_ms / 1000);
         action_done(a, s, message);
     } else if (s->now.mono >= a->deadline_mono) {
         if (err.code == ERR_OK)
-            err_set(&err, ERR_TIMEOUT, "it did not fall asleep");
+            err_set(&err, ERR_TIMEOUT, "the host did not enter standby");
         action_undone(a, s, &err);
     }
 }
@@ -246,11 +249,12 @@ static void settle_wake(struct exec *e, struct action *a, struct step *s)
     char message[HV_NAME_MAX + 64];
     bool failed = a->outcome.code != ERR_OK && s->now.mono >= a->deadline_mono;
     if (is_awake(e, a, s, a->ordered_mono)) {
-        snprintf(message, sizeof message, "%.200s is heard again", a->record->to);
+        snprintf(message, sizeof message, "%.200s is responding again", a->record->to);
         action_done(a, s, message);
     } else if (a->cancelled || failed || s->now.mono >= a->run_until_mono) {
         if (err.code == ERR_OK)
-            err_set(&err, ERR_TIMEOUT, "%s was not heard of", a->record->to);
+            err_set(&err, ERR_TIMEOUT, "%s did not respond after the wake-up command",
+                    a->record->to);
         action_undone(a, s, &err);
     } else if (a->job == 0 && s->now.mono - a->job_mono >= WAKE_AGAIN) {
         order(a, s);
@@ -265,7 +269,7 @@ static void power_adopt(struct action *a, struct step *s)
     a->run_until_mono = s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
     a->deadline_mono = s->now.mono + EXEC_AGREE_ODD;
     if (!wake)
-        err_set(&a->outcome, ERR_UNAVAILABLE, "its agent was restarted, and the host is awake");
+        err_set(&a->outcome, ERR_UNAVAILABLE, "the agent was restarted, and the host is awake");
 }
 
 static void power_tick(struct exec *e, struct action *a, struct step *s)

@@ -236,19 +236,19 @@ static int check_request(const struct reserve *r, const Skein__Reserve *q, const
         return err_set(err, ERR_DENIED, "permit %s is for %s, not for %s", q->permit->id,
                        q->permit->source, from);
     if (q->vm == NULL || q->vm->uuid == NULL || strcmp(q->vm->uuid, (*ret_move)->uuid) != 0)
-        return err_set(err, ERR_INVALID, "the VM described is not the action's");
+        return err_set(err, ERR_INVALID, "the request describes a different VM than the action");
     if (!reserve_size_known(q->vm))
         return err_set(err, ERR_INVALID, "the size of %s is not known", (*ret_move)->vm);
     const char *manager = s->conf->manager.name;
     if (q->vm->carried &&
         (manager == NULL || q->vm->manager == NULL || strcmp(manager, q->vm->manager) != 0))
-        return err_set(err, ERR_INCOMPATIBLE, "OTHER_MANAGER: %s is no host of the manager of %s",
-                       s->conf->host, (*ret_move)->vm);
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "OTHER_MANAGER: %s does not belong to the manager of %s", s->conf->host,
+                       (*ret_move)->vm);
     const char *sources = q->source_addresses;
     if (s->conf->firewall && (sources == NULL || strlen(sources) >= HV_NAME_MAX))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s does not say from which addresses it sends, and the firewall wants them",
-                       from);
+                       "%s did not report its source addresses, which the firewall requires", from);
     return 0;
 }
 
@@ -275,13 +275,15 @@ static int check_others(const struct reserve *r, const struct step *s, const str
         bool arrived =
             here != NULL && reserve_takes_room(here) && here->state != SKEIN__VM_STATE__VM_INCOMING;
         if (strcmp(record->uuid, move->uuid) == 0)
-            return err_set(err, ERR_CONFLICT, "%s is expected here by action %s/%s", move->vm,
+            return err_set(err, ERR_CONFLICT,
+                           "%s already has a reservation on this host for action %s/%s", move->vm,
                            record->plan, record->action);
         inflow += !arrived;
     }
     if (inflow >= s->conf->limit_inflow)
-        return err_set(err, ERR_LIMIT, "%u VMs are arriving here%s, %u may at once", inflow,
-                       by_hand > 0 ? ", some by hand" : "", s->conf->limit_inflow);
+        return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",
+                       inflow, by_hand > 0 ? " (including manual migrations)" : "",
+                       s->conf->limit_inflow);
     return 0;
 }
 
@@ -516,7 +518,7 @@ static void tick_checking(struct reserve *r, struct step *s, struct hold *h)
         return;
     }
     if (s->now.mono >= h->deadline_mono) {
-        err_set(&err, ERR_TIMEOUT, "the hypervisor of %s did not answer in time", s->conf->host);
+        err_set(&err, ERR_TIMEOUT, "the hypervisor of %s did not respond in time", s->conf->host);
         hold_refuse(r, s, h, &err);
     }
 }

@@ -51,9 +51,9 @@ void reserve_look(struct reserve *r, struct step *s, const char *from, uint64_t 
 {
     struct err err = {0};
     if (q->uuid == NULL || !uuid_is_valid(q->uuid))
-        err_set(&err, ERR_INVALID, "look: the UUID is not valid");
+        err_set(&err, ERR_INVALID, "the VM query has an invalid UUID");
     else if (r->n_looks == RESERVE_LOOKS_MAX)
-        err_set(&err, ERR_LIMIT, "%d looks are under way", RESERVE_LOOKS_MAX);
+        err_set(&err, ERR_LIMIT, "%d VM queries are already in progress", RESERVE_LOOKS_MAX);
     if (err.code != ERR_OK) {
         effect_reply(s, from, id, NULL, &err);
         return;

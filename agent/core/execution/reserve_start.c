@@ -86,7 +86,7 @@ void reserve_start_tick(struct reserve *r, struct step *s)
         if (s->now.mono < a->until_mono) {
             start_ask(s, a);
         } else {
-            err_set(&err, ERR_TIMEOUT, "the hypervisor of %s did not answer", s->conf->host);
+            err_set(&err, ERR_TIMEOUT, "the hypervisor of %s did not respond", s->conf->host);
             start_end(r, s, i, &err);
         }
     }

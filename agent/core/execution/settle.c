@@ -65,9 +65,9 @@ static void round_tick(struct action *a, struct step *s)
     if (since < s->conf->request_timeout + EXEC_JOB_PATIENCE)
         return;
     if (!a->here.done)
-        glance_fail(&a->here, "the hypervisor does not answer");
+        glance_fail(&a->here, "the hypervisor is not responding");
     if (!a->there.done)
-        glance_fail(&a->there, "neither agent nor hypervisor answers");
+        glance_fail(&a->there, "neither the agent nor the hypervisor is responding");
 }
 
 void settle_look_here(struct action *a, struct step *s)
@@ -78,7 +78,7 @@ void settle_look_here(struct action *a, struct step *s)
     }
     if (a->look_job != 0 && s->now.mono - a->round_mono >= EXEC_JOB_PATIENCE) {
         a->look_job = 0;
-        glance_fail(&a->here, "the hypervisor does not answer");
+        glance_fail(&a->here, "the hypervisor is not responding");
     }
 }
 
@@ -272,9 +272,9 @@ static void keep_evidence(struct action *a)
     buf_adds(&b, "; ");
     describe(&b, a->record->to, &a->there);
     if (a->wrong[0] != '\0')
-        buf_addf(&b, "; another definition than before: %s", a->wrong);
+        buf_addf(&b, "; the definition has changed: %s", a->wrong);
     if (a->changed[0] != '\0')
-        buf_addf(&b, "; not as before: %s", a->changed);
+        buf_addf(&b, "; changed by the migration: %s", a->changed);
     struct err line; /* makes it one line of UTF-8 */
     err_set(&line, ERR_UNKNOWN, "%s", b.data);
     buf_done(&b);
@@ -298,14 +298,15 @@ static void stayed(struct action *a, struct step *s)
 {
     struct err err = a->outcome;
     if (err.code == ERR_OK && !action_has_started(a))
-        err_set(&err, ERR_CONFLICT, "%s is not running here", a->record->vm);
+        err_set(&err, ERR_CONFLICT, "%s is not running on this host", a->record->vm);
     else if (err.code == ERR_OK && carry_is(a))
         err_set_cause(&err, ERR_HYPERVISOR, CAUSE_MANAGER,
-                      "the manager reported success, but the VM runs where it was");
+                      "the manager reported success, but the VM is still on the source");
     else if (err.code == ERR_OK && a->migrate != 0)
-        err_set(&err, ERR_UNKNOWN, "the hypervisor reported success, but the VM runs where it was");
+        err_set(&err, ERR_UNKNOWN,
+                "the hypervisor reported success, but the VM is still on the source");
     else if (err.code == ERR_OK)
-        err_set(&err, ERR_UNAVAILABLE, "the move did not survive a restart of the agent");
+        err_set(&err, ERR_UNAVAILABLE, "the migration was interrupted by a restart of the agent");
     action_undone(a, s, &err);
 }
 
@@ -317,7 +318,9 @@ static void moved(struct action *a, struct step *s)
     if (!transfer_is_finished(a, s, true))
         return;
     if (a->wrong[0] != '\0') { /* what is left here is left: it may say what it was */
-        action_needs_operator(a, s, "it moved, but its definition there is not what it was");
+        action_needs_operator(
+            a, s,
+            "the VM was migrated, but its definition on the destination differs from the original");
         return;
     }
     if (a->here.seen.present && !carry_is(a)) {
@@ -326,13 +329,16 @@ static void moved(struct action *a, struct step *s)
     }
     struct err note = {0};
     if (carry_is(a) && !a->carry.ended && a->carry.heard_mono != 0)
-        err_set(&note, ERR_UNKNOWN, "its manager has not confirmed that: see to its books");
+        err_set(&note, ERR_UNKNOWN,
+                "the VM's manager has not confirmed the migration; check its records");
     else if (a->outcome.code != ERR_OK)
-        err_set(&note, ERR_UNKNOWN, "moved all the same: %s", a->outcome.msg);
+        err_set(&note, ERR_UNKNOWN, "the VM was migrated despite an error: %s", a->outcome.msg);
     else if (!is_live(a, &a->there.seen))
-        err_set(&note, ERR_UNKNOWN, "it is %s there", settle_state_word(&a->there.seen));
+        err_set(&note, ERR_UNKNOWN, "the VM is %s on the destination",
+                settle_state_word(&a->there.seen));
     else if (a->there.blind && a->record->n_before > 0)
-        err_set(&note, ERR_UNKNOWN, "%s did not say whether it is like it was", a->record->to);
+        err_set(&note, ERR_UNKNOWN,
+                "%s could not compare the VM with its state before the migration", a->record->to);
     action_done(a, s, note.msg);
 }
 
@@ -344,21 +350,21 @@ static void odd(struct action *a, struct step *s)
     struct err why;
     if (runs(here) && runs(there))
         err_set_cause(&why, ERR_UNKNOWN, CAUSE_TWO_COPIES,
-                      "it runs on %s and on %s: stop one copy at once (virsh destroy)",
+                      "the VM is running on both %s and %s; stop one copy at once (virsh destroy)",
                       a->record->from, to);
     else if (!at_rest(here))
-        err_set(&why, ERR_UNKNOWN, "what the two hosts have does not fit together");
+        err_set(&why, ERR_UNKNOWN, "the two hosts report inconsistent states for the VM");
     else if (runs(there))
         err_set(&why, ERR_UNKNOWN,
-                "it moved, but its definition did not: define it on %s (virsh dumpxml, define), or "
-                "it is gone when it stops",
+                "the VM was migrated without its persistent definition and will disappear when it "
+                "stops; define it on %s (virsh dumpxml, virsh define)",
                 to);
     else if (stands_still(there))
-        err_set(&why, ERR_UNKNOWN, "it moved, and stands still on %s (%s)", to,
+        err_set(&why, ERR_UNKNOWN, "the VM was migrated, but is not running on %s (%s)", to,
                 there->reason[0] != '\0' ? there->reason : settle_state_word(there));
     else
         err_set(&why, ERR_UNKNOWN,
-                "it is shut off on both hosts: undefine it on one, then start it on the other");
+                "the VM is shut off on both hosts; undefine it on one, then start it on the other");
     action_needs_operator_for(a, s, why.cause[0] != '\0' ? why.cause : a->outcome.cause, why.msg);
 }
 
@@ -366,9 +372,9 @@ static void elsewhere(struct action *a, struct step *s, bool there)
 {
     struct err err;
     if (there)
-        err_set(&err, ERR_EXISTS, "%s is on %s already", a->record->vm, a->record->to);
+        err_set(&err, ERR_EXISTS, "%s is already on %s", a->record->vm, a->record->to);
     else
-        err_set(&err, ERR_NOT_FOUND, "%s is not on %s any more", a->record->vm, a->record->from);
+        err_set(&err, ERR_NOT_FOUND, "%s is no longer on %s", a->record->vm, a->record->from);
     action_undone(a, s, &err);
 }
 
@@ -380,24 +386,24 @@ static void stayed_alone(struct action *a, struct step *s)
     struct err err = a->outcome;
     if (a->move.unlocked) {
         err_set(&err, ERR_UNKNOWN,
-                "it runs on %s, no lock guards its disks, and %s does not say whether it has a "
-                "second copy: if one is there (virsh list), destroy it before it runs",
+                "the VM is running on %s without disk locks, and %s is unreachable and may have a "
+                "second copy; if so (virsh list), destroy that copy before it runs",
                 a->record->from, a->record->to);
         action_needs_operator_for(a, s, CAUSE_TWO_COPIES, err.msg);
         return;
     }
     if (err.code == ERR_OK)
-        err_set(&err, ERR_UNAVAILABLE, "%s runs on %s, and %s cannot be looked at", a->record->vm,
-                a->record->from, a->record->to);
+        err_set(&err, ERR_UNAVAILABLE, "%s is still running on %s, and %s is unreachable",
+                a->record->vm, a->record->from, a->record->to);
     action_undone(a, s, &err);
 }
 
 static void stopped(struct action *a, struct step *s)
 {
     struct err err;
-    err_set_cause(&err, ERR_CONFLICT, a->outcome.cause, "%s did not move and is %s on %s%s%s",
+    err_set_cause(&err, ERR_CONFLICT, a->outcome.cause, "%s was not migrated and is %s on %s%s%s",
                   a->record->vm, settle_state_word(&a->here.seen), a->record->from,
-                  a->outcome.code != ERR_OK ? "; it began with: " : "",
+                  a->outcome.code != ERR_OK ? "; the first error was: " : "",
                   a->outcome.code != ERR_OK ? a->outcome.msg : "");
     action_undone(a, s, &err);
 }
@@ -569,9 +575,8 @@ static void conclude(struct action *a, struct step *s)
         break;
     case SETTLED_LOST:
         if (sure)
-            action_needs_operator_for(
-                a, s, CAUSE_POSTCOPY_LOSS,
-                "post-copy lost the copy that had gone on at the destination");
+            action_needs_operator_for(a, s, CAUSE_POSTCOPY_LOSS,
+                                      "the VM was lost on the destination during post-copy");
         break;
     case SETTLED_ELSEWHERE:
         if (sure)
@@ -608,11 +613,12 @@ static void give_up(struct action *a, struct step *s)
     else if (a->transfer.pending)
         transfer_give_up(a, s);
     else if (a->finished)
-        action_done(a, s, "moved; what is left of it here was not touched");
+        action_done(a, s, "the VM was migrated, but the source was not cleaned up");
     else if (a->agreed == SETTLED_ALONE && a->move.unlocked)
         stayed_alone(a, s);
     else
-        action_needs_operator(a, s, "what became of the move cannot be told");
+        action_needs_operator(
+            a, s, "the outcome of the migration is unknown; check both hosts (virsh list --all)");
 }
 
 void settle_tick(struct action *a, struct step *s)
@@ -664,6 +670,6 @@ void settle_watch(struct action *a, struct step *s)
     if (moved && here->present && !carry_is(a))
         action_job(a, s, HV_TIDY); /* it has served whoever compared the two */
     _cleanup_(freep) char *text =
-        xasprintf("it is on %s alone", moved ? a->record->to : a->record->from);
+        xasprintf("the VM is now only on %s", moved ? a->record->to : a->record->from);
     action_resolved(a, s, moved, text);
 }

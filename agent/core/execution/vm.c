@@ -57,15 +57,15 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     struct err err = {0};
     keep_evidence(a, seen);
     if (!seen->present)
-        err_set(&err, ERR_NOT_FOUND, "%s is not here any more", a->record->vm);
+        err_set(&err, ERR_NOT_FOUND, "%s is no longer on this host", a->record->vm);
     else if (seen->state == SKEIN__VM_STATE__VM_STOPPED)
-        err_set(&err, ERR_EXISTS, "%s does not run any more", a->record->vm);
+        err_set(&err, ERR_EXISTS, "%s is no longer running", a->record->vm);
     else if (seen->job)
-        err_set(&err, ERR_CONFLICT, "%s: another job runs on it", a->record->vm);
+        err_set(&err, ERR_CONFLICT, "another job is running on %s", a->record->vm);
     else if (seen->state != SKEIN__VM_STATE__VM_RUNNING)
-        err_set(&err, ERR_CONFLICT, "%s is not running here", a->record->vm);
+        err_set(&err, ERR_CONFLICT, "%s is not running on this host", a->record->vm);
     else if (!seen->persistent)
-        err_set(&err, ERR_CONFLICT, "%s has no definition here: nothing would be left of it",
+        err_set(&err, ERR_CONFLICT, "%s is transient, so stopping it would delete it",
                 a->record->vm);
     bool first = !a->hooks_asked;
     a->hooks_asked = true;
@@ -87,10 +87,12 @@ static void runs_on(struct action *a, struct step *s)
 {
     struct err err = a->outcome;
     if (err.code == ERR_OK && a->cancelled)
-        err_set(&err, ERR_CANCELLED, "the plan was cancelled; a guest that was asked may still go");
+        err_set(&err, ERR_CANCELLED,
+                "the plan was cancelled; a guest that already received the request may still shut "
+                "down");
     else if (err.code == ERR_OK)
-        err_set_cause(&err, ERR_TIMEOUT, CAUSE_SHUTDOWN_IGNORED, "%s was asked, and runs on",
-                      a->record->vm);
+        err_set_cause(&err, ERR_TIMEOUT, CAUSE_SHUTDOWN_IGNORED,
+                      "%s is still running after the request to stop", a->record->vm);
     action_undone(a, s, &err);
 }
 
@@ -104,7 +106,7 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
             action_goto(a, s, EXEC_SETTLE, "it is shut off");
         action_done(a, s, "");
     } else if (a->state == EXEC_SETTLE && !seen->present) {
-        action_needs_operator(a, s, "the VM is not here any more, and nobody was to move it");
+        action_needs_operator(a, s, "the VM unexpectedly disappeared from this host");
     } else if (a->state == EXEC_SETTLE && over && !seen->job) {
         runs_on(a, s);
     } else if (a->state == EXEC_RUNNING && over && !a->migrating) {
@@ -130,7 +132,7 @@ static void vm_tick(struct exec *e, struct action *a, struct step *s)
     if (a->look_job != 0 && since >= EXEC_JOB_PATIENCE)
         a->look_job = 0;
     if (a->state == EXEC_SETTLE && s->now.mono >= sat_add(a->deadline_mono, EXEC_ABORT_GRACE)) {
-        action_needs_operator(a, s, "its hypervisor does not say what became of it");
+        action_needs_operator(a, s, "the hypervisor does not report the VM's state");
         return;
     }
     if (a->state == EXEC_RUNNING && a->migrating &&

@@ -468,8 +468,8 @@ static json_t *rules_list(const struct state *state, msec now)
         char until[TIME_TEXT_SIZE];
         time_format(b->until, until);
         _cleanup_(freep) char *name =
-            xasprintf(MODEL_BACK_OFF "%.60s rests until %s, after %u failed move%s", b->vm, until,
-                      b->failures, b->failures == 1 ? "" : "s");
+            xasprintf(MODEL_BACK_OFF "policies skip %.60s until %s, after %u failed migration%s",
+                      b->vm, until, b->failures, b->failures == 1 ? "" : "s");
         json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type",
                                               "keep", "enforcement", "must", "vms", b->uuid));
     }

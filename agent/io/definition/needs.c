@@ -173,7 +173,7 @@ void needs_check_cache(const struct vm_needs *n, uint64_t qemu, Skein__VmDetail 
             xml_add_blocker(
                 vm, "CACHE_MODE",
                 "set cache='none' on the disk (virsh edit {vm}), and restart the VM",
-                "disk %s is cached by this host (%s): the other end may read what is older",
+                "disk %s is cached by this host (%s): the destination could read stale data",
                 d->target, d->cache[0] != '\0' ? d->cache : "QEMU's default");
     }
 }
@@ -193,9 +193,10 @@ void needs_check_names(const struct vm_needs *n, struct hv_findings *f)
 {
     for (size_t i = 0; i < n->n_disks; i++)
         if (n->disks[i].block && n->disks[i].path != NULL && name_is_unstable(n->disks[i].path))
-            finding_advise(f, "UNSTABLE_PATH", NULL,
-                           "disk %s is %s: another host may call another device that",
-                           n->disks[i].target, n->disks[i].path);
+            finding_advise(
+                f, "UNSTABLE_PATH", NULL,
+                "disk %s is %s: this name may refer to a different device on another host",
+                n->disks[i].target, n->disks[i].path);
 }
 
 /* ---- two hosts that run their VMs differently ---- */
@@ -211,7 +212,8 @@ void needs_advise(const Skein__HostCapability *here, const char *to,
         if (strncmp(here->offers[i], "label:", 6) == 0 && here->offers[i][6] != '\0')
             for (size_t k = 0; k < there->n_offers; k++)
                 if (strcmp(there->offers[k], "label:") == 0)
-                    finding_advise(f, "SECURITY_MODEL", "set security_driver in its qemu.conf",
-                                   "this host confines its VMs by %s, %s by nothing",
-                                   here->offers[i] + 6, to);
+                    finding_advise(
+                        f, "SECURITY_MODEL", "set security_driver in its qemu.conf",
+                        "this host confines its VMs with %s, but %s has no security driver",
+                        here->offers[i] + 6, to);
 }

@@ -81,8 +81,9 @@ static void read_interface(struct domain_xml *d, node_t n)
         d->ask_qemu = d->ask_qemu || !is_spare(n);
     }
     if (xml_attr_is(xml_child(n, "model"), "type", "usb-net"))
-        xml_add_blocker(d->vm, "DEVICE", "give it a virtio one (virsh edit {vm}), and restart it",
-                        "its network card of model usb-net");
+        xml_add_blocker(d->vm, "DEVICE",
+                        "use a virtio network card (virsh edit {vm}), and restart it",
+                        "it has a network card of model usb-net");
 }
 
 /* ---- shared folders and memory ---- */
@@ -117,16 +118,16 @@ struct unmoved {
 };
 
 static const struct unmoved unmoved[] = {
-    {"sound", "", "model", "usb", "its sound card is a USB one",
-     "give it another, as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
-    {"sound", "", "model", "virtio", "its sound card is a virtio one",
-     "give it another, as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
+    {"sound", "", "model", "usb", "it has a USB sound card",
+     "use another model, such as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
+    {"sound", "", "model", "virtio", "it has a virtio sound card",
+     "use another model, such as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
     {"input", "", "type", "passthrough", "an input device of this host is passed through",
      "detach it (virsh detach-device {vm})"},
     {"input", "", "type", "evdev", "an input device of this host is passed through",
      "remove it (virsh edit {vm}), and restart the VM"},
-    {"serial", "target", "type", "usb-serial", "a serial port of it is a USB one",
-     "make it an isa-serial one (virsh edit {vm}), and restart it"},
+    {"serial", "target", "type", "usb-serial", "it has a USB serial port",
+     "use an isa-serial port (virsh edit {vm}), and restart it"},
     {"controller", "", "type", "nvme", "it has an NVMe controller",
      "put its disks on virtio (virsh edit {vm}), and restart it"},
     {"crypto", "", "model", "virtio", "it has a virtio crypto device",
@@ -134,8 +135,8 @@ static const struct unmoved unmoved[] = {
     {"iommu", "", "model", "amd", "it has an AMD IOMMU",
      "remove <iommu> (virsh edit {vm}), and restart it"},
     {"tpm", "backend", "type", "passthrough", "it uses this host's own TPM",
-     "give it an emulated one (virsh edit {vm}), and restart it"},
-    {"memory", "", "model", "sgx-epc", "it has memory of SGX",
+     "use an emulated TPM (virsh edit {vm}), and restart it"},
+    {"memory", "", "model", "sgx-epc", "it has SGX memory",
      "remove that <memory> (virsh edit {vm}), and restart it"},
 };
 
@@ -153,14 +154,14 @@ static void read_emulated(struct domain_xml *d, node_t devices)
             xml_add_doubted(
                 d, "DEVICE",
                 "remove <channel type='qemu-vdagent'> (virsh edit {vm}), and restart it",
-                "it shares its clipboard by qemu-vdagent, which this QEMU does not move");
+                "it shares its clipboard by qemu-vdagent, which this QEMU cannot migrate");
     foreach (n, devices, "video") {
         node_t model = xml_child(n, "model");
         if (xml_attr_is(xml_child(model, "acceleration"), "accel3d", "yes") &&
             xml_attr_is(model, "type", "virtio"))
             xml_add_blocker(d->vm, "DEVICE",
                             "set <acceleration accel3d='no'/> (virsh edit {vm}), and restart it",
-                            "its screen has 3D acceleration, with which QEMU moves no running VM");
+                            "its display has 3D acceleration, which QEMU cannot migrate");
     }
 }
 
@@ -199,7 +200,7 @@ void xml_read_devices(struct domain_xml *d, node_t root)
         d->has_cpu_option = d->has_cpu_option || xml_attr_is(arg, "value", "-cpu");
     if (xml_attr_is(xml_child(xml_child(root, "features"), "hyperv"), "mode", "passthrough"))
         xml_add_doubted(d, "DEVICE",
-                        "set <hyperv mode='custom'> with what it wants (virsh edit {vm}), and "
-                        "restart it",
-                        "it has all of this host's Hyper-V features");
+                        "set <hyperv mode='custom'> with the required features (virsh edit {vm}), "
+                        "and restart it",
+                        "it uses Hyper-V passthrough");
 }

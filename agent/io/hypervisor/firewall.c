@@ -100,7 +100,7 @@ void firewall_remove(void)
 {
     struct err err = {0};
     if (tell("add table inet skein\ndelete table inet skein\n", &err) < 0)
-        log_debug("no table of nftables' is removed: %s", err.msg);
+        log_debug("cannot remove the nftables table: %s", err.msg);
 }
 
 void firewall_free(struct firewall *f)

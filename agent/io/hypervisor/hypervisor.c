@@ -108,7 +108,7 @@ static int check_idle(struct hypervisor *hv, struct err *err)
 static int call_power(struct hypervisor *hv, const struct hv_job *job, struct err *err)
 {
     if (hv->power == NULL)
-        return err_set(err, ERR_UNSUPPORTED, "this host cannot switch any host's power");
+        return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
     int rc = check_idle(hv, err);
@@ -169,7 +169,7 @@ static int call_examine(struct hypervisor *hv, const struct hv_move *move, struc
 static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct err *err)
 {
     if (job->vm == NULL)
-        return err_set(err, ERR_INVALID, "nothing is known of the VM to arrive");
+        return err_set(err, ERR_INVALID, "the request does not describe the incoming VM");
     return hv->ops->admit(hv, &job->move, job->vm, err);
 }
 
@@ -236,7 +236,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_MANAGER:
         return hv->manager != NULL
                    ? manager_driver_call(hv->manager, job->call, ret)
-                   : err_set(err, ERR_UNSUPPORTED, "this host holds no credentials");
+                   : err_set(err, ERR_UNSUPPORTED, "this host has no credentials for the manager");
     case HV_TELL:
         if (ops->told != NULL)
             ops->told(hv, job->facts);
@@ -256,8 +256,9 @@ void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_
         err_set(&ret->err, ERR_INVALID, "\"%s\" is not a VM's UUID", uuid);
         return;
     }
-    int rc = is_beyond(hv, job->kind) ? err_set(&ret->err, ERR_UNSUPPORTED,
-                                                "the VMs of this host are left to their manager")
-                                      : call(hv, job, ret);
+    int rc = is_beyond(hv, job->kind)
+                 ? err_set(&ret->err, ERR_UNSUPPORTED,
+                           "only their manager can operate on the VMs of this host")
+                 : call(hv, job, ret);
     REQUIRE(rc == 0 || ret->err.code != ERR_OK);
 }

@@ -142,7 +142,7 @@ int power_driver_mac(const char *text, unsigned char ret[6], struct err *err)
                        &mac[3], &mac[4], &mac[5], &end) == 6 &&
                 end == 17;
     if (!good)
-        return err_set(err, ERR_INVALID, "\"%s\" is no hardware address like 52:54:00:12:34:56",
+        return err_set(err, ERR_INVALID, "\"%s\" is not a MAC address such as 52:54:00:12:34:56",
                        text);
     if (ret != NULL)
         memcpy(ret, mac, sizeof mac);
@@ -171,10 +171,11 @@ static int send_packets(const struct power_driver *p, const unsigned char *packe
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(WAKE_PORT)};
     int on = 1, rc = 0;
     if (inet_pton(AF_INET, p->broadcast, &to.sin_addr) != 1)
-        return err_set(err, ERR_INVALID, "power.broadcast: \"%s\" is no address", p->broadcast);
+        return err_set(err, ERR_INVALID, "power.broadcast: \"%s\" is not an IP address",
+                       p->broadcast);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return err_set(err, ERR_IO, "no socket for wake-on-LAN: %m");
+        return err_set(err, ERR_IO, "cannot open a socket for wake-on-LAN: %m");
     setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on);
     if (to.sin_addr.s_addr == htonl(INADDR_BROADCAST))
         send_on_mesh(p, fd);

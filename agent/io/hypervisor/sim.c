@@ -89,7 +89,7 @@ static void reply_drop(Skein__SimReply **p)
 
 static int unexpected(struct err *err)
 {
-    return err_set(err, ERR_HYPERVISOR, "the simulated world answers something else than asked");
+    return err_set(err, ERR_HYPERVISOR, "the simulator sent an unexpected response");
 }
 
 static void fill_move(const struct hv_move *move, Skein__SimMove *ret)
@@ -481,7 +481,7 @@ static int sim_open(const struct hypervisor_conf *conf, const char *socket, stru
                     struct err *err)
 {
     if (socket[0] != '/')
-        return err_set(err, ERR_INVALID, "hypervisor \"sim:%s\": the path of a socket is wanted",
+        return err_set(err, ERR_INVALID, "hypervisor \"sim:%s\": expected the path of a socket",
                        socket);
     struct sim *sim = xcalloc(1, sizeof *sim);
     if (pipe2(sim->stop, O_CLOEXEC) < 0) {

@@ -63,7 +63,7 @@ static int reload(virAdmConnectPtr conn, const char *name, const struct revoked 
         return libvirt_error(err, "server %s", name);
     /* First the list, then those who came before it. */
     int rc = virAdmServerUpdateTlsFiles(server, 0) < 0
-                 ? libvirt_error(err, "%s does not read its TLS files again", name)
+                 ? libvirt_error(err, "%s did not reload its TLS files", name)
                  : end_sessions(server, revoked, err);
     virAdmServerFree(server);
     return rc;

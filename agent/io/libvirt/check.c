@@ -27,7 +27,8 @@ int libvirt_check_tls(const char *end, struct err *err)
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         snprintf(path, sizeof path, "%s/%s%s", directory, i > 0 ? end : "", files[i]);
         if (access(path, R_OK) < 0)
-            return err_set(err, ERR_TLS, "QEMU's %s: %s; a migration needs it", path,
+            return err_set(err, ERR_TLS,
+                           "cannot read %s (%s), which QEMU needs for a migration over TLS", path,
                            strerror(errno));
     }
     if (pki_certificate_life(path, &from, &to, err) < 0)
@@ -98,8 +99,8 @@ static const char *disk_source(const struct domain_disk *disk, const char *place
 static const char *lock_remedy(const struct domain_disk *disk)
 {
     return disk->device != NULL && disk->device->shared
-               ? DEVICE_LOCK_REMEDY ", or except the VM (skein except)"
-               : "add a lease to the VM, or have an admin except it (skein except)";
+               ? DEVICE_LOCK_REMEDY ", or grant the VM an exception (skein except)"
+               : "add a lease to the VM, or ask an admin for an exception (skein except)";
 }
 
 static int check_disks(const struct domain_xml *d, const struct host_pools *pools,
@@ -114,20 +115,19 @@ static int check_disks(const struct domain_xml *d, const struct host_pools *pool
         if (!shared && (disk->medium || is_copied(move, disk))) /* each end locks its own */
             continue;
         if (!shared)
-            return err_set(
-                err, ERR_INCOMPATIBLE,
-                "LOCAL_DISK: disk %s of VM \"%s\" (%s) is on this host only: put it on shared "
-                "storage, or let it be copied",
-                target, d->vm->name, disk_source(disk, name));
+            return err_set_cause(err, ERR_INCOMPATIBLE, "LOCAL_DISK",
+                                 "LOCAL_DISK: disk %s of VM \"%s\" (%s) is on this host only; move "
+                                 "the disk to shared storage, or use --copy-storage",
+                                 target, d->vm->name, disk_source(disk, name));
         if (host_disk_unnamed(disk))
-            return err_set(err, ERR_INCOMPATIBLE,
-                           "DEVICE_UNNAMED: disk %s of VM \"%s\" (%s) is on a shared device that "
-                           "hosts cannot tell from others: %s; %s",
-                           target, d->vm->name, disk_source(disk, name), disk->device->why,
-                           DEVICE_NAME_REMEDY);
+            return err_set_cause(err, ERR_INCOMPATIBLE, "DEVICE_UNNAMED",
+                                 "DEVICE_UNNAMED: disk %s of VM \"%s\" (%s) is on a shared device "
+                                 "that has no unique identifier: %s; %s",
+                                 target, d->vm->name, disk_source(disk, name), disk->device->why,
+                                 DEVICE_NAME_REMEDY);
         if (!host_disk_locked(d, disk) && !move->unlocked)
-            return err_set(
-                err, ERR_INCOMPATIBLE,
+            return err_set_cause(
+                err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
                 "NO_DISK_LOCK: no lock guards disk %s of VM \"%s\" (%s) against a second running "
                 "copy: %s",
                 target, d->vm->name, disk_source(disk, name), lock_remedy(disk));
@@ -140,8 +140,9 @@ static int check_definition(const struct subject *subject, const struct hv_move 
 {
     const char *manager = subject->d.vm->manager;
     if (manager != NULL)
-        return err_set(err, ERR_INCOMPATIBLE, "MANAGED: VM \"%s\" is run by %s; %s",
-                       subject->d.vm->name, manager, manager_remedy(manager));
+        return err_set_cause(err, ERR_INCOMPATIBLE, "MANAGED",
+                             "MANAGED: VM \"%s\" is managed by %s; %s", subject->d.vm->name,
+                             manager, manager_remedy(manager));
     int rc = subject->d.active ? check_devices(subject->d.vm, err) : 0;
     if (rc == 0)
         rc = check_blockers(subject->d.vm, move, err);
@@ -163,11 +164,11 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
     }
     if (ret->n < named)
         return err_set(err, ERR_INVALID,
-                       "not all of \"%s\" are disks of VM \"%s\" that are on this host only",
+                       "the list \"%s\" must contain only local disks of VM \"%s\"",
                        move->how.disks, move->vm);
     return ret->n > 0 ? 0
                       : err_set(err, ERR_INVALID,
-                                "VM \"%s\" has no disk on this host only: copy none", move->vm);
+                                "VM \"%s\" has no local disk; leave out --copy-storage", move->vm);
 }
 
 int libvirt_copied_disks(virDomainPtr dom, const struct hv_move *move, struct libvirt_disks *ret,
@@ -254,7 +255,7 @@ static void examine_state(virDomainPtr dom, struct hv_findings *f)
     struct hv_seen seen;
     struct err err = {0};
     if (libvirt_seen(dom, &seen, &err) < 0) {
-        finding_add(f, "UNKNOWN_VM_STATE", "see what libvirtd says", "%s", err.msg);
+        finding_add(f, "UNKNOWN_VM_STATE", "check the log of libvirtd", "%s", err.msg);
         return;
     }
     if (seen.job)
@@ -280,8 +281,8 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
         return; /* a medium that the other host has, too, or lacks: the judge says it */
     if (!shared)
         finding_add(f, "LOCAL_DISK",
-                    "move it to a pool that both hosts see (skein migrate --storage), or let it be "
-                    "copied (skein migrate --copy-storage)",
+                    "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
+                    "migrate --copy-storage)",
                     "disk %s (%s) is on this host only", target, disk_source(disk, name));
     else if (!host_disk_locked(d, disk) && !move->unlocked)
         finding_add(f, "NO_DISK_LOCK", lock_remedy(disk),
@@ -289,8 +290,8 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
                     disk_source(disk, name));
     if (host_disk_unnamed(disk))
         finding_add(f, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
-                    "disk %s (%s) is on a shared device that hosts cannot tell from others: %s",
-                    target, disk_source(disk, name), disk->device->why);
+                    "disk %s (%s) is on a shared device that has no unique identifier: %s", target,
+                    disk_source(disk, name), disk->device->why);
 }
 
 /* It is shut off, and its definition can go; people want to know what comes when it is started. */
@@ -302,13 +303,13 @@ static void examine_later(const struct subject *subject, struct hv_findings *f)
         blocker_read(subject->d.later[i], vm->name, &b);
         finding_advise(f, b.code[0] != '\0' ? b.code : "BLOCKED",
                        b.remedy[0] != '\0' ? b.remedy : "remove that",
-                       "it can go now, but not while it runs: %s", b.said);
+                       "the VM can be migrated offline, but not while it is running: %s", b.said);
     }
     for (size_t i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
             finding_advise(f, "DEVICE", "detach it (virsh detach-device --config)",
-                           "it can go now, but not while it runs: it holds a device of its host's "
-                           "(%s)",
+                           "the VM can be migrated offline, but not while it is running, because "
+                           "it has a host device (%s)",
                            vm->devices[i]->type);
 }
 
@@ -319,13 +320,14 @@ static void examine_definition(const struct hv_move *move, const struct subject 
     struct blocker b;
     if (vm->manager != NULL)
         finding_add(f, "MANAGED", manager_remedy(vm->manager),
-                    "the VM is run by %s, which would not know of a move", vm->manager);
+                    "the VM is managed by %s, which would not notice a migration by Skein",
+                    vm->manager);
     if (!subject->d.active)
         examine_later(subject, f);
     for (size_t i = 0; subject->d.active && i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
             finding_add(f, "DEVICE", "detach it (virsh detach-device)",
-                        "the VM holds a device that cannot be migrated: %s", vm->devices[i]->type);
+                        "the VM has a device that cannot be migrated: %s", vm->devices[i]->type);
     for (size_t i = 0; i < vm->n_blockers; i++) {
         blocker_read(vm->blockers[i], vm->name, &b);
         finding_add(f, b.code[0] != '\0' ? b.code : "BLOCKED",
@@ -362,11 +364,12 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (libvirt_compare(lv, dom, &subject, move, ret, &refused) < 0) {
         bool distrust = refused.code == ERR_TLS || refused.code == ERR_DENIED ||
                         strcmp(refused.cause, CAUSE_PERMISSION) == 0;
-        _cleanup_(freep) char *remedy = xasprintf(
-            "let port " LIBVIRT_TLS_PORT " through firewalls; if nothing listens there: %s",
-            libvirt_daemons(libvirt_find_kind(""))->listen);
+        _cleanup_(freep) char *remedy =
+            xasprintf("let port " LIBVIRT_TLS_PORT
+                      " through the firewalls; if nothing listens on the destination, run: %s",
+                      libvirt_daemons(libvirt_find_kind(""))->listen);
         finding_add(ret, distrust ? "PEER_CERTIFICATE" : "OUT_OF_REACH",
-                    distrust ? "run skein doctor on both hosts: it looks at their certificates and "
+                    distrust ? "run skein doctor on both hosts: it checks their certificates and "
                                "tls_allowed_dn_list"
                              : remedy,
                     "%s", refused.msg);

@@ -22,7 +22,8 @@ static void find_block_jobs(virDomainPtr dom, const struct vm_needs *n, struct h
         virDomainBlockJobInfo info;
         if (n->disks[i].target[0] != '\0' &&
             virDomainGetBlockJobInfo(dom, n->disks[i].target, &info, 0) == 1)
-            finding_add(f, "BLOCK_JOB", NULL, "a block job runs on disk %s", n->disks[i].target);
+            finding_add(f, "BLOCK_JOB", NULL, "a block job is running on disk %s",
+                        n->disks[i].target);
     }
 }
 
@@ -133,7 +134,8 @@ static void found_at_start(void *arg, const char *code, const char *message, con
     for (size_t i = 0; i < finder->f->n; i++) /* its definition cannot even go */
         if (!finder->f->items[i].advice && strcmp(finder->f->items[i].code, code) == 0)
             return;
-    finding_advise(finder->f, code, remedy, "it can go now, but once it is started there: %s",
+    finding_advise(finder->f, code, remedy,
+                   "the VM can be migrated offline, but would not start on the destination: %s",
                    message);
 }
 

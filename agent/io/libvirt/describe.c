@@ -179,12 +179,11 @@ static void describe_disk(const Skein__HostCapability *home, const struct host_p
     _cleanup_(freep) char *eject = xasprintf(EJECT, disk->target);
     if (disk->cdrom)
         xml_add_blocker(d->vm, "MEDIUM", eject,
-                        "it may write to the medium in drive %s, a file of its host's",
-                        disk->target);
+                        "the medium in drive %s is writable and is a local file", disk->target);
     else if (disk->shareable)
         xml_add_blocker(d->vm, "BLOCKED",
-                        "put it on shared storage, or detach it (virsh detach-disk {vm})",
-                        "disk %s is on its host only, and shared with other VMs", disk->target);
+                        "move the disk to shared storage, or detach it (virsh detach-disk {vm})",
+                        "disk %s is local, and other VMs share it", disk->target);
 }
 
 /* libvirt goes by a table of its own (virFileIsSharedFS), and takes any other file system for its
@@ -219,11 +218,12 @@ void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvi
         if (disk->real != NULL && !disk->readonly &&
             probe_mount_of(pools->mounts, disk->real, &m) &&
             libvirt_takes_for_local(m.type, libvirt) && !is_named_as_shared(disk->real))
-            xml_add_blocker(d->vm, "BLOCKED",
-                            "put it on NFS, or with libvirt 11 name its folder in "
-                            "shared_filesystems (qemu.conf)",
-                            "disk %s is on %.20s, which libvirt does not know as shared",
-                            disk->target, m.type);
+            xml_add_blocker(
+                d->vm, "BLOCKED",
+                "move the disk to NFS, or with libvirt 11 list its directory in shared_filesystems "
+                "(qemu.conf)",
+                "disk %s is on %.20s, which libvirt does not recognise as shared storage",
+                disk->target, m.type);
     }
 }
 
@@ -233,8 +233,9 @@ void libvirt_describe_tpm(const struct host_pools *pools, struct domain_xml *d)
     if (d->active || d->tpm == NULL || is_shared(pools, d->tpm, &mount))
         return;
     if (pools->far || access(d->tpm, F_OK) == 0 || errno != ENOENT) /* else it never ran */
-        xml_add_blocker(d->vm, "TPM", "start {vm}, and move it while it runs",
-                        "shut off, it would lose what its TPM holds (keys of its disks)");
+        xml_add_blocker(
+            d->vm, "TPM", "start {vm}, and migrate it while it is running",
+            "an offline migration would lose its TPM state, which may hold disk encryption keys");
 }
 
 /* ---- what only QEMU knows ---- */
@@ -268,9 +269,9 @@ static void check_own_processor(virDomainPtr dom, Skein__VmDetail *vm)
     _cleanup_json_ json_t *o = json_loads(answer, 0, NULL);
     const char *feature = json_string_value(json_array_get(json_object_get(o, "return"), 0));
     if (feature != NULL)
-        xml_add_blocker(vm, "BLOCKED",
-                        "describe the processor in <cpu> instead (virsh edit {vm}), and restart it",
-                        "its option -cpu asks for %.40s, which its host cannot give", feature);
+        xml_add_blocker(
+            vm, "BLOCKED", "describe the CPU in <cpu> instead (virsh edit {vm}), and restart it",
+            "its QEMU option -cpu asks for %.40s, which its host does not support", feature);
 }
 
 static bool is_asked(const char *type)
@@ -332,8 +333,8 @@ static void describe_devices(virDomainPtr dom, const struct host_pools *pools, s
         explained = explained || !device->migratable;
     }
     if (reason != NULL && !explained)
-        xml_add_blocker(vm, "BLOCKED", "remove that (virsh edit {vm}), and restart it",
-                        "QEMU does not move it: %.*s",
+        xml_add_blocker(vm, "BLOCKED", "remove the cause (virsh edit {vm}), and restart it",
+                        "QEMU cannot migrate it: %.*s",
                         (int)MIN(strcspn(reason, ";\n"), (size_t)150), reason);
 }
 

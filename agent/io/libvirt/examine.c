@@ -13,8 +13,8 @@ static void examine_pools(virConnectPtr conn, struct hv_findings *f)
         int wanted = 0;
         if (virStoragePoolGetAutostart(list[i], &wanted) == 0 && wanted)
             finding_add(f, "POOL_INACTIVE", NULL,
-                        "storage pool %s is to start with this host, and is not active: no VM "
-                        "with a disk there can come",
+                        "storage pool %s has autostart enabled but is not active, so VMs with a "
+                        "disk in it cannot migrate to this host",
                         virStoragePoolGetName(list[i]));
         virStoragePoolFree(list[i]);
     }
@@ -29,8 +29,8 @@ static void examine_networks(virConnectPtr conn, struct hv_findings *f)
         int wanted = 0;
         if (virNetworkGetAutostart(list[i], &wanted) == 0 && wanted)
             finding_add(f, "NETWORK_INACTIVE", NULL,
-                        "network %s is to start with this host, and is not active: no VM on it can "
-                        "come",
+                        "network %s has autostart enabled but is not active, so VMs that use it "
+                        "cannot migrate to this host",
                         virNetworkGetName(list[i]));
         virNetworkFree(list[i]);
     }
@@ -49,7 +49,7 @@ static void examine_secrets(virConnectPtr conn, struct hv_findings *f)
         unsigned char *value = virSecretGetValue(list[i], &size, 0);
         if (value == NULL && virGetLastErrorCode() == VIR_ERR_NO_SECRET)
             finding_add(f, "SECRET_EMPTY", NULL,
-                        "secret %s has no value: disks that want it cannot be opened", uuid);
+                        "secret %s has no value, so disks that need it cannot be opened", uuid);
         if (value != NULL)
             explicit_bzero(value, size);
         free(value);
@@ -62,9 +62,9 @@ static void examine_processor(virConnectPtr conn, struct hv_findings *f)
 {
     _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
     if (text != NULL && strstr(text, "<domain type='kvm'") == NULL)
-        finding_advise(
-            f, "NO_KVM", "switch virtualisation on in its firmware; load kvm's module",
-            "this host's processor does not run VMs itself: they are emulated, and slow");
+        finding_advise(f, "NO_KVM",
+                       "enable virtualisation in the host's firmware, and load the kvm module",
+                       "KVM is not available on this host, so VMs are emulated and slow");
 }
 
 static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
@@ -75,10 +75,10 @@ static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
     sensors_read(sensors, &r);
     if (r.cpu == QUANTITY_UNKNOWN)
         finding_advise(f, "NO_TEMPERATURE",
-                       "load its driver: modprobe coretemp (Intel) or k10temp (AMD); or name the "
-                       "right one as sensors.cpu: skein sensors shows all of them",
-                       "no sensor tells how warm this host's processor is: heat moves nothing "
-                       "here, and no VM comes here because of it");
+                       "load the sensor driver (modprobe coretemp for Intel, k10temp for AMD), or "
+                       "set sensors.cpu to a sensor that skein sensors lists",
+                       "this host has no CPU temperature sensor, so thermal policies migrate no VM "
+                       "from or to it");
 }
 
 /* From these on libvirt hands QEMU the device by which any program may; before, the kernel must let
@@ -102,8 +102,8 @@ static void examine_postcopy(virConnectPtr conn, struct hv_findings *f)
         finding_advise(f, "NO_POSTCOPY",
                        "echo vm.unprivileged_userfaultfd=1 >/etc/sysctl.d/60-postcopy.conf; "
                        "sysctl --system",
-                       "no VM can come here by post-copy: the kernel keeps QEMU from it "
-                       "(vm.unprivileged_userfaultfd = 0)");
+                       "post-copy migrations to this host fail, because the kernel denies QEMU the "
+                       "use of userfaultfd (vm.unprivileged_userfaultfd = 0)");
 }
 
 void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv_findings *ret)

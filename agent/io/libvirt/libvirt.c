@@ -61,7 +61,7 @@ int libvirt_error(struct err *err, const char *fmt, ...)
     vsnprintf(doing, sizeof doing, fmt, ap);
     va_end(ap);
     if (e == NULL || e->code == VIR_ERR_OK)
-        return err_set(err, ERR_HYPERVISOR, "%s: libvirt failed without saying why", doing);
+        return err_set(err, ERR_HYPERVISOR, "%s: libvirt failed without an error message", doing);
     return err_set_cause(err, code_of(e->code), cause_of_hypervisor_text(e->message),
                          "%s: %s (libvirt error %d)", doing,
                          e->message != NULL ? e->message : "no message", e->code);
@@ -429,7 +429,7 @@ static int call_open(struct libvirt *lv, struct libvirt_call *ret, struct err *e
     msec end = clock_mono() + OPEN_PATIENCE;
     while (lv->opening)
         if (!wait_until(lv, end))
-            return err_set(err, ERR_UNAVAILABLE, "libvirt at %s does not answer", lv->uri);
+            return err_set(err, ERR_UNAVAILABLE, "libvirt at %s is not responding", lv->uri);
     if (lv->failures > 0 && clock_mono() < lv->retry_at) {
         *err = lv->last_open;
         return -(int)err->code;
@@ -583,7 +583,7 @@ static const char *reason_text(int state, int reason)
         {VIR_DOMAIN_PMSUSPENDED, VIR_DOMAIN_PMSUSPENDED_UNKNOWN, "suspended by the guest"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_MIGRATION, HV_REASON_MIGRATING},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_SAVE, "saving"},
-        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_IOERROR, "input or output failed"},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_IOERROR, "I/O error"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_STARTING_UP, "starting up"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY, HV_REASON_POSTCOPY},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY_FAILED, HV_REASON_POSTCOPY_FAILED},

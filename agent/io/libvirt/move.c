@@ -69,7 +69,7 @@ static char *peer_uri(const struct libvirt *lv, const char *host)
 
 static int connect_error(const char *host, const char *why, struct err *err)
 {
-    return err_set(err, ERR_UNAVAILABLE, "libvirt at %s does not answer: %s", host, why);
+    return err_set(err, ERR_UNAVAILABLE, "libvirt at %s is not responding: %s", host, why);
 }
 
 static int try_connect(const struct addrinfo *a, const char *host, struct err *err)
@@ -121,9 +121,11 @@ static int peer_reserve(struct libvirt *lv, const char *host, const char *key, s
     pthread_mutex_unlock(&lv->lock);
     *ret_slot = slot;
     if (twice)
-        return err_set(err, ERR_UNAVAILABLE, "an earlier look at %s still waits for its libvirt",
-                       host);
-    return slot < LIBVIRT_LOOKS ? 0 : err_set(err, ERR_LIMIT, "too many looks at other hosts");
+        return err_set(err, ERR_UNAVAILABLE,
+                       "an earlier request to libvirt on %s has not returned yet", host);
+    return slot < LIBVIRT_LOOKS
+               ? 0
+               : err_set(err, ERR_LIMIT, "too many connections to libvirt on other hosts");
 }
 
 int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
@@ -261,7 +263,7 @@ static int move_begin(struct libvirt *lv, struct libvirt_move *self, struct err 
         lv->moves = self;
     }
     pthread_mutex_unlock(&lv->lock);
-    return twice ? err_set(err, ERR_CONFLICT, "a migration of VM %s runs already", self->uuid) : 0;
+    return twice ? err_set(err, ERR_CONFLICT, "VM %s is already being migrated", self->uuid) : 0;
 }
 
 /* Waits a little for the figures of a migration that ended well. */
@@ -321,8 +323,8 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
     bool running = state != VIR_DOMAIN_SHUTOFF;
     if (running == (move->how.mode == MIGRATE_OFFLINE)) /* it was stopped or started since */
         return err_set(err, ERR_CONFLICT, "VM \"%s\" %s", move->vm,
-                       running ? "runs: it is not moved offline"
-                               : "is shut off: only an offline move is for that");
+                       running ? "is running, so it cannot be migrated offline"
+                               : "is shut off; use --mode offline");
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
         libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(dom, move, err) < 0 ||
@@ -331,7 +333,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
         return -(int)err->code;
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
-        return libvirt_error(err, "the longest pause of VM \"%s\"", move->vm);
+        return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
@@ -421,9 +423,9 @@ int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *
         libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
         return -(int)err->code;
     if (virDomainMigrateSetMaxDowntime(dom, move->first_downtime_ms, 0) < 0)
-        return libvirt_error(err, "the longest pause of VM \"%s\"", move->vm);
+        return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
     if (move->bandwidth_mib_s > 0 && virDomainMigrateSetMaxSpeed(dom, move->bandwidth_mib_s, 0) < 0)
-        return libvirt_error(err, "the bandwidth of VM \"%s\"", move->vm);
+        return libvirt_error(err, "setting the migration bandwidth of VM \"%s\"", move->vm);
     return 0;
 }
 
@@ -496,7 +498,8 @@ int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
     if (rc < 0 || libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.state != SKEIN__VM_STATE__VM_STOPPED)
-        return err_set(err, ERR_CONFLICT, "VM %s is active here (%s): its definition stays", uuid,
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is active on this host (%s), so its definition is not removed", uuid,
                        seen.reason);
     /* The variables' file and the TPM's state may be the ones that the VM now uses elsewhere. A
      * saved image or snapshots make libvirt refuse, rightly. Checkpoints have been transferred. */
@@ -518,7 +521,7 @@ static int check_halted(virDomainPtr dom, const char *uuid, struct err *err)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_PAUSED ||
         strcmp(seen.reason, HV_REASON_MIGRATING) != 0)
-        return err_set(err, ERR_CONFLICT, "VM %s is not what a migration left paused (%s%s)", uuid,
+        return err_set(err, ERR_CONFLICT, "VM %s was not left paused by a migration (%s%s)", uuid,
                        seen.reason, seen.job ? ", with a job" : "");
     return 0;
 }
@@ -538,9 +541,9 @@ static int take_disks_back(virDomainPtr dom, const char *uuid, struct err *err)
 {
     _cleanup_(freep) char *answer = NULL;
     if (virDomainQemuMonitorCommand(dom, "{\"execute\": \"cont\"}", &answer, 0) < 0)
-        return libvirt_error(err, "taking back the disks of VM %s", uuid);
+        return libvirt_error(err, "reactivating the disks of VM %s", uuid);
     if (strstr(answer, "\"error\"") != NULL)
-        return err_set(err, ERR_HYPERVISOR, "taking back the disks of VM %s: %s", uuid, answer);
+        return err_set(err, ERR_HYPERVISOR, "reactivating the disks of VM %s: %s", uuid, answer);
     return 0;
 }
 
@@ -555,7 +558,7 @@ int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err)
         return take_disks_back(dom, uuid, err);
     if (check_halted(dom, uuid, err) < 0)
         return -(int)err->code;
-    return virDomainResume(dom) < 0 ? libvirt_error(err, "letting VM %s go on", uuid) : 0;
+    return virDomainResume(dom) < 0 ? libvirt_error(err, "resuming VM %s", uuid) : 0;
 }
 
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err)
@@ -580,8 +583,9 @@ int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err)
     if (seen.state == SKEIN__VM_STATE__VM_STOPPED)
         return err_set(err, ERR_NOT_FOUND, "VM %s is %s here", uuid, seen.reason);
     if (!seen.persistent)
-        return err_set(err, ERR_CONFLICT, "VM %s is not here to stay yet (%s)", uuid, seen.reason);
+        return err_set(err, ERR_CONFLICT, "VM %s is not persistent on this host yet (%s)", uuid,
+                       seen.reason);
     return virDomainSetAutostart(dom, 1) < 0
-               ? libvirt_error(err, "letting VM %s start with its host", uuid)
+               ? libvirt_error(err, "enabling autostart for VM %s", uuid)
                : 0;
 }

@@ -455,7 +455,7 @@ static void fill_disks(const struct observer *o, const struct known *k, Skein__V
             vm->has_unlocked = vm->unlocked = 1;
         if (host_disk_unnamed(disk))
             xml_add_blocker(vm, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
-                            "disk %s is on a shared device that hosts cannot tell from others",
+                            "disk %s is on a shared device that has no unique identifier",
                             disk->target != NULL ? disk->target : "?");
     }
     host_tell_devices(&k->xml, vm);
@@ -547,7 +547,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     if (vm->manager == NULL && hv_has(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
     if (vm->manager != NULL) { /* so that older agents leave it alone, too */
-        _cleanup_(freep) char *text = xasprintf("it is run by %s", vm->manager);
+        _cleanup_(freep) char *text = xasprintf("it is managed by %s", vm->manager);
         strings_add(&vm->blockers, &vm->n_blockers, text);
     }
     contents_require(o->current, vm);
@@ -650,7 +650,8 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
         return -(int)err->code;
     if (virConnectIsAlive(conn) ==
         0) /* what was asked since then has no answer, and looks absent */
-        return err_set(err, ERR_UNAVAILABLE, "libvirtd went away while the host was observed");
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the connection to libvirtd was lost while reading the host's state");
     detail->capability = (Skein__HostCapability *)codec_copy(&o->current->base);
     if (libvirt_is_local(lv))
         leftovers_observe(conn, &o->pools, &o->leftovers, detail);
@@ -679,7 +680,7 @@ int libvirt_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_cl
         rc = observe(lv, o, call.conn, ret, err);
         observer_end(o);
     } else {
-        rc = err_set(err, ERR_UNAVAILABLE, "an earlier observation of the host still runs");
+        rc = err_set(err, ERR_UNAVAILABLE, "an earlier query of the host's state has not finished");
     }
     observer_unref(o);
     return rc;

@@ -9,9 +9,9 @@ static int running_domain(virConnectPtr conn, const char *uuid, virDomainPtr *re
     if (libvirt_domain(conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
-        return err_set(err, ERR_CONFLICT, "VM %s is not stopped: %s", uuid,
-                       seen.job           ? "a job runs on it"
-                       : !seen.persistent ? "it has no definition"
+        return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
+                       seen.job           ? "a job is running on it"
+                       : !seen.persistent ? "it is transient"
                                           : "it does not run");
     *ret = TAKE_PTR(dom);
     return 0;

@@ -39,11 +39,11 @@ static int check_port(const char *name, unsigned port, const char *to, struct er
     for (size_t i = 0; i < n; i++)
         open = open || came[i] == REACH_REFUSED || came[i] == REACH_ACCEPTED;
     if (n == 0)
-        err_set(err, ERR_UNAVAILABLE, "\"%s\", where QEMU of %s is to receive, is unknown here: %s",
+        err_set(err, ERR_UNAVAILABLE, "cannot resolve \"%s\", the migration address of %s: %s",
                 name, to, gai_strerror(rc));
     else if (!open)
-        err_set(err, ERR_UNAVAILABLE, "%s, where QEMU of %s is to receive, %s", addresses[0], to,
-                came[0] == REACH_SILENT ? "does not answer: packets are dropped"
+        err_set(err, ERR_UNAVAILABLE, "%s, the migration address of %s, %s", addresses[0], to,
+                came[0] == REACH_SILENT ? "is not responding (packets are dropped)"
                                         : "is closed by a firewall, or has no route");
     for (size_t i = 0; i < n; i++)
         free(addresses[i]);

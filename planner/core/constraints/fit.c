@@ -55,11 +55,11 @@ static enum fit_code check_vm_state(const struct model_vm *vm, struct fit_refusa
     if (vm->state == VM_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_VM_STATE, "the state of %s is not known", name);
     if (vm->in_flight)
-        return fit_refuse(ret, FIT_IN_FLIGHT, "%s is being moved already", name);
+        return fit_refuse(ret, FIT_IN_FLIGHT, "%s is already being migrated", name);
     if (!vm_can_migrate_live(vm))
         return fit_refuse(ret, FIT_VM_NOT_RUNNING, "%s is %s", name, vm_state_name(vm->state));
     if (vm->host == MODEL_NONE)
-        return fit_refuse(ret, FIT_UNKNOWN_VM_HOST, "it is not known where %s is", name);
+        return fit_refuse(ret, FIT_UNKNOWN_VM_HOST, "the host of %s is not known", name);
     if (vm->memory_mib == QUANTITY_UNKNOWN || vm->vcpus == QUANTITY_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_VM_SIZE, "the %s of %s is not known",
                           vm->memory_mib == QUANTITY_UNKNOWN ? "memory" : "number of vCPUs", name);
@@ -69,9 +69,9 @@ static enum fit_code check_vm_state(const struct model_vm *vm, struct fit_refusa
 /* What another manager runs it would start again where it was, or lose sight of. */
 static enum fit_code refuse_managed(const struct model_vm *vm, struct fit_refusal *ret)
 {
-    enum fit_code c =
-        fit_refuse(ret, FIT_MANAGED, "%s is run by %s, which would not know of a move",
-                   vm_label(vm), vm->manager);
+    enum fit_code c = fit_refuse(ret, FIT_MANAGED,
+                                 "%s is managed by %s, which would not notice a migration by Skein",
+                                 vm_label(vm), vm->manager);
     return fit_relax(ret, c, "manager", QUANTITY_UNKNOWN, vm->manager, "%s",
                      manager_remedy(vm->manager));
 }
@@ -139,8 +139,8 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
     for (int i = 0; i < vm->n_devices && vm->state != VM_STOPPED; i++)
         if (!vm->devices[i].migratable) {
             const char *type = vm->devices[i].type;
-            enum fit_code c = fit_refuse(ret, FIT_DEVICE, "%s holds a device that cannot move: %s",
-                                         vm_label(vm), type);
+            enum fit_code c = fit_refuse(
+                ret, FIT_DEVICE, "%s has a device that cannot be migrated: %s", vm_label(vm), type);
             return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
                              "detach %s from %s (virsh detach-device %s)", type, vm_label(vm),
                              vm_label(vm));
@@ -176,7 +176,8 @@ static enum fit_code check_times(const struct model_vm *vm, msec now, msec coold
                      : sat_add(vm->last_move, backed_off(vm, cooldown_ms));
     if (cooldown_ms > 0 && ready != QUANTITY_UNKNOWN && ready > now) {
         time_format(ready, until);
-        enum fit_code c = fit_refuse(ret, FIT_COOLDOWN, "%s was moved recently and rests until %s",
+        enum fit_code c = fit_refuse(ret, FIT_COOLDOWN,
+                                     "%s was migrated recently, and its cooldown lasts until %s",
                                      vm_label(vm), until);
         return fit_relax(ret, c, "wait_ms", sat_sub(ready, now), NULL, "wait until %s", until);
     }
@@ -210,10 +211,10 @@ static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_r
     if (strncmp(keep->name, MODEL_BACK_OFF, n) == 0) { /* nobody's rule: none can be removed */
         enum fit_code c = fit_refuse(ret, FIT_BACK_OFF, "%s", keep->name + n);
         return fit_relax(ret, c, "rule", QUANTITY_UNKNOWN, keep->name,
-                         "wait, or ask for its move by name (skein migrate)");
+                         "wait, or request the migration explicitly (skein migrate)");
     }
     enum fit_code c =
-        fit_refuse(ret, FIT_RULE_KEEP, "%s keeps %s where it is", keep->name, vm_label(vm));
+        fit_refuse(ret, FIT_RULE_KEEP, "%s keeps %s on its current host", keep->name, vm_label(vm));
     return fit_relax(ret, c, "rule", QUANTITY_UNKNOWN, keep->name, "remove rule %s", keep->name);
 }
 
@@ -603,10 +604,10 @@ static enum fit_code check_carrier(const struct model_vm *vm, const struct model
 {
     if (vm->carried && h->carrier != vm->manager)
         return fit_refuse(ret, FIT_OTHER_MANAGER,
-                          "%s is run by %s, and %s is not known as its host", vm_label(vm),
-                          vm->manager, h->name);
+                          "%s is managed by %s, and %s is not one of that manager's hosts",
+                          vm_label(vm), vm->manager, h->name);
     if (!vm->carried && h->carrier != NULL && h->carrier != from->carrier)
-        return fit_refuse(ret, FIT_OTHER_MANAGER, "%s is a host of %s, which does not run %s",
+        return fit_refuse(ret, FIT_OTHER_MANAGER, "%s is a host of %s, which does not manage %s",
                           h->name, h->carrier, vm_label(vm));
     return FIT_OK;
 }

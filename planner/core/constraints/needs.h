@@ -28,19 +28,21 @@
     X("address", LISTEN_ADDRESS, "{vm} listens at {value} ({of}), an address that {host} lacks",   \
       "let it listen at 0.0.0.0 (virsh edit {vm}), and restart it")                                \
     X("file/cd", MEDIUM, "{host} lacks {value}, the medium in drive {of} of {vm}",                 \
-      "eject it: virsh change-media {vm} {of} --eject --live")                                     \
+      "eject it: virsh change-media {vm} {of} --eject --live (add --config if the VM is "          \
+      "persistent)")                                                                               \
     X("file/disk", FILE, "{host} lacks {value}, which {vm} reads as disk {of}",                    \
-      "copy it there, to the same path; or detach it: virsh detach-disk {vm} {of} --live")         \
+      "copy the file to the same path on {host}; or detach it: virsh detach-disk {vm} {of} "       \
+      "--live")                                                                                    \
     X("vacant", PORT_BUSY, "{vm} listens on port {value} ({of}), which is in use on {host}",       \
       "give it another port, or autoport='yes' (virsh edit {vm}), and restart it")                 \
     X("device", NEED, "{host} lacks device {value}, which {vm} holds ({of})",                      \
-      "make it there under that name, or detach it (virsh detach-device {vm})")                    \
+      "create the device on {host} under that name, or detach it (virsh detach-device {vm})")      \
     X("file", FILE, "{host} lacks {value}, which {vm} uses ({of})",                                \
-      "copy it there, to the same path")                                                           \
+      "copy the file to the same path on {host}")                                                  \
     X("present", FILE, "{host} lacks {value}, which {vm} uses ({of})",                             \
-      "make it there, or copy it to the same path")                                                \
+      "create it on {host}, or copy it to the same path")                                          \
     X("file/backing", FILE, "{host} lacks {value}, on which disk {of} of {vm} is based",           \
-      "copy it there, or make the disk whole: virsh blockpull {vm} {of} --wait")                   \
+      "copy the file to {host}, or flatten the disk: virsh blockpull {vm} {of} --wait")            \
     X("same", FILE_DIFFERS, "{value}, which {vm} reads as {of}, has different contents on {host}", \
       "copy the file to {host} again, or move it to shared storage")                               \
     X("same/backing", FILE_DIFFERS,                                                                \
@@ -49,28 +51,29 @@
     X("same/pending", CHECKSUM_PENDING,                                                            \
       "the checksum of {value}, which {vm} reads ({of}), is not ready yet", "try again shortly")   \
     X("file/firmware", FIRMWARE, "{host} lacks firmware {value}, with which {vm} was started",     \
-      "install the same firmware there (Debian: ovmf)")                                            \
-    X("emulator", EMULATOR, "{host} lacks {value}, by which {vm} runs",                            \
-      "install QEMU there at the same path, or link it")                                           \
+      "install the same firmware on {host} (Debian: ovmf)")                                        \
+    X("emulator", EMULATOR, "{host} lacks {value}, the emulator of {vm}",                          \
+      "install QEMU on {host} at the same path, or link it")                                       \
     X("accelerator", NO_KVM, "{host} has no hardware virtualisation, which {vm} needs",            \
-      "switch virtualisation on in its firmware; load kvm's module")                               \
+      "enable virtualisation in the host's firmware, and load the kvm module")                     \
     X("guest", ARCH, "{vm} is of architecture {value}, which QEMU of {host} does not emulate",     \
       "install QEMU for {value} there")                                                            \
-    X("clock", NEED, "the clock of {vm} runs at {value} Hz; that of {host} does not, nor scales",  \
-      "choose a host that can, or drop the frequency (virsh edit {vm}), and restart it")           \
+    X("clock", NEED,                                                                               \
+      "{vm} needs a TSC frequency of {value} Hz, which {host} neither has nor can scale to",       \
+      "choose another host, or remove the frequency (virsh edit {vm}), and restart it")            \
     X("link", STORAGE, "{value} leads to no shared storage on {host}; {vm} has disk {of} there",   \
       "make the same link there (ln -s)")                                                          \
     X("link/file", STORAGE, "{value} leads to no shared storage on {host}; {vm} uses it ({of})",   \
       "mount it there, or make the same link")                                                     \
     X("tpm", TPM, "{host} cannot emulate the TPM of {vm}", "install swtpm and swtpm-tools there")  \
-    X("vendor", CPU_VENDOR, "{vm} runs on a processor of {value}, {host} has another's",           \
-      "choose a host with one of {value}")                                                         \
-    X("secret", SECRET, "{host} does not know secret {value}, which {of} of {vm} wants",           \
-      "define it there too (virsh secret-define, secret-set-value)")                               \
+    X("vendor", CPU_VENDOR, "{vm} needs a CPU from {value}, but {host} has another vendor's",      \
+      "choose a host with a CPU from {value}")                                                     \
+    X("secret", SECRET, "{host} does not know secret {value}, which {of} of {vm} needs",           \
+      "define it on {host} too (virsh secret-define, secret-set-value)")                           \
     X("value", SECRET, "secret {value}, which {of} of {vm} needs, has another value on {host}",    \
       "set the same value on both hosts (virsh secret-set-value)")                                 \
-    X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} wants",                 \
-      "define it there too (virsh nwfilter-define)")                                               \
+    X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} needs",                 \
+      "define it on {host} too (virsh nwfilter-define)")                                           \
     X("rules", NWFILTER_DIFFERS,                                                                   \
       "network filter {value} of {vm}, or a filter that it refers to, has other rules on {host}",  \
       "make the filters equal (virsh nwfilter-dumpxml, nwfilter-define), or use --accept-loss "    \
@@ -96,20 +99,22 @@
     X("stale/nvram", NVRAM_IN_USE,                                                                 \
       "VM {of} on {host} keeps its UEFI variables at the same path as {vm}",                       \
       "give one of the two VMs another <nvram> path (virsh edit)")                                 \
-    X("label", SECURITY_MODEL, "the label of {vm} is one of {value}, which {host} does not use",   \
+    X("label", SECURITY_MODEL,                                                                     \
+      "{vm} has a security label of model {value}, which {host} does not use",                     \
       "set security_driver in its qemu.conf, or choose a host that uses it")                       \
     X("pool", STORAGE, "{host} has no active pool {value}, from which {vm} has disk {of}",         \
       "define it there over the same storage, and start it (virsh pool-start {value})")            \
-    X("portgroup", PORTGROUP, "{host} lacks port group {value}, which {vm} wants",                 \
+    X("portgroup", PORTGROUP, "{host} lacks port group {value}, which {vm} needs",                 \
       "add it to the network there (virsh net-edit)")                                              \
-    X("port", VIRTUALPORT, "{vm} is on {value} ports; {host} has others there",                    \
-      "make the two networks alike")                                                               \
-    X("processors", PINNING, "{vm} is pinned to processors that {host} does not have",             \
+    X("port", VIRTUALPORT,                                                                         \
+      "{vm} needs virtual ports of type {value}, but the network on {host} has another type",      \
+      "use the same virtual port type on both hosts")                                              \
+    X("processors", PINNING, "{vm} is pinned to CPUs that {host} does not have",                   \
       "change its pinning (virsh vcpupin {vm}, virsh emulatorpin {vm})")                           \
     X("nodes", NUMA, "{vm} is bound to NUMA nodes that {host} does not have",                      \
       "choose a host with as many, or change its <numatune> (virsh numatune {vm})")                \
-    X("mtu", MTU, "{vm} uses packets as large as {value}, {host} takes smaller ones there",        \
-      "raise the MTU there: larger packets would be lost")
+    X("mtu", MTU, "{vm} needs the MTU {value}, but the MTU on {host} is smaller",                  \
+      "raise the MTU on {host}, or larger packets will be lost")
 
 /* The code with which a host that does not meet the need is refused. */
 enum fit_code needs_code(const struct model_need *need);

@@ -17,12 +17,14 @@
 /* name; how the namespace of his metadata begins ("": he leaves none); the remedy */
 #define MANAGERS(X)                                                                                \
     X(MANAGER_NOVA, "http://openstack.org/xmlns/libvirt/nova/",                                    \
-      "move it there: openstack server migrate --live-migration")                                  \
-    X("oVirt", "http://ovirt.org/vm/", "move it there: Compute, Virtual Machines, Migrate")        \
-    X(MANAGER_KUBEVIRT, "http://kubevirt.io", "move it there: virtctl migrate")                    \
-    X("OpenNebula", "http://opennebula.org/xmlns/", "move it there: onevm migrate --live")         \
-    X("CloudStack", "", "move it there: cmk migrate virtualmachine")                               \
-    X("Pacemaker", "", "move it there: pcs resource move")
+      "migrate it with that manager: openstack server migrate --live-migration")                   \
+    X("oVirt", "http://ovirt.org/vm/",                                                             \
+      "migrate it with that manager: Compute, Virtual Machines, Migrate")                          \
+    X(MANAGER_KUBEVIRT, "http://kubevirt.io", "migrate it with that manager: virtctl migrate")     \
+    X("OpenNebula", "http://opennebula.org/xmlns/",                                                \
+      "migrate it with that manager: onevm migrate --live")                                        \
+    X("CloudStack", "", "migrate it with that manager: cmk migrate virtualmachine")                \
+    X("Pacemaker", "", "migrate it with that manager: pcs resource move")
 
 struct manager {
     const char *name, *space, *remedy;

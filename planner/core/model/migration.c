@@ -29,12 +29,12 @@ static const char *const features[] = {
 };
 
 static const char one_mode[] = "a migration has one mode";
-static const char no_memory[] = "of a stopped VM only the definition goes: no memory is sent";
-static const char no_move[] = "the VM stays: no memory is sent";
-static const char one_disk[] = "the VM stays, and one disk is copied whole";
-static const char no_multifd[] =
-    "QEMU cannot switch to post-copy what goes over several connections";
-static const char no_mirror[] = "a link that breaks after the switch would divide disks and memory";
+static const char no_memory[] = "an offline migration sends no memory";
+static const char no_move[] = "a pool move sends no memory";
+static const char one_disk[] = "a pool move always copies one whole disk";
+static const char no_multifd[] = "QEMU does not support post-copy over parallel connections";
+static const char no_mirror[] =
+    "a network failure after the switch would leave disks and memory on different hosts";
 
 /* What does not go together. All else does. */
 static const struct {
@@ -63,9 +63,9 @@ static const struct {
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_STORAGE_ALL, no_mirror},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_STORAGE_INCREMENTAL, no_mirror},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_AUTO_CONVERGE,
-     "it is switched before there is anything to slow the guest for"},
+     "the switch happens before the guest would be throttled"},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_XBZRLE,
-     "it is switched before any page is sent again"},
+     "the switch happens before any page is sent a second time"},
     {MIGRATION_OFFLINE, MIGRATION_AUTO_CONVERGE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_XBZRLE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_PARALLEL, no_memory},
@@ -73,7 +73,7 @@ static const struct {
     {MIGRATION_OFFLINE, MIGRATION_STORAGE_INCREMENTAL, "libvirt copies disks of running VMs only"},
     {MIGRATION_XBZRLE, MIGRATION_PARALLEL, "QEMU compresses with xbzrle on one connection only"},
     {MIGRATION_STORAGE_ALL, MIGRATION_STORAGE_INCREMENTAL,
-     "disks are copied whole or by their top layer"},
+     "a disk is copied either whole or incrementally"},
 };
 
 const char *migrate_mode_name(enum migrate_mode mode)
@@ -164,11 +164,11 @@ static int check_pool(const struct migration_choice *c, struct err *err)
 {
     bool alone = c->mode == MIGRATE_STORAGE;
     if (!alone && c->pool[0] != '\0')
-        return err_set(err, ERR_INVALID, "a pool is named, but the VM does not stay");
+        return err_set(err, ERR_INVALID, "a pool can be given only for a pool move");
     if (alone && (c->pool[0] == '\0' || c->disks[0] == '\0' || strchr(c->disks, ',') != NULL))
-        return err_set(err, ERR_INVALID, "storage alone wants one disk, and the pool it goes to");
+        return err_set(err, ERR_INVALID, "a pool move requires exactly one disk and a pool");
     if (alone && c->deadline_s > 0)
-        return err_set(err, ERR_UNSUPPORTED, "a disk's copy has no deadline: the VM stays");
+        return err_set(err, ERR_UNSUPPORTED, "a pool move cannot have a deadline");
     return 0;
 }
 
@@ -178,18 +178,20 @@ int migration_check(const struct migration_choice *c, struct err *err)
     if (check_pool(c, err) < 0)
         return -(int)err->code;
     if (c->disks[0] != '\0' && c->storage == MIGRATE_STORAGE_NONE && c->mode != MIGRATE_STORAGE)
-        return err_set(err, ERR_INVALID, "disks are named, but none is to be copied");
+        return err_set(err, ERR_INVALID,
+                       "a list of disks requires a storage copy (--copy-storage)");
     if (c->deadline_s > MIGRATION_DEADLINE_MAX_S)
-        return err_set(err, ERR_INVALID, "a deadline is %d days away at most",
+        return err_set(err, ERR_INVALID, "the deadline must be at most %d days",
                        MIGRATION_DEADLINE_MAX_S / 86400);
     if (!disks_ok(c->disks))
-        return err_set(err, ERR_INVALID, "\"%s\" are not disks' targets like vda,vdb", c->disks);
+        return err_set(err, ERR_INVALID, "\"%s\" is not a list of disk targets such as vda,vdb",
+                       c->disks);
     for (unsigned a = 0; a < MIGRATION_FEATURE_COUNT; a++)
         for (unsigned b = a + 1; b < MIGRATION_FEATURE_COUNT; b++) {
             const char *why = migration_conflict(a, b);
             if ((set & 1u << a) != 0 && (set & 1u << b) != 0 && why != NULL)
-                return err_set(err, ERR_UNSUPPORTED, "%s does not go with %s: %s", features[a],
-                               features[b], why);
+                return err_set(err, ERR_UNSUPPORTED, "%s cannot be combined with %s: %s",
+                               features[a], features[b], why);
         }
     return 0;
 }
@@ -246,7 +248,7 @@ static int read_disks(const json_t *o, const char *place, struct migration_choic
         const char *name = json_string_value(disk);
         if (name == NULL || name[0] == '\0' || strchr(name, ',') != NULL ||
             len + strlen(name) + 2 > sizeof c->disks)
-            return err_set(err, ERR_INVALID, "%s.disks[%zu]: not a disk's target like vda", place,
+            return err_set(err, ERR_INVALID, "%s.disks[%zu]: not a disk target such as vda", place,
                            i);
         len +=
             (size_t)snprintf(c->disks + len, sizeof c->disks - len, "%s%s", i > 0 ? "," : "", name);
@@ -261,7 +263,7 @@ int migration_add_answer(struct migration_choice *c, const char *endpoint, struc
         return err_set(err, ERR_INVALID, "\"%.64s\" is not an address and port like 192.0.2.7:443",
                        endpoint);
     if (strlen(endpoint) + 2 > room)
-        return err_set(err, ERR_LIMIT, "too many addresses at which the guest is to answer");
+        return err_set(err, ERR_LIMIT, "too many addresses to probe");
     snprintf(c->answers + len, room, "%s%s", len > 0 ? " " : "", endpoint);
     return 0;
 }
@@ -343,8 +345,8 @@ static int read_words(const json_t *o, const char *place, struct migration_choic
         read_word(o, place, "pool", &pool, err) < 0)
         return -(int)err->code;
     if (mode != NULL && !migrate_mode_find(mode, &c->mode))
-        return err_set(err, ERR_UNSUPPORTED,
-                       "%s.mode: \"%.64s\" is not carried out by this version", place, mode);
+        return err_set(err, ERR_UNSUPPORTED, "%s.mode: \"%.64s\" is not supported by this version",
+                       place, mode);
     if (compression != NULL && strcmp(compression, "xbzrle") != 0)
         return err_set(err, ERR_UNSUPPORTED, "%s.compression: \"%.64s\" is not xbzrle", place,
                        compression);

@@ -14,7 +14,7 @@ static int read_amount(const char *word, uint32_t max, uint32_t *ret, struct err
     for (; *c >= '0' && *c <= '9' && n <= max; c++)
         n = n * 10 + (uint32_t)(*c - '0');
     if (*c != '\0' || n < 1 || n > max)
-        return err_set(err, ERR_INVALID, "\"%s\": a number from 1 to %u is wanted", word, max);
+        return err_set(err, ERR_INVALID, "\"%s\": expected a number from 1 to %u", word, max);
     *ret = n;
     return 0;
 }
@@ -51,12 +51,12 @@ int way_read(const char *text, struct migration_choice *ret, struct err *err)
     bool has_mode = false;
     const char *at = text + strspn(text, BETWEEN);
     if (*at == '\0')
-        return err_set(err, ERR_INVALID, "no way is named; the ordinary one is precopy");
+        return err_set(err, ERR_INVALID, "no migration mode is given; the default is precopy");
     while (*at != '\0') {
         char word[WORD_SIZE] = "";
         size_t len = strcspn(at, BETWEEN);
         if (len >= WORD_SIZE)
-            return err_set(err, ERR_INVALID, "a word of %zu bytes names no way", len);
+            return err_set(err, ERR_INVALID, "a word of %zu bytes is not a migration option", len);
         for (size_t i = 0; i < len; i++)
             word[i] = at[i] >= 'A' && at[i] <= 'Z' ? (char)(at[i] - 'A' + 'a') : at[i];
         if (read_word(word, &c, &has_mode, err) < 0)

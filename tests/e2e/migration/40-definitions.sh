@@ -68,7 +68,7 @@ dry() { skein_on hv1 drain --dry-run hv2 >"$WORK/dry" 2>&1 || :; }
 named() { dry && has -F "$1" <"$WORK/dry"; }
 check "a medium that only one host has is named, with the command that ejects it" wait_until 30 named 'virsh change-media left-cd sda --eject'
 check "so is an address that only one host has" wait_until 30 named 'one-address listens at 10.77.0.2'
-check "and what only QEMU knows" wait_until 30 named 'QEMU does not move it: non-migratable device'
+check "and what only QEMU knows" wait_until 30 named 'QEMU cannot migrate it: non-migratable device'
 check "a processor that is asked for past libvirt" wait_until 30 named 'option -cpu asks for invtsc'
 check "a clipboard that QEMU does not move" wait_until 30 named 'clipboard by qemu-vdagent'
 check "a link to shared storage that only one host has" wait_until 30 named 'images/mine leads to no shared storage on hv1'

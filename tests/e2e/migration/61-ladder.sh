@@ -37,7 +37,7 @@ watch() {
     return 1
 }
 
-highest_pause() { sed -n 's/.*pause up to \([0-9]*\) ms.*/\1/p' "$WORK/phases" | sort -n | tail -n 1; }
+highest_pause() { sed -n 's/.*downtime up to \([0-9]*\) ms.*/\1/p' "$WORK/phases" | sort -n | tail -n 1; }
 limit() { jq -r '.body.steps[0].actions[0].parameters.downtime_ms' "$WORK/plan.json"; }
 result() { jq -r ".results[-1].$1 // empty" "$WORK/plan.json"; }
 look() { skein_on hv3 plan show "$plan" -o json >"$WORK/plan.json"; }
@@ -109,7 +109,7 @@ lab link hv1 30mbit --net migration
 begin busy hv2
 check "the next move is under way" wait_until 30 copies hv1 busy
 lab link hv2 down --net migration
-tried_again() { audited hv1 move.undone "nothing was sent for"; }
+tried_again() { audited hv1 move.undone "no data was sent for"; }
 check "a silent link ends the attempt, with the reason" wait_until 60 tried_again
 lab link hv2 up --net migration
 lab link hv1 up

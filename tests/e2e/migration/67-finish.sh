@@ -67,7 +67,7 @@ check "and no more is told" wait_until 20 health 'all(.health[]; .code != "SKEIN
 unneeded() { health 'all(.health[]; .code != "SKEIN_NEEDS_OPERATOR")'; }
 check "nor that an operator is needed" wait_until 40 unneeded
 
-cut_at_finish db "it is not said to have stayed on hv1 alone" wait_until 60 needs_operator "no lock guards" "hv1: running"
+cut_at_finish db "it is not said to have stayed on hv1 alone" wait_until 60 needs_operator "without disk locks" "hv1: running"
 check "both copies run again" wait_until 10 told
 check "one is stopped again" virsh_on hv2 destroy db
 check "and nobody is needed" wait_until 40 unneeded

@@ -191,8 +191,9 @@ static void what_is_wrong_is_named(void **state)
     assert_err(read_text("{\"copy_storage\":\"all\",\"disks\":[\"a,b\"]}", &c, &err), &err,
                ERR_INVALID, "disks[0]");
     assert_err(read_text("{\"copy_storage\":\"all\",\"disks\":[\"../x\"]}", &c, &err), &err,
-               ERR_INVALID, "targets like");
-    assert_err(read_text("{\"disks\":[\"vda\"]}", &c, &err), &err, ERR_INVALID, "none is to be");
+               ERR_INVALID, "targets such as");
+    assert_err(read_text("{\"disks\":[\"vda\"]}", &c, &err), &err, ERR_INVALID,
+               "requires a storage copy");
     assert_err(read_text("{\"mode\":\"postcopy\",\"parallel\":2}", &c, &err), &err, ERR_UNSUPPORTED,
                "multifd");
 }

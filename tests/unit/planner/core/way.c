@@ -28,10 +28,14 @@ static void words_are_read_as_people_type_them(void **state _unused_)
 static void what_is_no_way_is_named(void **state _unused_)
 {
     static const char *const cases[][2] = {
-        {" , ", "no way is named"},       {"zstd", "\"zstd\" is none of"},
-        {"offline", "is none of"},        {"parallel=256", "from 1 to 255"},
-        {"bandwidth=", "from 1 to"},      {"bandwidth=4294967297", "from 1 to"},
-        {"precopy,postcopy", "one mode"}, {"xbzrle,parallel=2", "does not go with"},
+        {" , ", "no migration mode is given"},
+        {"zstd", "\"zstd\" is none of"},
+        {"offline", "is none of"},
+        {"parallel=256", "from 1 to 255"},
+        {"bandwidth=", "from 1 to"},
+        {"bandwidth=4294967297", "from 1 to"},
+        {"precopy,postcopy", "one mode"},
+        {"xbzrle,parallel=2", "cannot be combined with"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct migration_choice way;

@@ -254,7 +254,7 @@ static void refusals_end_it(void **state)
     cloud.goes_on = true;
     start(&t);
     go(&t.w, 15000);
-    ends(&t, EXEC_DONE, "moved all the same: the cloud says no", 1);
+    ends(&t, EXEC_DONE, "the VM was migrated despite an error: the cloud says no", 1);
 
     managed_init(&t);
     cloud.fails_check = true;
@@ -312,7 +312,7 @@ static void silence_is_no_end(void **state)
     go(&t.w, 199000);
     assert_true(action_of(&t).active);
     go(&t.w, 20000);
-    ends(&t, EXEC_DONE, "its manager has not confirmed", 1);
+    ends(&t, EXEC_DONE, "manager has not confirmed", 1);
 
     managed_init(&t);
     until_ordered(&t);
@@ -353,7 +353,7 @@ static void what_may_be_queued_is_aborted_however_late(void **state)
     assert_int_equal(action_of(&t).state, EXEC_NEEDS_OPERATOR);
     go(&t.w, 130000);
     assert_false(cloud.vms[1].begun);
-    ends(&t, EXEC_UNDONE, "it is on hv1 alone", 1);
+    ends(&t, EXEC_UNDONE, "the VM is now only on hv1", 1);
 }
 
 /* The one that was chosen dies before it is asked, and stays away. */
@@ -372,7 +372,7 @@ static void another_holder_tells_that_nothing_is_queued(void **state)
     t.w.hosts[HOLDER].up_at = t.w.now + 1000000;
     start(&t);
     go(&t.w, 760000);
-    ends(&t, EXEC_UNDONE, "it is on hv1 alone", 0);
+    ends(&t, EXEC_UNDONE, "the VM is now only on hv1", 0);
 }
 
 static void a_cancel_aborts_it(void **state)

@@ -104,7 +104,7 @@ static void what_cannot_end_is_given_up(void **state)
     }
     assert_int_equal(advice, CONVERGENCE_ABORT);
     assert_in_range(i, 60, 75);
-    assert_err(-(int)err.code, &err, ERR_TIMEOUT, "does not converge: 99 MiB/s are dirtied");
+    assert_err(-(int)err.code, &err, ERR_TIMEOUT, "does not converge: the dirty rate is 99 MiB/s");
 }
 
 static void what_sends_nothing_is_given_up(void **state)

@@ -142,7 +142,8 @@ static void moves_by_hand_take_places(void **state)
     send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
     run(&t.w, 1000);
     assert_int_equal(t.w.last_reply.code, ERR_LIMIT);
-    assert_non_null(strstr(t.w.last_reply.msg, "1 VMs leave this host, some by hand"));
+    assert_non_null(
+        strstr(t.w.last_reply.msg, "1 VMs are leaving this host (including manual migrations)"));
     t.w.doms[0][1].job = false;
     run(&t.w, 2500);
     send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);

@@ -135,7 +135,7 @@ static void a_vm_that_vanished_needs_an_operator_until_it_is_back(void **state)
     t.w.doms[0][1] = was;
     run(&t.w, 2 * EXEC_WATCH_EVERY);
     assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
-    assert_non_null(strstr(the_action(&t)->record->message, "it runs on; it had needed"));
+    assert_non_null(strstr(the_action(&t)->record->message, "it runs on; it previously needed"));
     attempt_done(&t);
 }
 

@@ -270,7 +270,8 @@ static void what_comes_by_hand_counts(void **state)
     run(&t.w, 3000);
     reserve_vm2(&t);
     assert_int_equal(t.w.last_reply.code, ERR_LIMIT);
-    assert_non_null(strstr(t.w.last_reply.msg, "1 VMs are arriving here, some by hand"));
+    assert_non_null(strstr(t.w.last_reply.msg,
+                           "1 VMs are arriving on this host (including manual migrations)"));
     t.w.doms[2][0] = (struct dom){0}; /* he has thought better of it */
     run(&t.w, 3000);
     reserve_vm2(&t);

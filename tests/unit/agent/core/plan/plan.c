@@ -73,7 +73,7 @@ static void bad_bodies_are_refused_by_place(void **state)
     expect_refusal("\"precopy\"", "\"postcopy\",\"parallel\":4", ERR_UNSUPPORTED, "multifd");
     expect_refusal("\"mode\":", "\"copy_storage\":\"some\",\"mode\":", ERR_INVALID, "copy_storage");
     expect_refusal("\"mode\":", "\"disks\":[\"vda\"],\"mode\":", ERR_INVALID,
-                   "none is to be copied");
+                   "requires a storage copy");
     expect_refusal("\"tls\":true", "\"tls\":\"no\"", ERR_INVALID, "parameters.tls");
     expect_refusal("\"vm\":\"vm1\"", "\"vm\":\"\"", ERR_INVALID, "actions[0].vm");
     expect_refusal("\"vm\":\"vm1\"", "\"vm\":\"a\\nb\"", ERR_INVALID, "control character");
