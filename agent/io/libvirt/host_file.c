@@ -199,10 +199,12 @@ int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state
 }
 
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
-                     struct err *err)
+                     bool replace, struct err *err)
 {
     _cleanup_(host_file_close) struct host_file f = {.path = path};
-    if (open_local(&f, err) < 0 || perform(conn, FILE_UPLOAD, &f, err) < 0)
+    /* The local file is opened first: its contents survive even if both paths are one file. */
+    if (open_local(&f, err) < 0 || (replace && host_file_delete(conn, path, err) < 0) ||
+        perform(conn, FILE_UPLOAD, &f, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
     for (unsigned long long left = f.size; left > 0;) {

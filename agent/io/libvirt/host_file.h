@@ -15,10 +15,11 @@ int host_file_exists(virConnectPtr conn, const char *path, struct err *err);
 int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state *ret,
                       struct err *err);
 
-/* Copies this machine's file to the same path on conn's host, where it must not exist. Stops with
- * ERR_CANCELLED when the migration of the VM with this UUID is cancelled. A partial file stays. */
+/* Copies this machine's file to the same path on conn's host. An existing file is an error unless
+ * replace is set. Stops with ERR_CANCELLED when the migration of the VM with this UUID is
+ * cancelled. A partial file stays. */
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
-                     struct err *err);
+                     bool replace, struct err *err);
 
 /* Succeeds if the file does not exist. */
 int host_file_delete(virConnectPtr conn, const char *path, struct err *err);

@@ -288,12 +288,12 @@ static int send_nvram(struct transfer *t, const char *path, struct err *err)
         return -(int)err->code;
     if (state == HOST_FILE_EQUAL) /* perhaps the same file, on storage not known to be shared */
         return 0;
-    if (state == HOST_FILE_DIFFERENT &&
-        (check_nvram_unused(t, path, err) < 0 || host_file_delete(t->peer.conn, path, err) < 0))
+    if (state == HOST_FILE_DIFFERENT && check_nvram_unused(t, path, err) < 0)
         return -(int)err->code;
     if (state == HOST_FILE_ABSENT && record_flag(t, "nvram_created", err) < 0)
         return -(int)err->code;
-    return host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, err);
+    return host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, state == HOST_FILE_DIFFERENT,
+                            err);
 }
 
 static int send_save(struct transfer *t, virDomainPtr dom, const char *path, struct err *err)
@@ -309,7 +309,7 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
         return -(int)err->code;
     file_record_seal(&image);
     if (record_flag(t, "save_copied", err) < 0 ||
-        host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, err) < 0)
+        host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, false, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(dom) != 0 || file_record_state(&image, NULL) != FILE_INTACT)
         return err_set(err, ERR_CONFLICT, "the VM was started while its saved state was copied");

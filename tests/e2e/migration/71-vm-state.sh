@@ -76,9 +76,13 @@ check "without that image, the VM migrates offline" migrated --mode offline desk
 check "it has its saved state" info_is hv2 desk "Managed save" yes
 check "and autostart" info_is hv2 desk Autostart enable
 check "its UEFI variables replace the old ones" test "$(lab exec hv2 md5sum $QEMU/nvram/desk.fd)" = "$(lab exec hv1 md5sum $QEMU/nvram/desk.fd)"
+check "the source lists its old variables as a leftover" wait_until 10 prints desk.fd skein_on hv1 leftovers
 check "the source has no save image left" fails lab exec hv1 test -e $QEMU/save/desk.save
 check "it resumes running" prints "running (restored)" virsh_on hv2 "start desk; domstate --reason desk"
 check "no temporary pool is left" eval '{ virsh_on hv1 pool-list; virsh_on hv2 pool-list; } | lacks skein-transfer'
+lab exec hv1 rm $QEMU/nvram/desk.fd
+check "it migrates live to a host without its variables" migrated desk hv1
+check "they arrive" lab exec hv1 grep -q current $QEMU/nvram/desk.fd
 
 # ---- refusals before approval
 define crm
@@ -88,7 +92,7 @@ check "an old definition under another name is refused" wait_until 10 refused ST
 check "the doctor finds it, too" finds STALE_DEFINITION crm hv2
 virsh_on hv2 "domrename crm-old crm; autostart crm" >/dev/null
 lab exec hv1 truncate -s 1M /var/lib/libvirt/images/crm-data.raw
-virsh_on hv1 "attach-disk crm /var/lib/libvirt/images/crm-data.raw vdb --config; desc crm --live changed" >/dev/null
+virsh_on hv1 "attach-disk crm /var/lib/libvirt/images/crm-data.raw vdb --config" >/dev/null
 check "a local disk that the next start needs is refused" wait_until 10 refused NEXT_START crm hv2
 check "the doctor finds it, too" finds NEXT_START crm hv2
 check "the request can accept that loss" wait_until 10 request --accept-loss next-start crm hv2
