@@ -153,7 +153,7 @@ function P.unplaceable(c, vm, why) return vm.nam end|1|a vm has no field 'nam'
 function P.verify(c, plan, before, after) return { n = after.hots } end|1|a context has no field 'hots'
 function P.migration(c, move) return { downtime = 3 } end|1|migration: unknown field 'downtime'
 function P.migration(c, move) return { deadline_s = 0 } end|1|migration: deadline_s must be a number of at least 1
-function P.migration(c, move) return { deadline_s = 604801 } end|1|migration: a deadline is 7 days away at most
+function P.migration(c, move) return { deadline_s = 604801 } end|1|migration: the deadline must be at most 7 days
 function P.migration(c, move) return { deadline_s = 300 } end|0|a.lua: ok
 function P.migration(c, move) return { answers = "web:443" } end|1|migration: answers: "web:443" is not an address and port
 function P.migration(c, move) return { answers = { 443 } } end|1|migration: answers are texts

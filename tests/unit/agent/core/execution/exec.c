@@ -174,8 +174,8 @@ static void what_changed_by_the_move_is_told(void **state)
         enum exec_state end;
     } days[] = {
         {"virtio", "set", "", EXEC_DONE},
-        {"e1000", "set", "not as before: card was virtio, is e1000", EXEC_DONE},
-        {"e1000", "def", "another definition than before: card was virtio, is e1000",
+        {"e1000", "set", "changed by the migration: card was virtio, is e1000", EXEC_DONE},
+        {"e1000", "def", "the definition has changed: card was virtio, is e1000",
          EXEC_NEEDS_OPERATOR},
     };
 
@@ -198,9 +198,10 @@ static void what_changed_by_the_move_is_told(void **state)
         run(&w, 15000);
         assert_int_equal(a->state, EXEC_DONE);
         if (days[i].end == EXEC_NEEDS_OPERATOR)
-            assert_string_equal(a->record->message,
-                                "it is on hv3 alone; it had needed an operator: it moved, but its "
-                                "definition there is not what it was");
+            assert_string_equal(
+                a->record->message,
+                "the VM is now only on hv3; it previously needed an operator: the "
+                "VM was migrated, but its definition on the destination differs from the original");
         assert_int_equal(a->record->n_before, 0); /* it has served */
         world_done(&w);
     }
@@ -642,7 +643,7 @@ static void a_destination_that_is_gone_ends_the_attempt(void **state)
             if (item.started_at_ms == 0)
                 continue;
             assert_int_equal(item.state, unlocked ? EXEC_NEEDS_OPERATOR : EXEC_UNDONE);
-            assert_int_equal(strstr(item.message, "no lock guards its disks") != NULL, unlocked);
+            assert_int_equal(strstr(item.message, "without disk locks") != NULL, unlocked);
             assert_int_equal(strstr(item.message, "incomplete disk copy that remains on") != NULL,
                              !unlocked);
             assert_non_null(strstr(item.evidence, "hv1: running, defined;"));

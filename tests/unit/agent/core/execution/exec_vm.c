@@ -154,7 +154,7 @@ static void without_an_order_nothing_is_stopped(void **state)
         start(&t);
         run(&t.w, 20000);
         assert_true(t.w.replied);
-        assert_int_equal(t.w.last_reply.code, votes ? ERR_UNAVAILABLE : ERR_CANCELLED);
+        assert_int_equal(t.w.last_reply.code, ERR_UNAVAILABLE);
         assert_int_equal(t.w.stops_asked, 0);
         assert_int_equal(exec_count(t.w.hosts[0].exec), 0);
         attempt_done(&t);
