@@ -28,8 +28,7 @@ static const char help[] =
     "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
     "skein cordon. If you drain a host again, the new options replace all earlier "
     "ones.\n\n" SIGN_HELP
-    "  --domain DOMAIN         drain every host in this failure domain, such as\n"
-    "dc1/room2/rack7\n"
+    "  --domain DOMAIN         drain every host in this failure domain, such as dc1/room2/rack7\n"
     "  --concurrency N         run at most N migrations of this drain at a time\n"
     "  --deadline TIME         raise a health warning if the drain takes longer than TIME\n"
     "  --fallback WHAT         what to do with VMs that cannot migrate: wait until they can (the\n"

@@ -16,8 +16,7 @@ static const char help[] =
     "with running VMs cannot be put into standby.\n\n"
     "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
     "role.\n\n" SIGN_HELP "" WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait\n"
-    "the finished plan\n\n"
+    "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
     "Examples:\n"
     "  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n";
 

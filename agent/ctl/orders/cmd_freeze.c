@@ -18,8 +18,7 @@ static const char freeze_help[] =
     "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
     "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
     "operator, approver or admin role.\n\n" SIGN_HELP
-    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 30\n"
-    "days)\n"
+    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 30 days)\n"
     "  --list                  list the active freezes\n"
     "  -o json                 print the agent's response\n\n"
     "Examples:\n"
@@ -43,8 +42,7 @@ static const char hold_help[] =
     "override the hold.\n\n"
     "VM is a name or a UUID. Requires the operator, approver or admin role. Only the user who\n"
     "created a hold, or an admin, can release it.\n\n" SIGN_HELP
-    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365\n"
-    "days)\n"
+    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365 days)\n"
     "  --release               end the hold\n"
     "  --list                  list the active holds\n"
     "  -o json                 print the agent's response\n\n"

@@ -31,8 +31,7 @@ static const char maintenance_help[] =
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
     "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
     "first. Requires the operator or admin role.\n\n" SIGN_HELP
-    "  --force                 continue even if VMs are running; they are migrated as\n"
-    "in a drain\n"
+    "  --force                 continue even if VMs are running; they are migrated as in a drain\n"
     "  --dry-run               show the command without signing or sending it\n"
     "  -o json                 print the agent's response\n\n"
     "Examples:\n"

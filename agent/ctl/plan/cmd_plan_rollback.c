@@ -20,8 +20,7 @@ static const char help[] =
     "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
     "plan approve --rollback and that approval is still valid.\n\n" SIGN_HELP
     "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait the finished\n"
-    "plan\n\n"
+    "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
     "Examples:\n"
     "  skein plan rollback --dry-run 3f2a9c1b7d10\n"
     "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n";
