@@ -1,13 +1,14 @@
--- alert_relief: while an alert of Alertmanager's fires about a host, its busiest VM leaves; one at a time, with a
--- wait for the effect. Which alerts come is Alertmanager's routing; a standing order lets them in.
+-- alert_relief: while an Alertmanager alert fires for a host, its busiest VM leaves. The next one waits for the effect.
+-- Alertmanager's routing decides which alerts arrive, and a standing order admits them.
 
 local P = policy {
-    name = "alert_relief", api = 1, goal = "drain", class = "thermal", cooldown = "30m",
-    description = "moves the busiest VM off a host about which an alert fires",
+    name = "alert_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "30m",
+    description = "moves the busiest VM off a host for which an alert fires",
     params = {
-        alert = { type = "string", default = "", doc = "only alerts of this name; empty: all" },
+        alert = { type = "string", default = "", doc = "act only on alerts with this name; empty means all alerts" },
         wait = { type = "duration", default = "5m", min = "0s", max = "6h",
-                 doc = "after a VM has left the host since the alert began, before the next one leaves" },
+                 doc = "time between two moves off the same host" },
+        replica_tag = { type = "string", default = "ha", doc = "VMs with the same value of this tag are kept apart" },
     },
 }
 
@@ -17,47 +18,42 @@ local function alert_of(c, host)
     end
 end
 
-local function alerted(c)
-    return c.hosts:where(function(h) return h.state == "up" and alert_of(c, h) ~= nil end)
-end
-
--- Prometheus has not yet seen what the last move from there did. Of moves more than an hour ago nobody knows from where
--- they came: any counts.
+-- Prometheus has not yet seen the effect of the last move. recent_moves covers one hour; before that, any move counts.
 local function waits(c, host)
     local since, hour = math.max(alert_of(c, host).since or 0, c.now - c.params.wait), c.now - duration("1h")
     return c.recent_moves:any(function(m) return m.from == host.name and m.at > since end)
         or since < hour and c.vms:any(function(vm) return (vm.last_move or 0) > since and vm.last_move <= hour end)
 end
 
-function P.sources(c)
-    return alerted(c):where(function(h) return not waits(c, h) end)
-end
+local sources
 
 function P.trigger(c)
-    local hosts = P.sources(c)
-    if #hosts == 0 then return false, #alerted(c) == 0 and "no alert fires" or "waiting for what the last move did" end
-    local alert = alert_of(c, hosts:first())
-    return true, string.format("alert %s about %s%s%s", alert.name, hosts:first().name,
+    local alerted = c.hosts:where(function(h) return h.state == "up" and alert_of(c, h) ~= nil end)
+    sources = alerted:where(function(h) return not waits(c, h) end)
+    if #sources == 0 then return false, #alerted == 0 and "no alert fires" or "waiting for the effect of the last move" end
+    local alert = alert_of(c, sources:first())
+    return true, string.format("alert %s about %s%s%s", alert.name, sources:first().name,
                                alert.labels.severity and " (" .. alert.labels.severity .. ")" or "",
-                               #hosts > 1 and string.format(", %d hosts have one", #hosts) or "")
+                               #sources > 1 and string.format(", %d hosts have an alert", #sources) or "")
 end
 
--- The busiest of those that another host would take; where there is none, the busiest, so that the plan says why.
-function P.select(c, host)
-    local vms = host.vms:where{ state = "running" }:movable():sort_by("name"):sort_by("cpu.used", "desc")
-    for _, vm in ipairs(vms) do
-        if vm:destinations():any(function(h) return not alert_of(c, h) end) then return vm end
-    end
-    return vms:take(1)
-end
+function P.sources() return sources end
 
-function P.filter(c, _, host)
-    local alert = alert_of(c, host)
-    if alert then return reject("ALERT_FIRES", "alert %s fires about %s", alert.name, host.name) end
-end
+function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
-function P.score(_, vm, host)
-    return 100 - math.min(host:after(vm).cpu.util or 50, 100), "least busy after the move"
+local function one() return 1 end
+
+-- One VM leaves each host: the busiest one that another host can take. It goes to the least busy host.
+function P.objective(c)
+    return {
+        resource = { unit = "VM", load = one, relief = one }, no_return = duration("6h"),
+        move_cost = function(vm) return 1e6 / (1 + (vm.cpu.used or 0)) end,
+        host_cost = { cpu = function(percent) return percent * percent / 20 end },
+        exclude = function(host)
+            local alert = alert_of(c, host)
+            return alert and reject("ALERT_FIRES", "alert %s fires for %s", alert.name, host.name)
+        end,
+    }
 end
 
 return P

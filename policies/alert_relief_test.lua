@@ -58,7 +58,7 @@ test("a VM that no host would take makes way for the next", function()
     expect.move("vm1")
     alerted{ vms = { vm1 = { networks = { "only-here" } }, vm2 = { networks = { "only-here" } } } }:run()
     expect.no_moves()
-    expect.reason("only-here")
+    expect.rejected("vm2", "h2", "NETWORK")
 end)
 
 test("other alerts than the one that is named are left alone", function()

@@ -35,5 +35,20 @@ test("what people hold stays, whatever should be", function()
         rules = { { name = "apart", type = "anti-affinity", enforcement = "should", vms = { "vm1", "vm2" } } },
     }:run()
     expect.no_moves()
-    expect.reason("of the should rules 1 cannot be kept better")
+    expect.reason("vm1 is held until")
+end)
+
+test("a should rule does not undo a recent move, but a must rule does", function()
+    local function away(enforcement, time)
+        return given("three-hosts"):at(time):with{
+            vms = { vm3 = { last_move = "2026-11-22T11:00:00Z", previous_host = "h1" } },
+            rules = { { name = "home", type = "run-on", enforcement = enforcement, vms = { "vm3" }, hosts = { "h1" } } },
+        }
+    end
+    away("should", "2026-11-22T12:00:00Z"):run()
+    expect.no_moves()
+    away("should", "2026-11-22T17:01:00Z"):run()
+    expect.move("vm3"):to("h1")
+    away("must", "2026-11-22T12:00:00Z"):run()
+    expect.move("vm3"):to("h1")
 end)

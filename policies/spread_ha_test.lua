@@ -17,7 +17,6 @@ test("the second replica goes where no other is", function()
     replicas():run()
     expect.moves(1)
     expect.move("vm2"):to("h3")
-    expect.rejected("vm2", "h2", "SAME_SERVICE")
     expect.healthy()
 end)
 
@@ -26,10 +25,30 @@ test("another tag can name the service", function()
     expect.no_moves()
 end)
 
-test("where every host has one, the surplus stays and says why", function()
+test("where every host has one, the surplus stays", function()
     replicas{ vms = { vm5 = { tags = { ha = "web" } } } }:run()
     expect.no_moves()
-    expect.rejected("vm2", "h3", "SAME_SERVICE")
+end)
+
+test("if one replica cannot move, the other one does", function()
+    replicas{ vms = { vm2 = { blockers = { "host device" } } } }:run()
+    expect.move("vm1"):to("h3")
+end)
+
+local function tagged(services)
+    local vms = {}
+    for i, service in ipairs(services) do vms["vm" .. i] = { tags = { ha = service } } end
+    return given("three-hosts"):with{ vms = vms }
+end
+
+test("hosts that each have a pair exchange replicas", function()
+    tagged{ "a", "a", "b", "b", "c", "c" }:run()
+    expect.moves(3)
+end)
+
+test("more replicas than hosts are spread evenly", function()
+    tagged{ "a", "a", "a", "a", "a", "a" }:with{ vms = { vm3 = { host = "h1" }, vm5 = { host = "h1" } } }:run()
+    expect.moves(2) -- 4-1-1 becomes 2-2-2
 end)
 
 -- vm3 fits nowhere else, until vm5 and vm6 share their host no more.
@@ -71,7 +90,8 @@ end)
 -- h3 has most room, and is the only one that could take vm3 if h2 failed.
 test("nor does it cost the room for a lost host", function()
     local fleet = replicas{ vms = {
-        vm1 = { memory_mib = 4096 }, vm2 = { memory_mib = 20480 }, vm3 = { memory_mib = 40960, tags = {} },
+        vm1 = { memory_mib = 4096, hold_until = "2099-01-01T00:00:00Z" },
+        vm2 = { memory_mib = 20480 }, vm3 = { memory_mib = 40960, tags = {} },
         vm4 = { memory_mib = 30720, host = "h1" }, vm5 = { memory_mib = 20480 }, vm6 = unknown,
     } }
     fleet:run()

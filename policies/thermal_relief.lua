@@ -1,198 +1,174 @@
--- thermal_relief: a host whose CPU runs hot gives away the smallest set of VMs that cools it.
--- When the inlet air itself is hot it moves nothing, and says so: the room is at fault.
+-- thermal_relief: moves VMs off hosts whose CPU is hot, the hottest host first, by the quickest sufficient migrations.
+-- If a host's inlet air is hot, the room is at fault, so its VMs stay and the plan reports the inlet temperature.
+-- A host above its hardware maximum is critical: cooldowns, hot inlet air and comfort limits no longer hold its VMs.
 
 local P = policy {
     name = "thermal_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "10m",
-    agreement = 2, -- readings: one alone may be wrong
-    description = "cools a hot host by moving the smallest sufficient set of its VMs",
+    agreement = 2, -- a single reading may be wrong
+    description = "cools hot hosts by moving the smallest sufficient set of their VMs",
     params = {
-        limit = { type = "celsius", default = 75, min = 40, max = 110,
-                  doc = "CPU temperature at which a host is hot, when its own maximum allows no less" },
+        limit = { type = "celsius", default = 75, min = 40, max = 110, doc = "CPU temperature at which a host is hot" },
         below_max = { type = "celsius", default = 8, min = 0, max = 40,
-                      doc = "a host is hot this far below its own maximum, if that is below limit" },
+                      doc = "a host is also hot this far below its hardware maximum" },
         margin = { type = "celsius", default = 5, min = 0, max = 30,
-                   doc = "how far below the limit a destination stays" },
+                   doc = "a destination stays this far below its limit; for a critical host, below its maximum" },
         relief_margin = { type = "celsius", default = 1, min = 0, max = 30,
-                          doc = "how far below the limit a hot host shall come" },
+                          doc = "a hot host is cooled to this far below its limit" },
         recover_below = { type = "celsius", default = 8, min = 0, max = 40,
-                          doc = "a host that was too warm for more VMs takes them again this far below its limit" },
+                          doc = "a host that was too warm accepts VMs again this far below its limit" },
         recover_for = { type = "duration", default = "10m", min = "0s", max = "1h",
-                        doc = "when it has been so for this long" },
+                        doc = "how long it must stay that cool first" },
         inlet_limit = { type = "celsius", default = 32, min = 15, max = 50,
-                        doc = "inlet air at which moving VMs no longer helps" },
+                        doc = "inlet temperature at which moving VMs no longer helps" },
         look_ahead = { type = "duration", default = "5m", min = "0s", max = "30m",
                        doc = "a host that will be hot within this time counts as hot" },
         lag = { type = "duration", default = "3m", min = "10s", max = "1h",
-                doc = "how slowly a processor's temperature follows its load: a time constant" },
+                doc = "time constant with which a CPU's temperature follows its load" },
         hot_neighbour = { type = "celsius", default = 3, min = 0, max = 20,
-                          doc = "a destination is the last choice where a rack neighbour is nearer to its limit" },
+                          doc = "a destination is the last choice if a rack neighbour is this close to its limit" },
         spill = { type = "percent", default = 10, min = 0, max = 100,
-                  doc = "how much of the heat that comes into a rack each neighbour there feels" },
-        max_moves = { type = "integer", default = 4, min = 1, max = 50,
-                      doc = "moves of one plan at most" },
+                  doc = "share of the heat added to a rack that reaches each neighbour" },
+        max_moves = { type = "integer", default = 0, min = 0, max = 1000,
+                      doc = "maximum number of moves in one plan; 0 allows four per hot host" },
+        replica_tag = { type = "string", default = "ha", doc = "VMs with the same value of this tag are kept apart" },
     },
 }
 
--- The CPU temperature at which this host counts as hot.
+local WOKEN_CELSIUS <const> = 45 -- assumed for a host in standby, which reports no temperature
+
 local function limit_of(c, host)
-    local limit = c.params.limit
-    if host.temp.cpu_max then limit = math.min(limit, host.temp.cpu_max - c.params.below_max) end
-    return limit
+    return math.min(c.params.limit, (host.temp.cpu_max or math.huge) - c.params.below_max)
 end
 
-local function inlet_limit_of(c, host)
-    local limit = c.params.inlet_limit
-    if host.temp.inlet_max then limit = math.min(limit, host.temp.inlet_max) end
-    return limit
+-- The rise that is still to come within look_ahead. Temperature follows load with a lag, so a trend flattens out.
+local function rise(c, host)
+    return (host.temp.trend or 0) * c.params.lag / 60 * (1 - math.exp(-c.params.look_ahead / c.params.lag))
 end
 
--- The CPU temperature after the look-ahead if nothing else changes, nil when the present one is
--- unknown. Heat follows load with a lag, so that a slope flattens out: a host that warms does not
--- warm for ever, and one that cools, because VMs have left, shall not lose more of them meanwhile.
-local function expected(c, host)
-    local now, trend = host.temp.cpu, host.temp.trend
-    if not now or not trend then return now end
-    return now + trend * c.params.lag / 60 * (1 - math.exp(-c.params.look_ahead / c.params.lag))
+-- Set by the trigger. `filter` and `score` see the state in which a move happens, when the source has cooled already.
+local sources
+local critical, racks = {}, {}
+
+local function is_critical(host) return critical[host.name] end
+
+local function hot_inlet(c, host)
+    local inlet, limit = host.temp.inlet, math.min(c.params.inlet_limit, host.temp.inlet_max or math.huge)
+    return inlet and inlet >= limit and ("the inlet air of %s is %.1f °C (limit %.1f °C)"):format(host.name, inlet, limit)
 end
 
--- Of a destination: that it is cooling is no promise.
-local function at_most(c, host)
-    local t = expected(c, host)
-    return t and math.max(t, host.temp.cpu)
+-- " (limit 75.0 °C, reached in 3 min)" for a host that is still warming towards its limit.
+local function limit_text(c, host)
+    local limit, lag = limit_of(c, host), c.params.lag
+    local part = (limit - host.temp.cpu) / ((host.temp.trend or 0) * lag / 60)
+    if is_critical(host) then return ("above its maximum of %.1f °C"):format(host.temp.cpu_max) end
+    if not (host.temp.cpu < limit and part > 0 and part < 1) then return ("limit %.1f"):format(limit) end
+    return ("limit %.1f, reached in %.0f min"):format(limit, math.max(-lag * math.log(1 - part) / 60, 1))
 end
 
-local function holds_vms(host)
-    return host.state == "up" or host.state == "cordoned" or host.state == "draining"
-end
-
-local function is_hot(c, host)
-    local t = expected(c, host)
-    return holds_vms(host) and t ~= nil and t >= limit_of(c, host)
-end
-
-local function inlet_is_hot(c, host)
-    return host.temp.inlet ~= nil and host.temp.inlet >= inlet_limit_of(c, host)
-end
-
-local function hot_hosts(c)
-    return c.hosts:where(function(h) return is_hot(c, h) end)
-end
-
--- In how many seconds a host that warms reaches its limit, by the same curve; nil where it is there, or will not be.
-local function time_to_limit(c, host)
-    local now, lag = host.temp.cpu, c.params.lag
-    local missing = now and limit_of(c, host) - now
-    if not missing or missing <= 0 or (host.temp.trend or 0) <= 0 then return nil end
-    local part = missing / (host.temp.trend * lag / 60)
-    return part < 1 and -lag * math.log(1 - part) or nil
-end
-
--- Hysteresis: what left a hot host shall not come back as soon as that has made it cool.
-local function recovers(c, host)
-    local limit, p = limit_of(c, host), c.params
-    return not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for)
-end
-
--- How many degrees a VM's departure must take from the host in all.
-local function wanted(c, host)
-    return math.max(expected(c, host) - (limit_of(c, host) - c.params.relief_margin), 0)
+-- How far the host is above its limit. Critical hosts rank above all others.
+local function urgency(c, host)
+    if not (host and host.temp.cpu) then return 0 end
+    return is_critical(host) and 1000 - host.temp.headroom or host.temp.cpu + rise(c, host) - limit_of(c, host)
 end
 
 function P.trigger(c)
-    local hot = hot_hosts(c)
-    if #hot == 0 then
-        local air = c.hosts:where(function(h) return holds_vms(h) and inlet_is_hot(c, h) end)
-        for _, h in ipairs(air) do
-            c:refuse(h, reject("HOT_INLET", "moving won't help: the inlet air of %s is %.1f °C",
-                               h.name, h.temp.inlet))
-        end
-        return false, "no host is hot"
+    local running = c.hosts:where(function(h) return h.state == "up" or h.state == "cordoned" or h.state == "draining" end)
+    local hot = running:where(function(h) return h.temp.cpu and h.temp.cpu + rise(c, h) >= limit_of(c, h) end)
+    for _, host in ipairs(#hot > 0 and hot or running) do
+        critical[host.name] = #hot > 0 and (host.temp.headroom or 1) <= 0
+        local advice = is_critical(host) and "cool the room" or "moving won't help, cool the room"
+        if hot_inlet(c, host) then c:refuse(host, reject("HOT_INLET", "%s; %s", hot_inlet(c, host), advice)) end
     end
-    local t, worst = hot:max("heat")
-    local left = time_to_limit(c, worst)
-    return true, string.format("%s at %.1f °C (limit %.1f%s)%s", worst.name, t, limit_of(c, worst),
-                               left and string.format(", reached in %.0f min", math.max(left / 60, 1)) or "",
-                               #hot > 1 and string.format(", %d hosts are hot", #hot) or "")
+    if #hot == 0 then return false, "no host is hot" end
+    for _, h in ipairs(running:where(function(h) return h.temp.cpu and h.failure_domain end)
+                              :sort_by(function(h) return limit_of(c, h) - h.temp.cpu end)) do
+        racks[h.failure_domain] = racks[h.failure_domain] or {}
+        table.insert(racks[h.failure_domain], { name = h.name, celsius = h.temp.cpu, limit = limit_of(c, h) })
+    end
+    sources = hot:where(function(h) return is_critical(h) or not hot_inlet(c, h) end)
+    local _, worst = (#sources > 0 and sources or hot):max(function(h) return urgency(c, h) end)
+    local why = ("%s at %.1f °C (%s)"):format(worst.name, worst.temp.cpu, limit_text(c, worst))
+    if #sources == 0 then return false, why .. ", but moving won't help: its inlet air is too hot" end
+    return true, why .. (#hot > 1 and (", %d hosts are hot"):format(#hot) or "")
 end
 
-function P.sources(c)
-    return hot_hosts(c):where(function(h)
-        if not inlet_is_hot(c, h) then return true end
-        c:refuse(h, reject("HOT_INLET",
-                           "moving won't help: the inlet air of %s is %.1f °C (limit %.1f), cool the room",
-                           h.name, h.temp.inlet, inlet_limit_of(c, h)))
-        return false
-    end)
+function P.sources() return sources end
+
+function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
+
+-- A destination that is cooling gets no credit for it.
+local function destination_celsius(c, host)
+    if host.state == "standby" then return WOKEN_CELSIUS end
+    return host.temp.cpu and host.temp.cpu + math.max(rise(c, host), 0)
 end
 
--- Degrees: each VM brings its heat, each host has room up to margin below its limit.
+local function heat_limit(c, ceiling, comfort)
+    return { unit = "°C", code = "NO_HEADROOM", comfort = comfort, load = function(vm) return vm.heat end,
+             room = function(h) return ceiling(h) - c.params.margin - (destination_celsius(c, h) or math.huge) end }
+end
+
 function P.objective(c)
+    local _, typical = c.hosts:where{ state = "up" }:min("heat")
     return {
-        max_moves = c.params.max_moves,
+        max_moves = c.params.max_moves > 0 and c.params.max_moves or 4 * #(sources or c.hosts),
+        urgent = c.hosts:where(is_critical), no_return = duration("6h"),
+        host_tier = function(h) return urgency(c, h) end,
+        order = function(vm) return 10000 - urgency(c, vm.host) end,
+        move_cost = function(vm) return 20 * (typical and vm:seconds_to(typical) or 0) end, -- 50 s weigh one move
         resource = {
             unit = "°C",
             load = function(vm) return vm.heat end,
-            room = function(host)
-                local t = at_most(c, host)
-                return t and limit_of(c, host) - c.params.margin - t
-            end,
-            relief = function(host) return wanted(c, host) end,
+            relief = function(h) return math.max(h.temp.cpu + rise(c, h) - limit_of(c, h) + c.params.relief_margin, 0) end,
         },
+        limits = { heat_limit(c, function(h) return limit_of(c, h) end, true),
+                   heat_limit(c, function(h) return h.temp.cpu_max or limit_of(c, h) end, false) },
+        exclude = function(h)
+            if destination_celsius(c, h) then return nil end
+            return reject("UNKNOWN_TEMPERATURE", "the temperature of %s is not known", h.name)
+        end,
     }
 end
 
--- ---- neighbours: warm air finds its way to them
-
--- A neighbour that the VM's heat would bring over its limit, and to how many degrees. What moves within a rack brings it
--- no heat; one that is over its limit already is relieved itself, and gets no more heat from elsewhere.
-local function pushed_over(c, vm, host)
-    for _, n in ipairs(host.neighbours) do
-        if n == vm.host then return nil end
-    end
-    for _, n in ipairs(host.neighbours) do
-        local t = n.temp.cpu and n.temp.cpu + (vm.heat or 0) * c.params.spill / 100
-        if t and t > limit_of(c, n) then return n, t end
+-- The neighbour of the destination that is nearest to its limit, apart from the VM's own host.
+local function warmest_neighbour(vm, host)
+    for _, n in ipairs(racks[host.failure_domain] or {}) do
+        if n.name ~= host.name and n.name ~= vm.host.name then return n end
     end
 end
 
-local function has_hot_neighbour(c, vm, host)
-    for _, n in ipairs(host.neighbours) do
-        if n ~= vm.host and n.temp.cpu and n.temp.cpu > limit_of(c, n) - c.params.hot_neighbour then return true end
+-- Why the host is a poor destination. Within one rack, a move adds no heat to the neighbours.
+local function discomfort(c, vm, host)
+    local p, limit = c.params, limit_of(c, host)
+    if hot_inlet(c, host) then return reject("HOT_INLET", hot_inlet(c, host)) end
+    if not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for) then
+        return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
+                      host.name, p.recover_below)
     end
-    return false
+    local n = host.failure_domain ~= vm.host.failure_domain and warmest_neighbour(vm, host)
+    local after = n and n.celsius + (vm.heat or 0) * p.spill / 100
+    if n and after > n.limit then
+        return reject("HOT_NEIGHBOUR", "%s, a neighbour of %s, would reach %.1f °C, above its limit of %.1f °C",
+                      n.name, host.name, after, n.limit)
+    end
 end
 
+-- A critical host may warm a destination beyond comfort, but only until it is safely below its own maximum.
 function P.filter(c, vm, host)
-    local now = at_most(c, host)
-    if not now then
-        return reject("UNKNOWN_TEMPERATURE", "the temperature of %s is not known", host.name)
-    end
-    if inlet_is_hot(c, host) then
-        return reject("HOT_INLET", "the inlet air of %s is %.1f °C", host.name, host.temp.inlet)
-    end
-    if recovers(c, host) then
-        return reject("RECOVERING", "%s was too warm, and has not been %.0f °C below its limit for long enough since",
-                      host.name, c.params.recover_below)
-    end
-    local after, limit = host:after(vm).temp.cpu, limit_of(c, host) - c.params.margin
-    if after and after + (now - host.temp.cpu) > limit then
-        return reject("NO_HEADROOM", "%s would reach %.1f °C, %.1f is allowed", host.name,
-                      after + (now - host.temp.cpu), limit)
-    end
-    local n, t = pushed_over(c, vm, host)
-    if n then
-        return reject("HOT_NEIGHBOUR", "%s, beside %s, would come to %.1f °C, %.1f is its limit", n.name, host.name, t,
-                      limit_of(c, n))
+    if not is_critical(vm.host) then return discomfort(c, vm, host) end
+    local after, comfort = host:after(vm).temp.cpu, limit_of(c, host) - c.params.margin
+    if after and after > comfort and vm.host.temp.headroom >= c.params.margin then
+        return reject("NO_HEADROOM", "%s would reach %.1f °C, and %.1f °C is allowed", host.name, after, comfort)
     end
 end
 
--- The cooler the destination stays, the better; beside a hot neighbour only where there is no other.
+-- The coolest destination is the best. One beside a hot neighbour comes later, and a poor one comes last.
 function P.score(c, vm, host)
-    local limit, after = limit_of(c, host), host:after(vm).temp.cpu
-    if not after then return 0 end
-    local cool = 50 * (limit - after) / limit
-    if has_hot_neighbour(c, vm, host) then return cool, "%.0f °C after the move, beside a hot neighbour", after end
-    return 50 + cool, "%.0f °C after the move", after
+    local after = host.state == "standby" and WOKEN_CELSIUS or host:after(vm).temp.cpu or 100
+    local cool = math.max(30 - after / 4, 0)
+    local n = warmest_neighbour(vm, host)
+    local beside = n and n.celsius > n.limit - c.params.hot_neighbour
+    local rank = is_critical(vm.host) and discomfort(c, vm, host) and 0 or beside and 35 or 70
+    return rank + cool, "%.0f °C after the move%s", after, beside and ", beside a hot neighbour" or ""
 end
 
 return P

@@ -186,3 +186,83 @@ test("what was not measured is not cool; what was never warm need not recover", 
     after(past({ 69, 20 }, { 60, 1 })):run()
     expect.move("vm1"):to("h3")
 end)
+
+-- h1 is above its maximum of 85 degrees.
+local function critical(changes)
+    local world = hot{ hosts = { h1 = { temperature = { cpu_celsius = 88, cpu_max_celsius = 85 } } } }
+        :params{}:at("2026-01-01T12:00:00Z")
+    return changes and world:with(changes) or world
+end
+
+test("the hottest host gets the moves first", function()
+    critical{ hosts = { h2 = { temperature = { cpu_celsius = 78 } } } }:params{ max_moves = 1 }:run()
+    expect.moves(1)
+    expect.move("vm1"):from("h1")
+    expect.reason("h1 at 88.0 °C (above its maximum of 85.0 °C)")
+end)
+
+test("a critical host is relieved despite hot inlet air, which is reported too", function()
+    critical{ hosts = { h1 = { temperature = { inlet_celsius = 36 } } } }:run()
+    expect.move("vm1")
+    expect.rejected(nil, "h1", "HOT_INLET")
+end)
+
+test("a cooldown holds the VMs of a hot host, but not those of a critical one", function()
+    local moved = { last_move = "2026-01-01T11:58:00Z", moves_24h = 4 }
+    hot{ vms = { vm1 = moved, vm2 = moved } }:at("2026-01-01T12:00:00Z"):run()
+    expect.no_moves()
+    critical{ vms = { vm1 = moved, vm2 = moved } }:run()
+    expect.move("vm1")
+end)
+
+test("a critical host may use a warm destination, up to a margin below that host's maximum", function()
+    local function others(celsius)
+        local host = { temperature = { cpu_celsius = celsius, cpu_max_celsius = 90 } }
+        return critical{ hosts = { h2 = host, h3 = host } }
+    end
+    others(68):run()
+    expect.move("vm2")
+    expect.stays("vm1")
+    others(74):with{ vms = { vm2 = unknown } }:run()
+    expect.no_moves()
+end)
+
+test("a critical host may warm a neighbour of the destination", function()
+    beside(74.8, { hosts = { h1 = { temperature = { cpu_celsius = 95, cpu_max_celsius = 90 } }, h2 = { state = "cordoned" } } })
+        :run()
+    expect.move("vm1"):to("h3")
+end)
+
+test("a host in standby is woken if no other host can take a VM", function()
+    critical{ hosts = { h2 = { state = "cordoned" },
+                        h3 = { state = "standby", temperature = unknown, power = { can_wake = true } } },
+              vms = { vm5 = unknown, vm6 = unknown } }:run()
+    expect.wake("h3")
+    expect.move("vm1"):to("h3")
+end)
+
+test("a quick migration is preferred to a slow one", function()
+    hot():params{}:with{ vms = { vm2 = { memory_mib = 16384, dirty_mib_s = 2000, wset_mib = 16384 } } }:run()
+    expect.moves(1)
+    expect.move("vm1")
+end)
+
+test("the move limit grows with the number of hot hosts", function()
+    local hosts = {}
+    for i = 1, 6 do hosts["h" .. i] = { temperature = { cpu_celsius = 76 } } end
+    for i = 7, 24 do hosts["h" .. i] = { temperature = { cpu_celsius = 35 } } end
+    given(fleet(24, 2)):with{ hosts = hosts }:run()
+    expect.moves(6)
+end)
+
+test("a VM does not return to the host that it left an hour ago", function()
+    hot{ hosts = { h2 = { temperature = { cpu_celsius = 48 } }, h3 = { temperature = { cpu_celsius = 40 } } },
+         vms = { vm1 = { last_move = "2026-01-01T11:00:00Z", previous_host = "h3" } } }:at("2026-01-01T12:00:00Z"):run()
+    expect.move("vm1"):to("h2")
+end)
+
+test("replicas stay apart", function()
+    hot{ hosts = { h2 = { temperature = { cpu_celsius = 48 } }, h3 = { temperature = { cpu_celsius = 40 } } },
+         vms = { vm1 = { tags = { ha = "db" } }, vm5 = { tags = { ha = "db" } } } }:run()
+    expect.move("vm1"):to("h2")
+end)

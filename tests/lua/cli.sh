@@ -82,7 +82,7 @@ test_of() { # TEXT of the test
     printf 'test("a", function() %s end)' "$1" >"$tmp/a_test.lua"
 }
 printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) return #c.hosts - 3 end\nfunction P.score() return 250 end' >"$tmp/a.lua"
-says 0 "score returned 250: what is not from 0 to 100 counts as the nearer" policy check "$tmp/a.lua"
+says 0 "score returned 250: scores are clamped to the range 0 to 100" policy check "$tmp/a.lua"
 says 0 "not triggered" plan make --snapshot "$hot" --policy "$tmp/a.lua"
 while IFS='|' read -r text status part; do
     test_of "$text"
@@ -144,7 +144,7 @@ function P.permit(c, move) return move.host.name == "a" end|1|a move has no fiel
 function P.accept(c, plan) return plan.cost < 3 end|1|a plan has no field 'cost'; there is: moves
 function P.objective(c) return { safety = 2000 } end|1|safety must be a number from 0 to 1000
 function P.objective(c) return { order = function(x) return x.dirty end } end|1|a vm has no field 'dirty'
-function P.objective(c) return { max_moves = 0 } end|0|max_moves = 0 is no bound
+function P.objective(c) return { max_moves = 0 } end|0|max_moves = 0 means no limit
 function P.sources(c) local w = c.window return w.opne end|1|a window has no field 'opne'
 function P.unplaceable(c, vm, why) local w = why return w.mesage end|1|a why has no field 'mesage'
 function P.filter(c, vm, host) if vm.tags.x then return host.tag end end|1|a host has no field 'tag'
@@ -185,7 +185,7 @@ END
 jq '.hosts[].colour = "red"' "$hot" >"$tmp/red.json"
 says 0 'unknown key "colour" (and 2 more like it)' plan make --snapshot "$tmp/red.json" --policy "$tmp/a.lua"
 jq 'del(.hosts[].power.standby_allowed)' "$snapshots/night.json" >"$tmp/unsaid.json"
-says 0 "stay awake: the snapshot does not say power.standby_allowed" plan make --snapshot "$tmp/unsaid.json" \
+says 0 "not enter standby, because the snapshot does not set power.standby_allowed" plan make --snapshot "$tmp/unsaid.json" \
     --policy "$policies/night_consolidation.lua"
 
 cp "$tmp/a.lua" "$tmp/b.lua"
@@ -220,12 +220,12 @@ says 0 "hook     trigger    called 1 times" policy eval --snapshot "$hot" --poli
 says 0 '"actions":1' policy eval --snapshot "$hot" "$thermal" -o json
 says 2 "one policy" policy eval --snapshot "$hot"
 says 2 "two policies" policy diff --snapshot "$hot" "$thermal"
-says 0 "hv2  thermal_relief 61.9   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
+says 0 "hv2  thermal_relief 85.7   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
 says 0 "thermal_relief -           other VMs move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
 says 0 "thermal_relief hv3" policy explain --snapshot "$hot" "$thermal" web2
 # eval, explain and diff ask alike.
-says 0 "web1 brings 12.1 °C, hv2 has room for 10.0" policy explain --snapshot "$hot" --param limit=60 "$thermal" web1 hv2
-says 0 "hv2  thermal_relief 61.9" policy explain --snapshot "$hot" --policy "$thermal" --at 2026-11-22T15:00:00Z web1 hv2
+says 0 "web1 needs 12.1 °C, and the limit leaves 10.0" policy explain --snapshot "$hot" --param limit=60 "$thermal" web1 hv2
+says 0 "hv2  thermal_relief 85.7" policy explain --snapshot "$hot" --policy "$thermal" --at 2026-11-22T15:00:00Z web1 hv2
 says 0 "(limit 60.0)" policy diff --snapshot "$hot" --param limit=60 "$thermal" "$thermal"
 says 2 "not a time" policy diff --snapshot "$hot" --at soon "$thermal" "$thermal"
 says 2 "two policies" policy diff --snapshot "$hot" --policy "$thermal" "$thermal" "$thermal"

@@ -95,7 +95,8 @@ static const struct model_host *unwakeable(const struct evaluation *e)
     return NULL;
 }
 
-#define UNWAKEABLE "%s is not woken: it is not known to wake (power.can_wake); switch it on by hand"
+#define UNWAKEABLE                                                                                 \
+    "%s is not woken: it has not passed a wake test (power.can_wake); power it on manually"
 
 /* Why nothing is proposed although the trigger says that something should be. */
 static void explain_nothing(struct evaluation *e)
@@ -211,10 +212,11 @@ static void warn_of_sleepless(const struct evaluation *e, json_t *list)
     if (first == NULL)
         return;
     char text[SANDBOX_TEXT_MAX];
-    sandbox_text(text, sizeof text,
-                 "%s%s will stand empty and stay awake: the snapshot does not say power.%s",
-                 first->name, n > 1 ? " and others" : "",
-                 first->standby_allowed != TRI_YES ? "standby_allowed" : "can_wake");
+    sandbox_text(
+        text, sizeof text,
+        "%s%s will be empty but not enter standby, because the snapshot does not set power.%s",
+        first->name, n > 1 ? " and others" : "",
+        first->standby_allowed != TRI_YES ? "standby_allowed" : "can_wake");
     json_array_append_new(list, json_string(text));
 }
 
@@ -228,12 +230,13 @@ static void warn_of_endless(const struct evaluation *e, json_t *list)
         char text[SANDBOX_TEXT_MAX];
         if (!is_move(a) || predict_converges(e->model, a))
             continue;
-        sandbox_text(text, sizeof text,
-                     "%s writes memory too fast for a move at up to %u MiB/s with a pause of %u "
-                     "ms: %s; allow more, or post-copy",
-                     vm_label(&e->model->vms[a->vm]), a->how.bandwidth_mib_s, a->how.downtime_ms,
-                     a->how.auto_converge ? "it ends only by slowing the guest down"
-                                          : "it may never end");
+        sandbox_text(
+            text, sizeof text,
+            "%s writes memory too fast for a migration at up to %u MiB/s with a downtime of %u "
+            "ms: %s; raise these limits, or allow post-copy",
+            vm_label(&e->model->vms[a->vm]), a->how.bandwidth_mib_s, a->how.downtime_ms,
+            a->how.auto_converge ? "the migration finishes only by slowing the guest down"
+                                 : "the migration may never finish");
         json_array_append_new(list, json_string(text));
     }
 }
@@ -251,16 +254,15 @@ json_t *evaluation_warnings(const struct evaluation *e)
     if (e->objective.zero_moves) {
         char text[SANDBOX_TEXT_MAX];
         sandbox_text(text, sizeof text,
-                     "%s: max_moves = 0 is no bound; for no moves let `sources` return {}",
+                     "%s: max_moves = 0 means no limit; to make no moves, return {} from `sources`",
                      e->req->policy_name);
         json_array_append_new(list, json_string(text));
     }
     if (e->hooks.beyond != 0) {
         char text[SANDBOX_TEXT_MAX];
-        sandbox_text(
-            text, sizeof text,
-            "%s: score returned %.6g: what is not from 0 to 100 counts as the nearer of them",
-            e->req->policy_name, e->hooks.beyond);
+        sandbox_text(text, sizeof text,
+                     "%s: score returned %.6g: scores are clamped to the range 0 to 100",
+                     e->req->policy_name, e->hooks.beyond);
         json_array_append_new(list, json_string(text));
     }
     return list;
