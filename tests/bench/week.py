@@ -119,6 +119,7 @@ def main() -> None:
     build = os.environ.get("SKEIN_BUILD", REPO / "build")
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--skein", default=f"{build}/bin/skein")
+    parser.add_argument("--policies", type=pathlib.Path, default=REPO / "policies", metavar="DIR")
     parser.add_argument("--planetlab", nargs="+", metavar="DAY")
     parser.add_argument("--days", type=int, default=7, help="of generated load")
     parser.add_argument("--hosts", type=int, default=12)
@@ -130,7 +131,7 @@ def main() -> None:
     rng, snapshot, every = random.Random(args.seed), fleet(args.hosts, seed=args.seed), max(args.minutes // 5, 1)
     n_vms = len(snapshot["vms"])
     series = planetlab(args.planetlab, n_vms, rng) if args.planetlab else synthetic(args.days, n_vms, rng)
-    policies = [str(test).replace("_test.lua", ".lua") for test in sorted((REPO / "policies").glob("*_test.lua"))
+    policies = [str(test).replace("_test.lua", ".lua") for test in sorted(args.policies.glob("*_test.lua"))
                 if test.name.removesuffix("_test.lua") not in args.without]
     with tempfile.TemporaryDirectory() as work:
         trace = pathlib.Path(args.keep or f"{work}/trace")

@@ -77,9 +77,11 @@ jq -e '.hosts[] | select(.name == "h4") | .state == "offline"' "$tmp/more.json" 
 
 # A plan names the rules that it breaks or repairs. The snapshot comes from the standard input.
 jq '.rules += [{name: "home", type: "run-on", enforcement: "should", vms: ["b"], hosts: ["h1"]},
+               {name: "away", type: "not-on", enforcement: "should", vms: ["a", "b"], hosts: ["h3"]},
                {name: "split", type: "anti-affinity", vms: ["a", "b"]}]' "$tmp/s.json" >"$tmp/rules.json"
 said=$("$skein" plan make --snapshot - --drain h1 <"$tmp/rules.json")
 [[ $said == *"breaks the should rule home by moving b"*"repairs the must rule split by moving a, b"* ]] || fail "rules: $said"
+[[ $said == *"breaks the should rule away by moving a"$'\n'* ]] || fail "only a goes to h3: $said"
 [[ $said != *"rule apart by"* ]] || fail "a rule that does not change is named: $said"
 "$skein" policy eval --snapshot - "$policies/balance.lua" <"$tmp/s.json" >/dev/null || fail "policy eval --snapshot -"
 

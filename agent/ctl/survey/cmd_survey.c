@@ -29,27 +29,26 @@ static const char help[] =
     "       skein survey --every TIME --to DIR HOST...\n"
     "       skein survey --snapshot FILE [--page FILE] [-o FORMAT]\n"
     "\n"
-    "Look at hosts over ssh and libvirt's read-only connection, and say what the fleet is like:\n"
-    "what is uneven and which moves would even it out, whether any host may fail, which VMs "
-    "cannot\n"
-    "move and what would let them, what a night's consolidation would save, and what works on "
-    "each\n"
-    "host would take. Nothing is installed or changed there.\n"
+    "Inspect hosts over ssh and a read-only libvirt connection. Nothing is installed or changed.\n"
+    "Report load and temperature, whether the fleet survives a host failure, which VMs cannot "
+    "move\n"
+    "and why, and how long a drain takes. Show the moves that the shipped policy balance would "
+    "make,\n"
+    "and the power that the shipped policy consolidation would save.\n"
     "\n"
-    "  HOST                hv1, anna@hv1:2222, or a libvirt URI; ssh's own configuration counts\n"
-    "  --hosts FILE        a list of hosts, one or more a line: [user@]host[:port]\n"
-    "  --inventory FILE    of Ansible's, INI or YAML\n"
-    "  --limit GROUP       only these of the inventory's groups and hosts\n"
-    "  --timeout SECONDS   how long to wait for each host (10)\n"
-    "  --policy FILE       say, too, what this policy would do there\n"
-    "  --page FILE         write all of it as one HTML page, too\n"
-    "  --save FILE         keep the snapshot, too\n"
-    "  --every TIME        look again and again (5m), and keep the snapshots ...\n"
-    "  --to DIR            ... here, for skein policy backtest\n"
-    "  --snapshot FILE     ask no hosts, but this snapshot (skein.snapshot/1); - for the standard\n"
-    "                      input\n"
-    "  -o json             the snapshot, as all offline commands take it\n"
-    "  -o advice           the advice as data\n"
+    "  HOST                hv1, anna@hv1:2222, or a libvirt URI; your ssh configuration applies\n"
+    "  --hosts FILE        Read hosts from FILE, one or more per line: [user@]host[:port]\n"
+    "  --inventory FILE    Read hosts from an Ansible inventory (INI or YAML)\n"
+    "  --limit GROUP       Use only these groups and hosts of the inventory\n"
+    "  --timeout SECONDS   Wait this long for each host (default: 10)\n"
+    "  --policy FILE       Also show what this policy would do\n"
+    "  --page FILE         Also write the full report as one HTML page\n"
+    "  --save FILE         Also save the snapshot\n"
+    "  --every TIME        Take a snapshot at this interval, such as 5m, until interrupted\n"
+    "  --to DIR            With --every: save the snapshots in DIR, for skein policy backtest\n"
+    "  --snapshot FILE     Survey this snapshot instead of hosts; - is standard input\n"
+    "  -o json             Print the snapshot, which all offline commands accept\n"
+    "  -o advice           Print the report as JSON\n"
     "\n"
     "Examples:\n"
     "  skein survey hv1 hv2 hv3 --page fleet.html\n"
@@ -71,6 +70,19 @@ static void show_progress(size_t done, size_t of)
 {
     fprintf(stderr, "\r%zu of %zu hosts%s", done, of, done == of ? "\r\033[K" : "");
     fflush(stderr);
+}
+
+static void show_stage(const char *stage)
+{
+    if (isatty(STDERR_FILENO))
+        fprintf(stderr, "\r\033[K%s", stage);
+}
+
+static void show_assessed(size_t done, size_t of)
+{
+    _cleanup_(freep) char *stage =
+        xasprintf("Checking failure and drain: host %zu of %zu", done + 1, of);
+    show_stage(stage);
 }
 
 static int look(const struct options *o, char **ret, size_t *ret_len, json_t **ret_silent,
@@ -98,7 +110,7 @@ static int write_whole(FILE *f, const char *path, struct err *err)
 {
     bool whole = ferror(f) == 0;
     if (fclose(f) != 0 || !whole)
-        return err_set(err, ERR_IO, "%s: it could not be written whole: %m", path);
+        return err_set(err, ERR_IO, "%s could not be written completely: %m", path);
     return 0;
 }
 
@@ -155,20 +167,44 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
     return xstrdup(text + 1);
 }
 
+static int make_advice(const struct options *o, const struct survey_input *in, json_t **ret,
+                       struct err *err)
+{
+    const struct advice_hooks hooks = {.drain = survey_drain, .progress = show_assessed};
+    _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
+    int rc;
+    show_stage("Checking failure and drain");
+    if ((rc = advice_make(in->model, &hooks, &advice, err)) < 0)
+        return rc;
+    show_stage("Evaluating the policy balance");
+    if ((rc = survey_balance(in, &balance, err)) < 0)
+        return rc;
+    show_stage("Evaluating the policy consolidation");
+    if ((rc = survey_night(in, &night, err)) < 0)
+        return rc;
+    show_stage("Evaluating your policy");
+    if (o->policy != NULL && (rc = survey_policy(o->policy, in, &own, err)) < 0)
+        return rc;
+    json_object_update_new(
+        advice, json_pack("{s:O, s:O, s:O*}", "balance", balance, "night", night, "policy", own));
+    *ret = TAKE_PTR(advice);
+    return 0;
+}
+
 static int advise(const struct cli *cli, const struct options *o, const char *text, size_t len,
                   const json_t *silent, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_json_ json_t *advice = NULL, *sentences = NULL, *own = NULL;
+    _cleanup_json_ json_t *advice = NULL, *sentences = NULL;
     _cleanup_json_ json_t *uris = survey_hosts_uris(&o->of);
     _cleanup_(freep) char *hosts = hosts_as_typed(cli, o);
-    int rc;
-    if ((rc = model_parse(text, len, &m, err)) < 0 || (rc = advice_make(m, &advice, err)) < 0)
+    show_stage("Reading the snapshot");
+    int rc = model_parse(text, len, &m, err);
+    if (rc == 0)
+        rc = make_advice(o, &(struct survey_input){text, len, m}, &advice, err);
+    show_stage("");
+    if (rc < 0)
         return rc;
-    if (o->policy != NULL && (rc = survey_policy(o->policy, text, len, &own, err)) < 0)
-        return rc;
-    if (own != NULL)
-        json_object_set(advice, "policy", own);
     if (cli->format == CLI_ADVICE)
         cli_print_json(advice);
     text_tidy_json(&advice);
@@ -203,7 +239,7 @@ static int survey(const struct cli *cli, const struct options *o, struct err *er
     if (rc == 0)
         print_silent(cli->format == CLI_TABLE ? stdout : stderr, silent);
     if (rc == 0 && cli->format == CLI_TABLE && o->page == NULL)
-        puts("All of it, host by host and with each move's command: add --page fleet.html");
+        puts("For details on each host and the command for each move, add --page fleet.html");
     return rc;
 }
 
@@ -258,18 +294,17 @@ static int check_usage(const struct cli *cli, const struct options *o)
 {
     bool hosts = cli->n_operands > 0 || o->hosts != NULL || o->inventory != NULL;
     if (o->snapshot == NULL && !hosts)
-        return cli_usage(cli, "name the hosts, or a --snapshot");
+        return cli_usage(cli, "name at least one host, or give --snapshot");
     if (o->snapshot != NULL && hosts)
         return cli_usage(cli, "give either hosts or a --snapshot");
     if (o->limit != NULL && o->inventory == NULL)
-        return cli_usage(cli, "--limit wants --inventory");
+        return cli_usage(cli, "--limit requires --inventory");
     if ((o->every == NULL) != (o->to == NULL) || (o->every != NULL && !hosts))
-        return cli_usage(cli, "--every, --to and hosts belong together");
+        return cli_usage(cli, "--every and --to must be given together, with at least one host");
     if (o->every != NULL && (o->page != NULL || o->save != NULL || o->policy != NULL))
-        return cli_usage(cli,
-                         "--every keeps snapshots only: leave --page, --save and --policy out");
+        return cli_usage(cli, "--every cannot be combined with --page, --save or --policy");
     if (o->policy != NULL && cli->format == CLI_JSON && o->page == NULL)
-        return cli_usage(cli, "-o json is the snapshot alone; with --policy, use -o advice");
+        return cli_usage(cli, "-o json prints only the snapshot; with --policy, use -o advice");
     return 0;
 }
 

@@ -3,8 +3,8 @@
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_picture.h"
+#include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
-#include "planner/core/advice.h"
 
 #define NIGHT_HOURS 8
 #define MOVES_UNFOLDED 12
@@ -45,16 +45,16 @@ static void put_stuck(FILE *to, const struct survey *s)
         fputs("<p>None: every VM could move to another host.</p>\n", to);
         return;
     }
-    fputs("<table><thead><tr><th>VM</th><th>On</th><th>Why</th><th>What would let it</th></tr>"
+    fputs("<table><thead><tr><th>VM</th><th>Host</th><th>Reason</th><th>Remedy</th></tr>"
           "</thead>\n",
           to);
     json_array_foreach(stuck, i, one)
     {
         fputs("<tr>", to);
         put_cell(to, NULL, text_or(one, "vm", "?"));
-        put_cell(to, "On", text_or(one, "host", "?"));
-        put_cell(to, "Why", text_or(one, "message", "?"));
-        put_cell(to, "What would let it", text_or(one, "relax", "–"));
+        put_cell(to, "Host", text_or(one, "host", "?"));
+        put_cell(to, "Reason", text_or(one, "message", "?"));
+        put_cell(to, "Remedy", text_or(one, "relax", "–"));
         fputs("</tr>\n", to);
     }
     fputs("</table>\n", to);
@@ -78,7 +78,7 @@ static void put_move(FILE *to, const struct survey *s, const json_t *move)
     fputs("</code></li>\n", to);
 }
 
-/* all: MOVES of advice.h. */
+/* all: as in survey_policy.h. */
 static void put_moves(FILE *to, const struct survey *s, const json_t *all)
 {
     char text[TEXT_SIZE];
@@ -90,8 +90,10 @@ static void put_moves(FILE *to, const struct survey *s, const json_t *all)
     }
     survey_put_changes(to, s, all);
     fprintf(to,
-            "<details%s><summary>%zu move%s by hand, %s in all</summary>\n<p>This order is safe. "
-            "Moves of one step may run at the same time; wait for them before the next.</p>\n"
+            "<details%s><summary>Commands for %zu move%s, %s in total</summary>\n<p>This order is "
+            "safe. "
+            "Moves of one step may run at the same time; wait for them to finish before you start "
+            "the next step.</p>\n"
             "<ol class=\"moves\">\n",
             n <= MOVES_UNFOLDED ? " open" : "", n, n == 1 ? "" : "s",
             text_ms(number_at(all, "ms"), text));
@@ -109,7 +111,8 @@ static void put_night(FILE *to, const struct survey *s)
     char text[TEXT_SIZE];
     const json_t *night = json_object_get(s->advice, "night"), *hosts = json_at(night, "hosts");
     if (json_array_size(hosts) == 0) {
-        fputs("<p>At this load no host could sleep; three would stay awake as voters.</p>\n", to);
+        _cleanup_(freep) char *why = survey_no_standby(s->advice);
+        fprintf(to, "<p>%s</p>\n", why);
         return;
     }
     _cleanup_(freep) char *names = survey_names(hosts, 6);
@@ -117,12 +120,13 @@ static void put_night(FILE *to, const struct survey *s)
     fputs("<p>", to);
     html_put(to, names);
     fprintf(to,
-            " could sleep. That saves some <strong>%lld&nbsp;W, %s&nbsp;kWh in a night</strong>. "
-            "It assumes %d hours at the load of this survey, and that a host saves by sleeping "
-            "what it draws when idle",
+            " could enter standby. That saves about <strong>%lld&nbsp;W, or %s&nbsp;kWh per "
+            "night</strong>. "
+            "The estimate assumes %d hours at the current load, and that a host in standby saves "
+            "its idle power",
             (long long)watts, text_milli(watts * NIGHT_HOURS, text), NIGHT_HOURS);
     if (json_is_true(json_at(night, "assumed")))
-        fprintf(to, ": %d&nbsp;W, where that is not known", ADVICE_IDLE_WATTS);
+        fprintf(to, " (%d&nbsp;W if not measured)", SURVEY_IDLE_WATTS);
     fputs(".</p>\n", to);
     put_moves(to, s, night);
 }
@@ -139,18 +143,21 @@ static void put_differences(FILE *to, const struct survey *s)
     size_t i;
     const json_t *one, *differences = json_object_get(s->advice, "differences");
     if (json_array_size(differences) == 0) {
-        fputs("<p>None in networks, shared storage, processors, QEMU or libvirt.</p>\n", to);
+        fputs("<p>The hosts do not differ in networks, shared storage, CPU model, QEMU or "
+              "libvirt.</p>\n",
+              to);
         return;
     }
-    fputs("<table><thead><tr><th>What</th><th>On</th><th>Not on</th></tr></thead>\n", to);
+    fputs("<table><thead><tr><th>Item</th><th>Present on</th><th>Missing on</th></tr></thead>\n",
+          to);
     json_array_foreach(differences, i, one)
     {
         _cleanup_(freep) char *on = survey_names(json_object_get(one, "on"), 6),
                               *off = survey_names(json_object_get(one, "not_on"), 6);
         fputs("<tr>", to);
         put_cell(to, NULL, text_or(one, "what", "?"));
-        put_cell(to, "On", on);
-        put_cell(to, "Not on", off);
+        put_cell(to, "Present on", on);
+        put_cell(to, "Missing on", off);
         fputs("</tr>\n", to);
     }
     fputs("</table>\n", to);
@@ -159,10 +166,12 @@ static void put_differences(FILE *to, const struct survey *s)
 static void put_next(FILE *to, const struct survey *s)
 {
     if (s->silent != NULL)
-        fputs("<p>A survey is one look, with the right to read. " SURVEY_UNSEEN "</p>\n", to);
-    fputs("<p>With Skein installed, agents watch heat and load, propose such moves, and carry them "
-          "out when authorised people have signed them. One command empties a host for "
-          "maintenance. Every move and every refusal has a reason. For these hosts:</p>\n"
+        fputs("<p>A survey is a single read-only measurement. " SURVEY_UNSEEN "</p>\n", to);
+    fputs("<p>With Skein installed, agents monitor temperature and load, propose such moves, and "
+          "run them "
+          "once an authorised user has approved them. One command drains a host for maintenance. "
+          "Every move and every refusal comes with a reason. To install Skein on these hosts, "
+          "run:</p>\n"
           "<p><code>skein setup ",
           to);
     html_put(to, s->hosts);
@@ -195,14 +204,14 @@ static const struct section {
     const char *id, *title;
     void (*put)(FILE *to, const struct survey *s);
 } sections[] = {
-    {"hosts", "The hosts", survey_put_picture},
+    {"hosts", "Hosts", survey_put_picture},
     {"stuck", "VMs that cannot move", put_stuck},
-    {"balance", "Evening out the load", put_balance},
-    {"night", "What a night would save", put_night},
+    {"balance", "Load balancing", put_balance},
+    {"night", "Power saving", put_night},
     {"policy", "What your policy would do", put_policy},
     {"differences", "Differences between hosts", put_differences},
     {"failure", "Failure and maintenance", survey_put_host_table},
-    {"next", "What an installation would bring", put_next},
+    {"next", "Next steps", put_next},
 };
 
 static bool is_shown(const struct section *section, const struct survey *s)
@@ -216,9 +225,9 @@ void survey_page(FILE *to, const struct survey *s)
     _cleanup_(freep) char *styles = xasprintf("%s%s", survey_picture_style, style);
     const struct section *end = sections + ARRAY_SIZE(sections);
     time_format(s->model->taken_at, at);
-    html_begin(to, "Survey of the fleet", styles);
+    html_begin(to, "Fleet survey", styles);
     fprintf(to,
-            "<main>\n<h1>Your fleet</h1>\n<p class=\"why\">As it was on %.10s at %.5s UTC. Nothing "
+            "<main>\n<h1>Your fleet</h1>\n<p class=\"why\">Surveyed on %.10s at %.5s UTC. Nothing "
             "was changed on any host.</p>\n",
             at, at + strcspn(at, "T") + (strchr(at, 'T') != NULL));
     put_said(to, s);

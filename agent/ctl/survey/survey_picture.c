@@ -109,9 +109,9 @@ static void figures_of(const struct model_host *h, struct figure ret[FIGURES])
 {
     int64_t full = survey_percent(h->used_mib, h->total_mib);
     milli limit = h->cpu_max_celsius != QUANTITY_UNKNOWN ? h->cpu_max_celsius : (milli)HOT * 1000;
-    ret[PROCESSOR] = (struct figure){"Processor", "%", busy(h), busy(h)};
+    ret[PROCESSOR] = (struct figure){"CPU", "%", busy(h), busy(h)};
     ret[MEMORY] = (struct figure){"Memory", "%", full, full};
-    ret[HEAT] = (struct figure){"Heat", "°C", rounded(h->cpu_celsius),
+    ret[HEAT] = (struct figure){"Temperature", "°C", rounded(h->cpu_celsius),
                                 survey_percent(h->cpu_celsius, limit)};
     ret[POWER] = (struct figure){"Power", "W", rounded(h->watts), QUANTITY_UNKNOWN};
 }
@@ -147,11 +147,13 @@ static void put_verdict(FILE *to, const json_t *host)
 {
     const json_t *lost = json_at(host, "loss.vms");
     if (lost == NULL)
-        fprintf(to, "<p>It is not up: %s.</p>", text_or(host, "state", "?"));
+        fprintf(to, "<p>The host is not up: %s.</p>", text_or(host, "state", "?"));
     else if (json_array_size(lost) > 0)
-        fputs("<p class=\"no\">✗ It must not fail: not all its VMs fit elsewhere.</p>", to);
+        fputs(
+            "<p class=\"no\">✗ No N+1: some of this host's VMs do not fit on the other hosts.</p>",
+            to);
     else
-        fputs("<p class=\"yes\">✓ It may fail: its VMs fit elsewhere.</p>", to);
+        fputs("<p class=\"yes\">✓ N+1: the other hosts have capacity for this host's VMs.</p>", to);
 }
 
 static void put_card(FILE *to, const struct survey *s, int host)
@@ -192,9 +194,9 @@ void survey_put_picture(FILE *to, const struct survey *s)
     _cleanup_(freep) int *order = hosts_in_order(s->model, by_name);
     bool few = s->model->n_hosts <= CARDS_MAX;
     fprintf(to, "<p><small>%s</small></p>\n<ul class=\"%s\">\n",
-            few ? "Orange: near its limit. ⚑: a VM that cannot move."
-                : "The bars are processor, memory and heat; orange is near the limit. ✗: it must "
-                  "not fail. A host leads to its figures.",
+            few ? "An orange bar is near its limit. ⚑ marks a VM that cannot move."
+                : "The bars show CPU, memory and temperature; orange is near the limit. ✗ marks a "
+                  "host whose VMs do not all fit on the others. Select a host for details.",
             few ? "hosts" : "tiles");
     for (int i = 0; i < s->model->n_hosts; i++)
         (few ? put_card : put_tile)(to, s, order[i]);
@@ -210,7 +212,8 @@ static void put_loss(FILE *to, const struct survey *s, const json_t *host)
         fputs("<span class=\"no\">No:</span> ", to);
         html_put(to, loss);
     } else
-        fputs(json_at(host, "loss") != NULL ? "<span class=\"yes\">Yes</span>" : "It is not up",
+        fputs(json_at(host, "loss") != NULL ? "<span class=\"yes\">Yes</span>"
+                                            : "The host is not up",
               to);
 }
 
@@ -226,7 +229,7 @@ static void put_works(FILE *to, const json_t *host)
         fputs("no moves", to);
     if (json_array_size(stays) > 0) {
         _cleanup_(freep) char *names = survey_names(stays, 3);
-        fputs("; to be shut down: ", to);
+        fputs("; cannot move: ", to);
         html_put(to, names);
     }
 }
@@ -237,14 +240,14 @@ static void put_host_row(FILE *to, const struct survey *s, int host)
     figures_of(&s->model->hosts[host], figures);
     fprintf(to, "<tr id=\"host%d\"><td>", host);
     html_put_name(to, name_of(s, host));
-    fputs("</td><td data-title=\"Processor, memory, heat, power\">", to);
+    fputs("</td><td data-title=\"CPU, memory, temperature, power\">", to);
     for (int i = 0; i < FIGURES; i++) {
         fputs(i > 0 ? " · " : "", to);
         put_number(to, figures[i].value, figures[i].unit);
     }
-    fputs("</td><td data-title=\"May it fail\">", to);
+    fputs("</td><td data-title=\"Failure is survivable\">", to);
     put_loss(to, s, advice_on(s, host));
-    fputs("</td><td data-title=\"To empty it\">", to);
+    fputs("</td><td data-title=\"Drain\">", to);
     put_works(to, advice_on(s, host));
     fputs("</td></tr>\n", to);
 }
@@ -252,12 +255,21 @@ static void put_host_row(FILE *to, const struct survey *s, int host)
 void survey_put_host_table(FILE *to, const struct survey *s)
 {
     _cleanup_(freep) int *order = hosts_in_order(s->model, by_name);
-    fputs("<table><thead><tr><th>Host</th><th>Processor, memory, heat, power</th><th>May it "
-          "fail?</th><th>To empty it for maintenance</th></tr></thead>\n",
+    fputs("<table><thead><tr><th>Host</th><th>CPU, memory, temperature, power</th><th>Failure is "
+          "survivable</th><th>Drain</th></tr></thead>\n",
           to);
     for (int i = 0; i < s->model->n_hosts; i++)
         put_host_row(to, s, order[i]);
     fputs("</table>\n", to);
+    bool estimated = false;
+    for (int h = 0; h < s->model->n_hosts; h++)
+        estimated |= json_is_true(json_object_get(advice_on(s, h), "estimated"));
+    if (estimated)
+        fputs(
+            "<p>In a fleet of this size, most of these results are estimates. For the exact plan, "
+            "run "
+            "<code>skein plan make</code> with <code>--fail</code> or <code>--drain</code>.</p>\n",
+            to);
 }
 
 /* ---- before and after ---- */
@@ -311,7 +323,7 @@ static void put_change_row(FILE *to, const struct survey *s, int host, const str
     fputs("<tr><td>", to);
     html_put_name(to, name_of(s, host));
     fputs("</td>", to);
-    put_change(to, "Processor", h->used_cores, by->cores, h->cores);
+    put_change(to, "CPU", h->used_cores, by->cores, h->cores);
     put_change(to, "Memory", number_at(advice_on(s, host), "memory_mib"), by->mib, h->total_mib);
     fprintf(to, "<td data-title=\"VMs\">%lld → %lld</td></tr>\n", vms, vms + by->vms);
 }
@@ -320,8 +332,8 @@ void survey_put_changes(FILE *to, const struct survey *s, const json_t *moves)
 {
     _cleanup_(freep) int *order = hosts_in_order(s->model, busiest_first);
     _cleanup_(freep) struct load *changes = changes_by(s->model, moves);
-    static const char head[] = "<table><thead><tr><th>Host</th><th>Processor, before → after</th>"
-                               "<th>Memory given to VMs</th><th>VMs</th></tr></thead>\n";
+    static const char head[] = "<table><thead><tr><th>Host</th><th>CPU, before → after</th>"
+                               "<th>Memory committed to VMs</th><th>VMs</th></tr></thead>\n";
     int shown = 0;
     fputs(head, to);
     for (int i = 0; i < s->model->n_hosts; i++) {

@@ -1,9 +1,75 @@
 #include "agent/ctl/survey/survey_policy.h"
 
 #include "agent/ctl/common/plan_args.h"
+#include "agent/ctl/common/shipped.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/constraints/lower.h"
+#include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/request.h"
 #include "planner/worker/worker.h"
 #include "proto/base/util.h"
+#include "proto/canon.h"
+
+/* ---- running a policy ---- */
+
+static int run_in_worker(const char *path, const struct survey_input *in, json_t **ret_body,
+                         struct err *err)
+{
+    const struct plan_args a = {.policy = path};
+    _cleanup_(freep) char *policy = NULL, *params = NULL;
+    _cleanup_(worker_result_done) struct worker_result r = {0};
+    struct worker_request req;
+    int rc = plan_args_policy(&a, &req, &policy, &params, err);
+    if (rc < 0)
+        return rc;
+    req.snapshot = in->text;
+    req.snapshot_len = in->len;
+    if ((rc = worker_run(&req, &r, err)) == 0)
+        *ret_body = json_incref(r.body);
+    return rc;
+}
+
+/* Shipped policies are trusted, so they run in this process and share one parsed snapshot. The
+ * snapshot's guards are not trusted, and are left out. Either result may be NULL. */
+static int run_here(const char *name, const struct model *m, size_t snapshot_len, json_t **ret_body,
+                    struct planner_result **ret_result, struct err *err)
+{
+    struct model unguarded = *m;
+    struct worker_request req = {.task = WORKER_PLAN, .policy_name = name, .power = true};
+    unguarded.guards_json = NULL;
+    req.policy = shipped_policy(name, &req.policy_len);
+    worker_limits_default(&req.limits);
+    worker_limits_scale(&req.limits, snapshot_len);
+    _cleanup_(evaluation_done) struct evaluation e = {.req = &req, .model = &unguarded};
+    int rc = evaluation_run(&e, err);
+    if (rc == 0 && ret_body != NULL)
+        rc = evaluation_body(&e, ret_body, err);
+    if (rc == 0 && ret_result != NULL)
+        *ret_result = TAKE_PTR(e.result);
+    return rc;
+}
+
+/* A snapshot with guards comes from a cluster, and needs the confined worker. */
+static int run_shipped(const char *name, const struct survey_input *in, json_t **ret_body,
+                       struct err *err)
+{
+    return in->model->guards_json != NULL ? run_in_worker(name, in, ret_body, err)
+                                          : run_here(name, in->model, in->len, ret_body, NULL, err);
+}
+
+int survey_drain(struct model *m, int host, struct planner_result **ret, struct err *err)
+{
+    struct model only = *m;
+    _cleanup_(freep) struct model_host *hosts =
+        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
+    only.hosts = hosts;
+    for (int h = 0; h < m->n_hosts; h++) /* drains that are under way are not part of it */
+        if (h != host && (hosts[h].state == HOST_DRAINING || hosts[h].state == HOST_MAINTENANCE))
+            hosts[h].state = HOST_CORDONED;
+    return run_here("maintenance_drain", &only, 0, NULL, ret, err);
+}
+
+/* ---- a plan as advice ---- */
 
 static void add_moves(json_t *to, const json_t *step, size_t number)
 {
@@ -21,30 +87,121 @@ static void add_moves(json_t *to, const json_t *step, size_t number)
     }
 }
 
-static json_t *as_advice(const json_t *body)
+static json_t *unchanged_host(const struct model *m, const struct model_host *h)
+{
+    int64_t memory_mib = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]))
+            memory_mib = sat_add(memory_mib, known_or_zero(m->vms[h->vms[i]].memory_mib));
+    return json_pack("{s:s, s:o?, s:I}", "host", h->name, "used_cores",
+                     h->used_cores != QUANTITY_UNKNOWN ? canon_milli(h->used_cores) : NULL,
+                     "memory_mib", (json_int_t)memory_mib);
+}
+
+static json_t *hosts_after(const struct model *m, const json_t *body)
+{
+    size_t i;
+    const json_t *changed;
+    json_t *after = json_array();
+    for (int h = 0; h < m->n_hosts; h++)
+        json_array_append_new(after, unchanged_host(m, &m->hosts[h]));
+    json_array_foreach(json_at(body, "predicted.hosts"), i, changed)
+    {
+        json_t *host =
+            json_array_get(after, (size_t)model_find_host(m, text_or(changed, "host", "")));
+        json_object_update_existing(host, json_object_get(changed, "after"));
+    }
+    return after;
+}
+
+static int as_advice(const struct model *m, const json_t *body, json_t **ret, struct err *err)
 {
     size_t i;
     const json_t *step;
     json_t *moves = json_array();
     json_array_foreach(json_at(body, "steps"), i, step) add_moves(moves, step, i + 1);
-    return json_pack("{s:O, s:O, s:o, s:O}", "name", json_at(body, "policy.name"), "reason",
+    *ret = json_pack("{s:O, s:O, s:o, s:O, s:o}", "name", json_at(body, "policy.name"), "reason",
                      json_at(body, "reason"), "moves", moves, "ms",
-                     json_at(body, "predicted.makespan_ms"));
+                     json_at(body, "predicted.makespan_ms"), "after", hosts_after(m, body));
+    return *ret != NULL ? 0 : err_set(err, ERR_INTERNAL, "the policy's plan cannot be read");
 }
 
-int survey_policy(const char *path, const char *snapshot, size_t len, json_t **ret, struct err *err)
+int survey_policy(const char *path, const struct survey_input *in, json_t **ret, struct err *err)
 {
-    const struct plan_args a = {.policy = path};
-    _cleanup_(freep) char *policy = NULL, *params = NULL;
-    _cleanup_(worker_result_done) struct worker_result r = {0};
-    struct worker_request req;
-    int rc = plan_args_policy(&a, &req, &policy, &params, err);
-    if (rc < 0)
+    _cleanup_json_ json_t *body = NULL;
+    int rc = run_in_worker(path, in, &body, err);
+    return rc < 0 ? rc : as_advice(in->model, body, ret, err);
+}
+
+int survey_balance(const struct survey_input *in, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *body = NULL;
+    int rc = run_shipped("balance", in, &body, err);
+    return rc < 0 ? rc : as_advice(in->model, body, ret, err);
+}
+
+/* ---- standby ---- */
+
+/* Returns the number of voters. A fleet without any gets the hosts with the most VMs. */
+static int assume_installed(struct model *m)
+{
+    int voters = 0;
+    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        voters += h->voter == TRI_YES;
+        h->can_wake = h->can_wake == TRI_NO ? TRI_NO : TRI_YES;
+        h->standby_allowed = h->standby_allowed == TRI_NO ? TRI_NO : TRI_YES;
+    }
+    for (int wanted = voters > 0 ? 0 : SURVEY_VOTERS; voters < wanted; voters++) {
+        struct model_host *most = NULL;
+        for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+            if (h->voter != TRI_YES && h->state == HOST_UP &&
+                (most == NULL || h->n_vms > most->n_vms))
+                most = h;
+        if (most == NULL)
+            break;
+        most->voter = TRI_YES;
+    }
+    return voters;
+}
+
+/* A host in standby saves what it draws when idle. */
+static void add_savings(const struct model *m, const json_t *body, json_t *night)
+{
+    size_t i, k;
+    const json_t *step, *a;
+    json_t *names = json_array();
+    int64_t watts = 0;
+    bool assumed = false;
+    json_array_foreach(json_at(body, "steps"), i, step)
+    {
+        json_array_foreach(json_object_get(step, "actions"), k, a)
+        {
+            int host = model_find_host(m, text_or(a, "host", ""));
+            if (strcmp(text_or(a, "type", ""), "standby") != 0 || host == MODEL_NONE)
+                continue;
+            milli idle = m->hosts[host].curve_watts[0];
+            assumed |= idle == QUANTITY_UNKNOWN;
+            watts += idle != QUANTITY_UNKNOWN ? idle / 1000 : SURVEY_IDLE_WATTS;
+            json_array_append_new(names, json_string(m->hosts[host].name));
+        }
+    }
+    json_object_update_new(night, json_pack("{s:o, s:I, s:b}", "hosts", names, "watts",
+                                            (json_int_t)watts, "assumed", assumed));
+}
+
+int survey_night(const struct survey_input *in, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *body = NULL, *night = NULL;
+    int voters = assume_installed(in->model);
+    int rc = run_shipped("consolidation", in, &body, err);
+    if (rc < 0 || (rc = as_advice(in->model, body, &night, err)) < 0)
         return rc;
-    req.snapshot = snapshot;
-    req.snapshot_len = len;
-    if ((rc = worker_run(&req, &r, err)) < 0)
-        return rc;
-    *ret = as_advice(r.body);
-    return *ret != NULL ? 0 : err_set(err, ERR_INTERNAL, "%s: its plan cannot be read", path);
+    add_savings(in->model, body, night);
+    json_object_set_new(night, "voters", json_integer(voters));
+    if (json_array_size(json_object_get(night, "hosts")) ==
+        0) /* its moves relieve overloaded hosts */
+        json_object_update_new(night, json_pack("{s:[], s:i, s:o}", "moves", "ms", 0, "after",
+                                                hosts_after(in->model, NULL)));
+    *ret = TAKE_PTR(night);
+    return 0;
 }

@@ -1,14 +1,38 @@
-/* survey_policy.h - what an operator's own policy would do in the fleet that was looked at. */
+/* survey_policy.h - the parts of a survey that come from policies, so that a survey advises what a
+ * running cluster would do. Each returns a new reference that includes
+ *   {"moves": [{"vm", "uuid", "from", "to", "reason", "step", "ms"}], "ms", "name", "reason",
+ *    "after": [{"host", "used_cores", "memory_mib"}]}. */
 #ifndef SKEIN_AGENT_CTL_SURVEY_SURVEY_POLICY_H
 #define SKEIN_AGENT_CTL_SURVEY_SURVEY_POLICY_H
 
 #include <jansson.h>
-#include <stddef.h>
 
-#include "proto/base/err.h"
+#include "planner/core/constraints/problem.h"
 
-/* *ret: {"name", "reason", "moves": as in planner/core/advice.h, "ms"}, a new reference. */
-int survey_policy(const char *path, const char *snapshot, size_t len, json_t **ret,
-                  struct err *err);
+/* Of a host whose power curve is not known. The survey says if it uses this. */
+#define SURVEY_IDLE_WATTS 120
+/* This many hosts are assumed to become voters if the snapshot names none. */
+#define SURVEY_VOTERS 3
+
+/* A snapshot as text, and parsed. */
+struct survey_input {
+    const char *text;
+    size_t len;
+    struct model *model;
+};
+
+/* The plan of the policy in this file. */
+int survey_policy(const char *path, const struct survey_input *in, json_t **ret, struct err *err);
+
+/* The plan of the shipped policy balance. */
+int survey_balance(const struct survey_input *in, json_t **ret, struct err *err);
+
+/* The plan of the shipped policy consolidation, with "hosts" (those that enter standby), "watts",
+ * "assumed" (SURVEY_IDLE_WATTS was used) and "voters" (their number). Sets what the model does not
+ * know about voters and standby to what an installation would have. */
+int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
+
+/* The plan of the shipped policy maintenance_drain; for advice_hooks.drain. */
+int survey_drain(struct model *m, int host, struct planner_result **ret, struct err *err);
 
 #endif

@@ -1,7 +1,8 @@
 #include "agent/ctl/survey/survey_text.h"
 
 #include "agent/ctl/show/text.h"
-#include "planner/core/advice.h"
+#include "agent/ctl/survey/survey_policy.h"
+#include "proto/canon.h"
 
 static void say(json_t *to, char *sentence)
 {
@@ -95,9 +96,9 @@ char *survey_loss(const json_t *advice, const json_t *host)
     const char *first = json_string_value(json_array_get(vms, 0));
     const json_t *stuck = survey_stuck(advice, text_or(host, "name", ""), first);
     _cleanup_(freep) char *names = survey_names(vms, 3);
-    return xasprintf("%s (%s) find%s no place elsewhere: %s", names,
-                     text_mib(number_at(host, "loss.missing_mib"), text), n == 1 ? "s" : "",
-                     text_or(stuck, "message", "the other hosts lack that much room"));
+    return xasprintf("%s (%s) cannot restart on another host: %s", names,
+                     text_mib(number_at(host, "loss.missing_mib"), text),
+                     text_or(stuck, "message", "the other hosts lack the capacity"));
 }
 
 int64_t survey_percent(milli part, milli whole)
@@ -133,10 +134,26 @@ static void say_load(const json_t *hosts, json_t *to)
     struct extreme cpu = fullest(hosts, "used_cores", "cores"),
                    memory = fullest(hosts, "used_mib", "total_mib");
     if (cpu.host != NULL && memory.host != NULL)
-        say(to,
-            xasprintf("Busiest: %s, %lld %% of its processors. Fullest: %s, %lld %% of its memory.",
-                      text_or(cpu.host, "name", "?"), (long long)cpu.share,
-                      text_or(memory.host, "name", "?"), (long long)memory.share));
+        say(to, xasprintf("Busiest: %s, at %lld %% CPU. Fullest: %s, at %lld %% memory.",
+                          text_or(cpu.host, "name", "?"), (long long)cpu.share,
+                          text_or(memory.host, "name", "?"), (long long)memory.share));
+}
+
+/* The hosts that are above their maximum temperature; a new reference. */
+static json_t *overheated(const json_t *hosts)
+{
+    size_t i;
+    const json_t *host;
+    json_t *names = json_array();
+    json_array_foreach(hosts, i, host)
+    {
+        milli now = milli_at(host, "cpu_celsius"), max = milli_at(host, "cpu_max_celsius");
+        if (now != QUANTITY_UNKNOWN && max != QUANTITY_UNKNOWN && now > max)
+            json_array_append_new(names, json_sprintf("%s (%.0f °C, maximum %.0f °C)",
+                                                      text_or(host, "name", "?"),
+                                                      (double)now / 1000, (double)max / 1000));
+    }
+    return names;
 }
 
 static void say_heat(const json_t *hosts, json_t *to)
@@ -154,9 +171,16 @@ static void say_heat(const json_t *hosts, json_t *to)
     if (hottest != NULL)
         say(to, xasprintf("Hottest: %s, %s °C.%s", text_or(hottest, "name", "?"),
                           text_milli(milli_at(hottest, "cpu_celsius"), text),
-                          silent > 0 ? " Some hosts do not say how hot they are." : ""));
+                          silent > 0 ? " Some hosts report no temperature." : ""));
     else
-        say(to, xstrdup("No host says how hot it is."));
+        say(to, xstrdup("No host reports its temperature."));
+    _cleanup_json_ json_t *over = overheated(hosts);
+    if (json_array_size(over) == 0)
+        return;
+    _cleanup_(freep) char *names = survey_names(over, 3);
+    say(to, xasprintf("Warning: %s %s above the maximum CPU temperature. Check the cooling; the "
+                      "policy thermal_relief moves VMs off such hosts.",
+                      names, json_array_size(over) == 1 ? "is" : "are"));
 }
 
 static void say_losses(const json_t *advice, json_t *to)
@@ -172,12 +196,12 @@ static void say_losses(const json_t *advice, json_t *to)
             say(to, xasprintf("If %s fails, %s.", text_or(host, "name", "?"), loss));
     }
     if (bad == 0)
-        say(to, xstrdup("Any one host may fail: what runs there fits on the others."));
+        say(to, xstrdup("N+1 holds: if any one host fails, its VMs fit on the other hosts."));
     else if (bad > SPELT_OUT)
-        say(to, xasprintf("%zu more host%s must not fail either.", bad - SPELT_OUT,
+        say(to, xasprintf("The same applies to %zu more host%s.", bad - SPELT_OUT,
                           plural(bad - SPELT_OUT)));
     else if (bad < i)
-        say(to, xstrdup("Any other host may fail: what runs there fits on the rest."));
+        say(to, xstrdup("If any other host fails, its VMs fit on the remaining hosts."));
 }
 
 static void say_stuck(const json_t *stuck, json_t *to)
@@ -189,8 +213,9 @@ static void say_stuck(const json_t *stuck, json_t *to)
     if (n == 0)
         say(to, xstrdup("Every VM could move to another host."));
     else
-        say(to, xasprintf("%zu VM%s cannot move%s %s%s%s.", n, plural(n),
-                          n == 1 ? ":" : ". For one,", named ? "" : vm, named ? "" : ": ", why));
+        say(to,
+            xasprintf("%zu VM%s cannot move%s %s%s%s.", n, plural(n),
+                      n == 1 ? ":" : ". For example,", named ? "" : vm, named ? "" : ": ", why));
 }
 
 static void say_balance(const json_t *advice, json_t *to)
@@ -198,30 +223,41 @@ static void say_balance(const json_t *advice, json_t *to)
     char text[TEXT_SIZE];
     size_t n = json_array_size(json_at(advice, "balance.moves"));
     if (n > 0)
-        say(to, xasprintf("%zu move%s would even out the load, in %s.", n, plural(n),
-                          text_ms(number_at(advice, "balance.ms"), text)));
+        say(to, xasprintf("The policy balance would make %zu move%s, in %s: %s.", n, plural(n),
+                          text_ms(number_at(advice, "balance.ms"), text),
+                          text_or(advice, "balance.reason", "?")));
     else if (fullest(json_object_get(advice, "hosts"), "used_cores", "cores").host == NULL)
-        say(to, xstrdup("No host says how busy it is."));
+        say(to, xstrdup("No host reports its CPU use."));
     else
-        say(to, xstrdup("No move would even out the load enough to be worth it."));
+        say(to,
+            xstrdup("The policy balance would move nothing: no move improves the load enough."));
 }
 
-static void say_night(const json_t *night, json_t *to)
+char *survey_no_standby(const json_t *advice)
 {
+    int64_t voters = number_at(advice, "night.voters");
+    if (voters >= (int64_t)json_array_size(json_object_get(advice, "hosts")))
+        return xstrdup(
+            "No host could enter standby: every host would be a voter, and voters stay awake.");
+    return xstrdup("At this load, no host could enter standby.");
+}
+
+static void say_night(const json_t *advice, json_t *to)
+{
+    const json_t *night = json_object_get(advice, "night"), *asleep = json_at(night, "hosts");
     size_t n = json_array_size(json_object_get(night, "moves"));
-    const json_t *asleep = json_object_get(night, "hosts");
     if (json_array_size(asleep) == 0) {
-        say(to,
-            xstrdup(
-                "At this load no host could sleep at night; three would stay awake as voters."));
+        say(to, survey_no_standby(advice));
         return;
     }
     _cleanup_(freep) char *names = survey_names(asleep, 3);
     _cleanup_(freep) char *assumed =
-        xasprintf(", assuming %d W for an idle host", ADVICE_IDLE_WATTS);
-    say(to, xasprintf("At this load %s could sleep after %zu move%s: some %lld W less%s.", names, n,
-                      plural(n), (long long)number_at(night, "watts"),
-                      json_is_true(json_object_get(night, "assumed")) ? assumed : ""));
+        xasprintf(", assuming %d W for an idle host", SURVEY_IDLE_WATTS);
+    say(to,
+        xasprintf(
+            "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
+            names, n, plural(n), (long long)number_at(night, "watts"),
+            json_is_true(json_object_get(night, "assumed")) ? assumed : ""));
 }
 
 static void say_works(const json_t *hosts, json_t *to)
@@ -240,8 +276,8 @@ static void say_works(const json_t *hosts, json_t *to)
         return;
     size_t moves = (size_t)number_at(longest, "works.moves");
     _cleanup_(freep) char *rest =
-        xasprintf("; %zu host%s cannot be emptied wholly", bound, plural(bound));
-    say(to, xasprintf("Emptying a host for maintenance takes up to %s (%s, %zu move%s)%s.",
+        xasprintf("; %zu host%s cannot be drained completely", bound, plural(bound));
+    say(to, xasprintf("Draining a host takes up to %s (%s, %zu move%s)%s.",
                       text_ms(number_at(longest, "works.ms"), text), text_or(longest, "name", "?"),
                       moves, plural(moves), bound > 0 ? rest : ""));
 }
@@ -274,13 +310,13 @@ json_t *survey_sentences(const json_t *advice)
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
     say_balance(advice, out);
-    say_night(json_object_get(advice, "night"), out);
+    say_night(advice, out);
     say_works(hosts, out);
     say_policy(json_object_get(advice, "policy"), out);
     if (differences > 0)
         say(out,
             xasprintf(
-                "The hosts differ in %zu thing%s: %s%s.", differences, plural(differences),
+                "The hosts have %zu difference%s: %s%s.", differences, plural(differences),
                 text_or(json_array_get(json_object_get(advice, "differences"), 0), "what", "?"),
                 differences > 1 ? " and more" : ""));
     return out;

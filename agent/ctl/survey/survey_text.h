@@ -9,8 +9,8 @@
 #include "proto/base/util.h"
 
 #define SURVEY_UNSEEN                                                                              \
-    "Unknown without agents: how fast guests write, QEMU's processor models, shared block "        \
-    "devices, Pacemaker's VMs."
+    "Without agents, a survey cannot see memory write rates, QEMU's CPU models, shared block "     \
+    "devices, or which VMs Pacemaker manages."
 
 /* advice: planner/core/advice.h, tidy (text.h). A list of strings, new reference; what matters most
  * comes first. */
@@ -27,6 +27,9 @@ char *survey_loss(const json_t *advice, const json_t *host);
 const json_t *survey_stuck(const json_t *advice, const char *host, const char *vm);
 /* Rounded; QUANTITY_UNKNOWN where one of them is. */
 int64_t survey_percent(milli part, milli whole);
+
+/* Why no host could enter standby, as a sentence; to be freed. */
+char *survey_no_standby(const json_t *advice);
 
 /* "hv1, hv2 and 3 more"; to be freed. */
 char *survey_names(const json_t *names, size_t most);

@@ -66,6 +66,15 @@ static int64_t *severities(const struct placement *p)
     return all;
 }
 
+/* For run-on and not-on, a move between two allowed or two forbidden hosts changes nothing. */
+static bool contributes(const struct placement *p, int rule, int vm)
+{
+    int from = p->l->in.initial[vm], to = p->s->at[vm];
+    if (from == to || rule_type_info(p->l->m->rules[rule].type)->needs != NEEDS_HOSTS)
+        return from != to;
+    return lower_rule_forbids(p->l, rule, from) != lower_rule_forbids(p->l, rule, to);
+}
+
 static json_t *change_json(const struct placement *p, int rule, int64_t before, int64_t after)
 {
     const struct model *m = p->l->m;
@@ -74,7 +83,7 @@ static json_t *change_json(const struct placement *p, int rule, int64_t before, 
     const char *better = after == 0 ? "repairs" : "improves";
     json_t *vms = json_array();
     for (int i = 0; i < r->n_vms; i++)
-        if (p->s->at[r->vms[i]] != p->l->in.initial[r->vms[i]])
+        if (contributes(p, rule, r->vms[i]))
             json_array_append_new(vms, json_string(vm_label(&m->vms[r->vms[i]])));
     return json_pack("{s:s, s:s, s:s, s:o}", "rule", r->name, "enforcement",
                      r->must ? "must" : "should", "effect", after > before ? worse : better, "vms",

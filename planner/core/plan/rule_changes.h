@@ -7,7 +7,8 @@
 #include "planner/core/constraints/problem.h"
 
 /* The rules that the plan changes, as a new reference: [{rule, enforcement, effect, vms}]. The
- * effect is "breaks", "worsens", "improves" or "repairs". vms names the rule's VMs that move. */
+ * effect is "breaks", "worsens", "improves" or "repairs". vms names the VMs whose moves cause it.
+ */
 json_t *rule_changes_json(const struct model *m, const struct planner_result *r);
 
 /* r->n_plus_kept, or less if must rules prevent a restart for which there is capacity. */

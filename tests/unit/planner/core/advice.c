@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/core/advice.h"
+#include "planner/core/planner.h"
 #include "proto/canon.h"
 
 /* Two hosts of 16 GiB: what runs on hv1 fits on hv2 but for the database. */
@@ -24,13 +25,20 @@ static const char two[] =
     "2048, "
     "\"networks\": [\"br0\"]}]}";
 
+static int drain(struct model *m, int host, struct planner_result **ret, struct err *err)
+{
+    const struct planner_problem p = {
+        .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &host, .n_sources = 1};
+    return planner_run(&p, ret, err);
+}
+
 static json_t *advice_of(const char *snapshot)
 {
     struct err err = {0};
     _cleanup_(model_freep) struct model *m = NULL;
     json_t *advice = NULL;
     assert_ok(model_parse(snapshot, strlen(snapshot), &m, &err), &err);
-    assert_ok(advice_make(m, &advice, &err), &err);
+    assert_ok(advice_make(m, &(struct advice_hooks){.drain = drain}, &advice, &err), &err);
     return advice;
 }
 
@@ -74,18 +82,17 @@ static void what_hosts_differ_in_is_told(void **state _unused_)
     assert_string_equal(text(json_array_get(differences, 0), "what"), "network br1");
 }
 
-/* Every other host has `busy` VMs, the rest one; the last `voters` vote. */
-static json_t *advice_of_fleet(int hosts, int busy, int voters)
+/* Every other host has `busy` VMs, the rest one. The first VM has a device. */
+static json_t *advice_of_fleet(int hosts, int busy)
 {
     json_t *host_list = json_array(), *vms = json_array();
     for (int h = 0; h < hosts; h++) {
         char name[16], vm[32];
         int n = h % 2 == 0 ? busy : 1;
         snprintf(name, sizeof name, "hv%03d", h);
-        json_array_append_new(host_list,
-                              json_pack("{s:s, s:s, s:b, s:{s:i, s:i}, s:{s:i}}", "name", name,
-                                        "state", "up", "voter", h >= hosts - voters, "cpu", "cores",
-                                        32, "used_cores", n, "memory", "total_mib", 65536));
+        json_array_append_new(host_list, json_pack("{s:s, s:s, s:{s:i, s:i}, s:{s:i}}", "name",
+                                                   name, "state", "up", "cpu", "cores", 32,
+                                                   "used_cores", n, "memory", "total_mib", 65536));
         for (int i = 0; i < n; i++) {
             snprintf(vm, sizeof vm, "%s-%d", name, i);
             json_array_append_new(vms, json_pack("{s:s, s:s, s:s, s:i, s:i, s:i}", "name", vm,
@@ -93,6 +100,7 @@ static json_t *advice_of_fleet(int hosts, int busy, int voters)
                                                  "cpu_used_cores", 1, "memory_mib", 2048));
         }
     }
+    json_object_set_new(json_array_get(vms, 0), "devices", json_pack("[s]", "hostdev"));
     _cleanup_json_ json_t *doc =
         json_pack("{s:s, s:s, s:o, s:o}", "schema", "skein.snapshot/1", "taken_at",
                   "2026-11-22T12:00:00Z", "hosts", host_list, "vms", vms);
@@ -100,25 +108,21 @@ static json_t *advice_of_fleet(int hosts, int busy, int voters)
     return advice_of(snapshot);
 }
 
-static size_t count(const json_t *advice, const char *part, const char *list)
+static void a_large_fleet_gets_the_same_answers(void **state _unused_)
 {
-    return json_array_size(json_object_get(json_object_get(advice, part), list));
-}
-
-static void a_larger_fleet_is_evened_out_as_far(void **state _unused_)
-{
-    _cleanup_json_ json_t *small = advice_of_fleet(30, 5, 0), *large = advice_of_fleet(150, 5, 0);
-    assert_int_equal(count(small, "balance", "moves"), 30);
-    assert_int_equal(count(large, "balance", "moves"), 150);
-}
-
-static void voters_stay_awake(void **state _unused_)
-{
-    _cleanup_json_ json_t *named = advice_of_fleet(8, 2, 5), *none = advice_of_fleet(8, 2, 0);
-    const json_t *asleep = json_object_get(json_object_get(named, "night"), "hosts");
-    assert_int_equal(json_array_size(asleep), 3);
-    assert_string_equal(json_string_value(json_array_get(asleep, 2)), "hv002");
-    assert_int_equal(count(none, "night", "hosts"), 8 - ADVICE_VOTERS);
+    _cleanup_json_ json_t *small = advice_of_fleet(4, 5), *large = advice_of_fleet(150, 5);
+    assert_null(json_object_get(host(small, 0), "estimated"));
+    assert_non_null(json_object_get(host(large, 0), "estimated"));
+    assert_int_equal(json_array_size(json_object_get(large, "stuck")), 1);
+    assert_true(json_equal(json_object_get(small, "stuck"), json_object_get(large, "stuck")));
+    for (size_t h = 0; h < 4; h++) {
+        const json_t *exact = json_object_get(host(small, h), "works"),
+                     *quick = json_object_get(host(large, h), "works");
+        assert_true(json_equal(json_object_get(host(small, h), "loss"),
+                               json_object_get(host(large, h), "loss")));
+        assert_true(json_equal(json_object_get(exact, "moves"), json_object_get(quick, "moves")));
+        assert_true(json_equal(json_object_get(exact, "stays"), json_object_get(quick, "stays")));
+    }
 }
 
 int main(void)
@@ -127,8 +131,7 @@ int main(void)
         cmocka_unit_test(a_host_that_may_not_fail_is_named),
         cmocka_unit_test(a_vm_that_cannot_move_has_its_reason),
         cmocka_unit_test(what_hosts_differ_in_is_told),
-        cmocka_unit_test(a_larger_fleet_is_evened_out_as_far),
-        cmocka_unit_test(voters_stay_awake),
+        cmocka_unit_test(a_large_fleet_gets_the_same_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,212 @@
+/* advice_hosts.c - what the failure and the drain of each host would take.
+ *
+ * A full plan per host is quadratic in the size of the fleet. So every host first gets a single
+ * greedy pass, which is proof enough if it places all VMs. The planner then examines as many hosts
+ * as the size of the fleet allows, starting with those for which that pass failed. */
+#include <stdio.h>
+
+#include "planner/core/advice.h"
+#include "planner/core/constraints/survive.h"
+#include "planner/core/plan/predict.h"
+#include "planner/core/planner.h"
+#include "proto/base/util.h"
+#include "proto/canon.h"
+
+/* Up to this many hosts, the planner examines all of them. */
+#define ALL_PLANNED_HOSTS 24
+/* In a larger fleet, the planned hosts times the VMs of the fleet stay below this. */
+#define PLANNED_WORK 20000
+/* Hosts that are asked for the reason why a VM fits nowhere. */
+#define EXPLAINED_HOSTS 16
+
+struct assessment {
+    struct model *m;
+    const struct advice_hooks *hooks;
+    json_t *hosts;  /* of the advice, in the model's order */
+    json_t **stuck; /* [host] list; owned */
+    bool *doubtful; /* [host] the greedy pass left a VM that a full plan might place */
+};
+
+static json_t *host_json(const struct assessment *a, int host)
+{
+    return json_array_get(a->hosts, (size_t)host);
+}
+
+static json_t *stuck_json(const struct model *m, int vm, const char *code,
+                          const struct fit_refusal *why)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:s?}", "vm", vm_label(&m->vms[vm]), "host",
+                     m->hosts[m->vms[vm].host].name, "code", code, "message", why->message, "relax",
+                     why->relax[0] != '\0' ? why->relax : NULL);
+}
+
+/* Steals the names. */
+static void set_loss(json_t *host, json_t *names, int64_t mib)
+{
+    json_object_set_new(host, "loss",
+                        json_pack("{s:o, s:I}", "vms", names, "missing_mib", (json_int_t)mib));
+}
+
+static void set_works(json_t *host, int moves, int64_t ms, json_t *stays)
+{
+    json_object_set_new(
+        host, "works",
+        json_pack("{s:i, s:I, s:o}", "moves", moves, "ms", (json_int_t)ms, "stays", stays));
+}
+
+/* ---- the greedy pass ---- */
+
+struct greedy {
+    struct lower *l;
+    struct state *s;
+    struct survive *survive;
+};
+
+/* Why the VM cannot go to the host that the pass chose for it; FIT_OK if it can. */
+static enum fit_code refusal_of(const struct greedy *g, struct planner_move move, char code[64],
+                                struct fit_refusal *why)
+{
+    const struct model *m = g->l->m;
+    if (move.to != MODEL_NONE)
+        return lower_explain(g->l, g->s, move.vm, move.to, code, why);
+    enum fit_code c = FIT_OK;
+    bool fits_alone = false;
+    for (int h = 0, asked = 0; h < m->n_hosts && asked < EXPLAINED_HOSTS && !fits_alone; h++) {
+        if (h == m->vms[move.vm].host || m->hosts[h].state != HOST_UP)
+            continue;
+        asked++;
+        c = lower_explain(g->l, g->s, move.vm, h, code, why);
+        fits_alone = c == FIT_OK;
+    }
+    if (c != FIT_OK)
+        return c;
+    snprintf(code, 64, "%s", fit_code_name(FIT_NO_HOST));
+    return fit_refuse(why, FIT_NO_HOST, "no other host has enough free capacity for %s",
+                      vm_label(&m->vms[move.vm]));
+}
+
+static void assess_greedily(struct assessment *a, const struct greedy *g, int host)
+{
+    const struct model *m = a->m;
+    _cleanup_(freep) struct planner_move *moves =
+        xcalloc((size_t)m->hosts[host].n_vms + 1, sizeof *moves);
+    int n = survive_restart(g->survive, host, moves), n_moves = 0;
+    int64_t at_once = MAX(MIN(MIN(m->limits.outflow_per_host, m->limits.total), n), 1);
+    int64_t ms = 0, missing_mib = 0;
+    json_t *stays = json_array();
+    for (const struct planner_move *move = moves; move < moves + n; move++) {
+        char code[64];
+        struct fit_refusal why;
+        struct migration_choice how;
+        struct planner_estimate estimate;
+        if (refusal_of(g, *move, code, &why) != FIT_OK) {
+            json_array_append_new(stays, json_string(vm_label(&m->vms[move->vm])));
+            json_array_append_new(a->stuck[host], stuck_json(m, move->vm, code, &why));
+            missing_mib = sat_add(missing_mib, known_or_zero(m->vms[move->vm].memory_mib));
+            a->doubtful[host] |= g->l->movable[move->vm] == FIT_OK;
+        } else if (n_moves++ % at_once == 0) { /* the largest VM of a step */
+            predict_move(m, move->vm, host, move->to, false, at_once, 1, &how, &estimate);
+            ms = sat_add(ms, estimate.ms);
+        }
+    }
+    set_loss(host_json(a, host), json_copy(stays), missing_mib);
+    set_works(host_json(a, host), n_moves, ms, stays);
+    json_object_set_new(host_json(a, host), "estimated", json_true());
+}
+
+static void assess_all_greedily(struct assessment *a)
+{
+    const struct planner_problem p = {
+        .model = a->m, .mode = PLANNER_MOVES, .now = a->m->taken_at, .override_holds = true};
+    _cleanup_(verdicts_done) struct verdicts none;
+    verdicts_init(&none, &p);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);
+    _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
+    const struct greedy g = {l, s, survive_look(l, s, 1)};
+    for (int h = 0; h < a->m->n_hosts; h++)
+        if (a->m->hosts[h].state == HOST_UP)
+            assess_greedily(a, &g, h);
+    survive_free(g.survive);
+}
+
+/* ---- full plans ---- */
+
+/* A refusal that leaves a VM of this host where it is, whatever the destination. */
+static bool leaves_behind(const struct model *m, const struct planner_refusal *r, int host)
+{
+    return r->vm != MODEL_NONE && r->host == MODEL_NONE && m->vms[r->vm].host == host;
+}
+
+static json_t *left_out(const struct model *m, const struct planner_result *r, int host,
+                        int64_t *ret_mib)
+{
+    json_t *names = json_array();
+    *ret_mib = 0;
+    for (const struct planner_refusal *one = r->refusals; one < r->refusals + r->n_refusals;
+         one++) {
+        if (!leaves_behind(m, one, host))
+            continue;
+        json_array_append_new(names, json_string(vm_label(&m->vms[one->vm])));
+        *ret_mib = sat_add(*ret_mib, known_or_zero(m->vms[one->vm].memory_mib));
+    }
+    return names;
+}
+
+static int assess_by_plans(struct assessment *a, int host, struct err *err)
+{
+    struct model *m = a->m;
+    _cleanup_(planner_result_freep) struct planner_result *restart = NULL, *drain = NULL;
+    const struct planner_problem p = {.model = m,
+                                      .mode = PLANNER_RESTART,
+                                      .now = m->taken_at,
+                                      .override_holds = true,
+                                      .sources = &host,
+                                      .n_sources = 1,
+                                      .seed = m->seed};
+    int64_t mib;
+    m->hosts[host].state = HOST_DRAINING; /* VMs may leave it; none comes */
+    int rc = planner_run(&p, &restart, err);
+    if (rc == 0)
+        rc = a->hooks->drain(m, host, &drain, err);
+    m->hosts[host].state = HOST_UP;
+    if (rc < 0)
+        return rc;
+    json_t *lost = left_out(m, restart, host, &mib);
+    set_loss(host_json(a, host), lost, mib);
+    int moves = 0;
+    for (int i = 0; i < drain->n_actions; i++)
+        moves += drain->actions[i].type == PLAN_MIGRATE;
+    set_works(host_json(a, host), moves, drain->makespan_ms, left_out(m, drain, host, &mib));
+    json_object_del(host_json(a, host), "estimated");
+    json_array_clear(a->stuck[host]);
+    for (const struct planner_refusal *r = drain->refusals; r < drain->refusals + drain->n_refusals;
+         r++)
+        if (leaves_behind(m, r, host))
+            json_array_append_new(a->stuck[host], stuck_json(m, r->vm, r->code, &r->why));
+    return 0;
+}
+
+int advice_assess_hosts(struct model *m, const struct advice_hooks *hooks, json_t *advice,
+                        struct err *err)
+{
+    _cleanup_(freep) bool *doubtful = xcalloc((size_t)m->n_hosts + 1, sizeof *doubtful);
+    _cleanup_(freep) json_t **stuck = xcalloc((size_t)m->n_hosts + 1, sizeof(json_t *));
+    struct assessment a = {m, hooks, json_object_get(advice, "hosts"), stuck, doubtful};
+    bool all = m->n_hosts <= ALL_PLANNED_HOSTS;
+    int rc = 0, left = all ? m->n_hosts : PLANNED_WORK / MAX(m->n_vms, 1);
+    for (int h = 0; h < m->n_hosts; h++)
+        stuck[h] = json_array();
+    assess_all_greedily(&a);
+    json_t *all_stuck = json_array();
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (rc == 0 && m->hosts[h].state == HOST_UP && (all || doubtful[h]) && left-- > 0) {
+            if (hooks->progress != NULL)
+                hooks->progress((size_t)h, (size_t)m->n_hosts);
+            rc = assess_by_plans(&a, h, err);
+        }
+        json_array_extend(all_stuck, stuck[h]);
+        json_decref(stuck[h]);
+    }
+    json_object_set_new(advice, "stuck", all_stuck);
+    return rc;
+}
