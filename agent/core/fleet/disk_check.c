@@ -9,6 +9,7 @@
 #include "proto/codec.h"
 
 #define MIB (UINT64_C(1) << 20)
+#define GROWTH_TOLERATED_MIB 32 /* a copy that grows by less still counts as thin */
 #define ACCEPT_FILES "--accept-loss destination-files"
 
 /* Messages come from other hosts, so every string in them can be absent. */
@@ -64,16 +65,28 @@ static bool fills_capacity(const Skein__DiskImage *disk)
     return disk->encrypted && equal(disk->format, "raw");
 }
 
-uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
+/* qcow2 tables and a LUKS header come on top of the capacity. */
+static uint64_t full_mib(const Skein__DiskImage *disk)
 {
     uint64_t capacity = disk->capacity_bytes / MIB + (disk->capacity_bytes % MIB != 0);
+    return MAX(MAX(capacity, disk->allocated_mib), UINT64_C(1));
+}
+
+/* The size of a copy that stores no zeros. */
+static uint64_t data_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
     uint64_t data = disk->allocated_mib + disk->compressed_mib;
     if (disk_copy_backing(disk, how) == NULL)
         data += disk->backing_mib;
-    if (fills_capacity(disk) || !disk->has_allocated_mib)
-        data = capacity;
-    /* qcow2 tables and a LUKS header come on top of the capacity. */
-    return MAX(MIN(data, MAX(capacity, disk->allocated_mib)), UINT64_C(1));
+    return disk->has_allocated_mib ? MIN(MAX(data, UINT64_C(1)), full_mib(disk)) : full_mib(disk);
+}
+
+uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
+    uint64_t zeros = disk->zeros_mib;
+    if (disk_copy_backing(disk, how) == NULL)
+        zeros += disk->backing_zeros_mib;
+    return fills_capacity(disk) ? full_mib(disk) : MIN(data_mib(disk, how) + zeros, full_mib(disk));
 }
 
 __attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fit_code code,
@@ -99,10 +112,21 @@ static bool accepts(const struct disk_move *move, enum inventory_item item)
 
 /* ---- the source ---- */
 
+static int check_thin(const struct disk_move *move, const Skein__DiskImage *disk, uint64_t copy_mib,
+                      const char *cause, struct err *err)
+{
+    uint64_t data = data_mib(disk, move->how);
+    if (copy_mib <= data + GROWTH_TOLERATED_MIB || accepts(move, ITEM_THIN_PROVISIONING))
+        return 0;
+    return refuse(err, FIT_DISK_LOSS, move, disk,
+                  "the thin image would grow from %" PRIu64 " MiB to as much as %" PRIu64
+                  " MiB, because %s; use --accept-loss thin-provisioning",
+                  data, copy_mib, cause);
+}
+
 static int check_losses(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
 {
     bool pool_move = move->how->mode == MIGRATE_STORAGE;
-    bool sparse = disk->has_allocated_mib && disk->allocated_mib + 1 < disk->capacity_bytes / MIB;
     if (disk->snapshots > 0 && !accepts(move, ITEM_INTERNAL_SNAPSHOTS))
         return refuse(err, FIT_DISK_LOSS, move, disk,
                       "the copy would lack the image's internal snapshots (%u); delete them, or "
@@ -118,12 +142,10 @@ static int check_losses(const struct disk_move *move, const Skein__DiskImage *di
                       "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint "
                       "(%u); remove them, or use --accept-loss bitmaps, which keeps the old file",
                       disk->bitmaps);
-    if (fills_capacity(disk) && sparse && !accepts(move, ITEM_THIN_PROVISIONING))
-        return refuse(err, FIT_DISK_LOSS, move, disk,
-                      "the copy of a sparse LUKS-encrypted raw image is fully allocated (%" PRIu64
-                      " MiB instead of %" PRIu64 " MiB); use --accept-loss thin-provisioning",
-                      disk_copy_mib(disk, move->how), disk->allocated_mib);
-    return 0;
+    return check_thin(move, disk, disk_copy_mib(disk, move->how),
+                      fills_capacity(disk) ? "a raw LUKS copy stores encrypted zeros"
+                                           : "the shared file system does not report holes",
+                      err);
 }
 
 static int check_supported(const struct disk_move *move, const Skein__DiskImage *disk,
@@ -313,8 +335,14 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
                        text(move->vm->name), move->how->disks);
     for (size_t i = 0; i < host->n_storage; i++) {
         const Skein__Pool *pool = host->storage[i];
-        uint64_t needed = disk_copy_mib(disk, move->how);
-        if (equal(pool->name, move->how->pool) && pool->has_free_mib && pool->free_mib < needed)
+        if (!equal(pool->name, move->how->pool))
+            continue;
+        bool fills = pool->no_holes && equal(disk->format, "raw");
+        uint64_t needed = fills ? full_mib(disk) : disk_copy_mib(disk, move->how);
+        if (check_thin(move, disk, needed, "the pool's file system may not support hole punching",
+                       err) < 0)
+            return -(int)err->code;
+        if (pool->has_free_mib && pool->free_mib < needed)
             return refuse(err, FIT_STORAGE_SPACE, move, disk,
                           "the copy needs %" PRIu64 " MiB, but pool %s has %" PRIu64 " MiB free",
                           needed, pool->name, pool->free_mib);

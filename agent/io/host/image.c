@@ -225,7 +225,7 @@ static void read_qcow2(int fd, const char *path, const uint8_t *h, unsigned flag
         else
             set_unsupported(image, "an invalid backing file name");
     }
-    if (flags & IMAGE_COMPRESSED)
+    if (flags & IMAGE_ESTIMATE)
         estimate_compressed(fd, h, image);
 }
 
@@ -254,6 +254,8 @@ void image_read(const char *path, const char *format, unsigned flags, struct ima
         strcpy(ret->format, "raw");
         uint64_t header = flags & IMAGE_LUKS ? read_luks(fd, 0, ret) : 0;
         ret->capacity -= MIN(header, ret->capacity);
+        if ((flags & IMAGE_ESTIMATE) && lseek(fd, 0, SEEK_HOLE) == st.st_size)
+            ret->hidden_holes = ret->capacity - MIN(ret->allocated, ret->capacity);
     }
 }
 

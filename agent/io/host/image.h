@@ -14,11 +14,13 @@
 
 /* Contains no pointers, so it can be copied. */
 struct image {
-    bool readable;       /* a regular file whose header was read; if not, all else is zero */
-    char format[8];      /* "raw" or "qcow2"; "" for any other format */
-    bool encrypted;      /* with LUKS */
-    uint64_t capacity;   /* bytes, as the guest sees the disk */
-    uint64_t allocated;  /* bytes that the file occupies */
+    bool readable;      /* a regular file whose header was read; if not, all else is zero */
+    char format[8];     /* "raw" or "qcow2"; "" for any other format */
+    bool encrypted;     /* with LUKS */
+    uint64_t capacity;  /* bytes, as the guest sees the disk */
+    uint64_t allocated; /* bytes that the file occupies */
+    uint64_t
+        hidden_holes;    /* bytes of a raw file that are not allocated, but that SEEK_HOLE misses */
     uint64_t compressed; /* estimated bytes of guest data in compressed clusters */
     uint32_t cluster_size;
     bool lazy_refcounts, extended_l2;
@@ -31,8 +33,8 @@ struct image {
 };
 
 enum image_flags {
-    IMAGE_LUKS = 1,      /* the definition says that this raw file is encrypted */
-    IMAGE_COMPRESSED = 2 /* estimate image.compressed, which reads up to 16 clusters */
+    IMAGE_LUKS = 1,    /* the definition says that this raw file is encrypted */
+    IMAGE_ESTIMATE = 2 /* also fill compressed and hidden_holes, which reads up to 16 clusters */
 };
 
 /* format is that of the VM's definition. NULL detects qcow2 and LUKS by their headers, which is

@@ -202,3 +202,21 @@ int mounts_verify(const char *mounts, const char *path, struct err *err)
     return err_set(err, ERR_UNAVAILABLE, "shared mount %s (%.200s) does not respond",
                    v.mount.target, v.mount.source);
 }
+
+/* NFS has had DEALLOCATE since version 4.2. For FUSE it depends on the daemon. */
+bool mounts_punch_holes(const char *mounts, const char *path)
+{
+    static const char *const types[] = {"ceph", "gfs2", "ocfs2", "gpfs"};
+    struct probe_mount m, entry;
+    bool punches = false;
+    if (!find_shared(mounts, path, &m))
+        return true;
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+        if (strcmp(m.type, types[i]) == 0)
+            return true;
+    for (const char *line = mounts; probe_mount_next(&mounts, &entry); line = mounts)
+        if (strcmp(entry.target, m.target) == 0)
+            punches = strcmp(entry.type, "nfs4") == 0 &&
+                      memmem(line, (size_t)(mounts - line), ",vers=4.2", 9) != NULL;
+    return punches;
+}

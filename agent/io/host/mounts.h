@@ -21,6 +21,10 @@ bool mounts_hung(size_t index, char *ret, size_t size);
  * does not respond. A local path always passes. */
 int mounts_verify(const char *mounts, const char *path, struct err *err);
 
+/* Is the file system at path known to support hole punching? Otherwise QEMU writes zeros to every
+ * unused block of a raw copy. Local file systems are assumed to support it. */
+bool mounts_punch_holes(const char *mounts, const char *path);
+
 /* Runs call(data), which accesses path. On a shared mount the call works on a copy of the size
  * bytes of data, which therefore must not contain pointers. Returns false, with data unchanged, if
  * the mount did not respond in time. */

@@ -237,13 +237,17 @@ static void describe_layers(const struct context *c, const struct disk_chain *ch
     bool unknown_size = false;
     for (size_t i = 0; i < chain->n_layers; i++) {
         const struct disk_layer *layer = &chain->layers[i];
-        disk->incomplete |= !read_header(c->pools->mounts, layer, IMAGE_COMPRESSED, &image);
+        disk->incomplete |= !read_header(c->pools->mounts, layer, IMAGE_ESTIMATE, &image);
         check_data_file(c, disk, layer, &image);
+        /* On a local file system, few blocks and no holes mean compression. */
+        uint64_t zeros = is_shared(c, layer->path) ? image.hidden_holes >> 20 : 0;
         if (i == 0) {
+            disk->zeros_mib = zeros;
             describe_top(c, chain, &image, disk);
             take_sizes(&image, disk);
         } else {
             disk->backing_mib += to_mib(image.allocated + image.compressed);
+            disk->backing_zeros_mib += zeros;
             unknown_size = unknown_size || !image.readable;
         }
         if (i > 0 || disk->read_only)
@@ -252,6 +256,8 @@ static void describe_layers(const struct context *c, const struct disk_chain *ch
     if (unknown_size)
         disk->backing_mib = to_mib(disk->capacity_bytes);
     disk->has_backing_mib = disk->backing_mib != 0;
+    disk->has_zeros_mib = disk->zeros_mib != 0;
+    disk->has_backing_zeros_mib = disk->backing_zeros_mib != 0;
     disk->has_incomplete = disk->incomplete;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/io/host/links.h"
+#include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
@@ -212,7 +213,10 @@ static void add_pool(virStoragePoolPtr pool, Skein__HostCapability *cap, struct 
     p.shared = pool_is_shared(pools, &p.xml, mount, sizeof mount);
     pools->items = xrealloc(pools->items, pools->n + 1, sizeof *pools->items);
     pools->items[pools->n++] = p;
-    pool_space(pool, &p, pools->far, add_storage(cap, p.xml.name, p.shared, mount));
+    Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, mount);
+    pool_space(pool, &p, pools->far, out);
+    out->has_no_holes = out->no_holes =
+        !pools->far && mount[0] != '\0' && !mounts_punch_holes(pools->mounts, p.xml.path);
 }
 
 /* Shared file systems that VMs' files may be on, with or without a pool. They are named by where

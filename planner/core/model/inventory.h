@@ -118,7 +118,8 @@ enum inventory_handling {
       "The copy is encrypted with the same secret.")                                               \
     X(THIN_PROVISIONING, "thin-provisioning", "Unallocated regions of a disk image", NONE, SKEIN,  \
       NONE, LIBVIRT, DISK_LOSS, true,                                                              \
-      "A sparse raw image with LUKS encryption is refused, because its copy is fully allocated.",  \
+      "A copy that would store more than 32 MiB of zeros is refused. This affects sparse raw "     \
+      "images with LUKS encryption, and shared file systems without support for holes.",           \
       "The copy is sparse. Free space must cover the data of all layers, uncompressed.")           \
     X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \
       NONE, REFUSED, DISK_LOSS, true, "If the loss is accepted, the old file is kept.",            \

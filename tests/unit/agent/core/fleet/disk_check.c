@@ -183,6 +183,9 @@ static void space_is_what_the_copy_occupies(void **state)
     f.disk.compressed_mib = 10;
     f.disk.backing_mib = 30;
     assert_int_equal(disk_copy_mib(&f.disk, &f.how), 45);
+    f.disk.backing_zeros_mib = 40;
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 85);
+    assert_string_equal(check(&f), "DISK_LOSS");
     f.disk.backing_mib = 300;
     assert_int_equal(disk_copy_mib(&f.disk, &f.how), 100);
     f.how.storage = MIGRATE_STORAGE_INCREMENTAL;
@@ -204,6 +207,13 @@ static void pool_moves(void **state)
     assert_string_equal(check(&f), "STORAGE_SPACE");
     pool.free_mib = 5;
     assert_string_equal(check(&f), "");
+    pool.no_holes = 1;
+    assert_string_equal(check(&f), "");
+    f.disk.format = (char *)"raw";
+    assert_string_equal(check(&f), "DISK_LOSS");
+    f.how.accepted = inventory_bit(ITEM_THIN_PROVISIONING);
+    assert_string_equal(check(&f), "STORAGE_SPACE"); /* it now needs its whole capacity */
+    pool.free_mib = 100;
     f.offer = (char *)"hung:fast";
     f.to.n_offers = 1;
     assert_string_equal(check(&f), "STORAGE_HUNG");

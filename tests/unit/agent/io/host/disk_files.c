@@ -60,7 +60,7 @@ static void qcow2_headers(void **state)
     assert_string_equal(image.backing, "./base");
     assert_string_equal(image.backing_format, "raw");
     assert_string_equal(image.unsupported, "");
-    image_read("packed", "qcow2", IMAGE_COMPRESSED, &image);
+    image_read("packed", "qcow2", IMAGE_ESTIMATE, &image);
     assert_int_equal(image.compressed, 4 * MIB);
     image_read("./split", "qcow2", 0, &image);
     assert_string_equal(image.data_file, "./data");
@@ -88,7 +88,7 @@ static void damaged_headers(void **state)
             uint8_t byte = (uint8_t)rand_r(&seed);
             assert_int_equal(pwrite(fd, &byte, 1, rand_r(&seed) % (int)sizeof header), 1);
         }
-        image_read("damaged", "qcow2", IMAGE_COMPRESSED, &image);
+        image_read("damaged", "qcow2", IMAGE_ESTIMATE, &image);
         refused += image.unsupported[0] != '\0';
         assert_true(image.unsupported[0] == '\0' || !image_is_blank("damaged", &image));
     }
@@ -164,6 +164,15 @@ static void calls_on_shared_mounts_return_their_result(void **state)
     assert_int_equal(mounts_verify("filer:/x /tmp nfs rw 0 0\n", "/tmp/a", &err), 0);
 }
 
+static void only_some_file_systems_punch_holes(void **state)
+{
+    static const char mounts[] = "/dev/a / ext4 rw 0 0\nf:/a /new nfs4 rw,vers=4.2,hard 0 0\n"
+                                 "f:/b /old nfs4 rw,vers=4.1 0 0\n";
+    (void)state;
+    assert_true(mounts_punch_holes(mounts, "/local") && mounts_punch_holes(mounts, "/new/pool"));
+    assert_false(mounts_punch_holes(mounts, "/old/pool"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +181,7 @@ int main(void)
         cmocka_unit_test(blank_images),
         cmocka_unit_test(checksums_follow_the_contents),
         cmocka_unit_test(records_prove_ownership),
+        cmocka_unit_test(only_some_file_systems_punch_holes),
         cmocka_unit_test(calls_on_shared_mounts_return_their_result),
     };
     return cmocka_run_group_tests(tests, enter_directory, remove_directory);
