@@ -123,7 +123,8 @@ static const char *take(const struct api_context *c, const char *person, const j
     const char *status = json_string_value(json_object_get(alert, "status"));
     const char *host = host_of(c->view, labels);
     if (host == NULL)
-        return "its label host, hostname, nodename, node or instance names no host of this cluster";
+        return "none of its labels host, hostname, nodename, node and instance names a host of "
+               "this cluster";
     if (!state_admits_alerts(c->state, person, host, NULL, c->step->now.wall))
         return "the standing order does not name its host";
     put->alerts[put->n_alerts++] =
@@ -141,7 +142,7 @@ static int check(const struct api_context *c, const char *person, const json_t *
                        person, person);
     if (!json_is_array(alerts))
         return err_set(err, ERR_INVALID,
-                       "wanted is what Alertmanager's webhook sends: {\"alerts\": [...]}");
+                       "the body must be an Alertmanager webhook payload: {\"alerts\": [...]}");
     if (json_array_size(alerts) > STATE_ALERTS_MAX)
         return err_set(err, ERR_LIMIT,
                        "more than %d alerts at once; set max_alerts of the receiver",
@@ -196,7 +197,7 @@ void api_alerts(struct api *api, struct api_context *c, const struct caller *cal
     struct err err = {0};
     if (person[0] == '\0') {
         err_set(&err, ERR_UNAUTHENTICATED,
-                "alerts are taken over HTTPS (api.listen), with a person's certificate");
+                "alerts are accepted only over HTTPS (api.listen), with a user's certificate");
     } else if (!api_leads(c)) {
         _cleanup_(freep) char *query = xasprintf(FROM "%s", person);
         struct api_request named = *r;

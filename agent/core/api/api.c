@@ -111,7 +111,7 @@ bool api_can_wait(const struct api *api, struct err *err)
 {
     if (api->n < CALLS_MAX)
         return true;
-    err_set(err, ERR_UNAVAILABLE, "%zu calls wait already; try again later", api->n);
+    err_set(err, ERR_UNAVAILABLE, "%zu requests are already waiting; try again later", api->n);
     return false;
 }
 
@@ -125,7 +125,7 @@ static bool planner_reachable(const struct api_context *c, struct err *err)
     if (host != NULL && view_reachable(host))
         return true;
     err_set(err, ERR_UNAVAILABLE,
-            "%s does not hear of the planner %s; try again, or ask on the planner",
+            "%s cannot reach the leader %s; try again, or run the command on the leader",
             c->step->conf->host, c->leader);
     return false;
 }
@@ -195,7 +195,8 @@ static bool wait_for_roster(struct api *api, struct api_context *c, const struct
     if (!api_leads(c) || judges)
         return false;
     if (caller->remote) {
-        err_set(&err, ERR_NOT_LEADER, "%s will plan once the voters have agreed on a roster",
+        err_set(&err, ERR_NOT_LEADER,
+                "%s will act as the leader when the voters have agreed on a roster",
                 c->step->conf->host);
         effect_reply(c->step, caller->host, caller->id, NULL, &err);
         return true;
@@ -324,8 +325,8 @@ static void no_route(struct api_context *c, const struct caller *caller,
             paths[n++] = routes[i].pattern;
     paths[n] = NULL;
     if (methods != NULL) {
-        err_set(&err, ERR_UNSUPPORTED, "%s does not go with %s; try %s", r->method, r->path,
-                methods);
+        err_set(&err, ERR_UNSUPPORTED, "method %s is not allowed for %s; try %s", r->method,
+                r->path, methods);
         api_answer_status(c, caller, 405, &err);
         return;
     }
@@ -405,7 +406,7 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
     };
     if (!is_plain(r.path) || !is_plain(r.query)) {
         struct err err;
-        err_set(&err, ERR_INVALID, "path and query are printable ASCII of at most %d bytes",
+        err_set(&err, ERR_INVALID, "the path and query must be printable ASCII of at most %d bytes",
                 TARGET_MAX);
         api_answer_err(c, caller, &err);
         return;
@@ -453,7 +454,7 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
     snprintf(caller.host, sizeof caller.host, "%s", from);
     if (!api_leads(c)) {
         struct err err;
-        err_set(&err, ERR_NOT_LEADER, "%s does not plan; %s%s", c->step->conf->host,
+        err_set(&err, ERR_NOT_LEADER, "%s is not the leader; %s%s", c->step->conf->host,
                 c->leader[0] != '\0' ? c->leader : "nobody",
                 c->leader[0] != '\0' ? " does" : " is elected");
         effect_reply(c->step, from, id, NULL, &err);
@@ -483,11 +484,11 @@ static void give_answer(struct api_context *c, const struct call *call,
     bool sound = body != NULL && given->status >= 200 && given->status <= 599;
     if (call->merges_status) {
         show_status(c, &call->caller, sound && given->status == 200 ? body : NULL,
-                    "the planner's status could not be read");
+                    "the leader's status could not be read");
     } else if (sound) {
         api_answer(c, &call->caller, given->status, TAKE_PTR(body));
     } else {
-        err_set(&err, ERR_UNAVAILABLE, "the planner %s gave no sound answer", call->asked);
+        err_set(&err, ERR_UNAVAILABLE, "the leader %s sent an invalid response", call->asked);
         api_answer_status(c, &call->caller, 502, &err);
     }
 }
@@ -496,7 +497,7 @@ static void give_refusal(struct api_context *c, const struct call *call, const S
 {
     struct err err;
     err_set(&err, reply->code != NULL ? err_from_name(reply->code) : ERR_UNKNOWN, "%s",
-            reply->message != NULL ? reply->message : "the planner gave no reason");
+            reply->message != NULL ? reply->message : "the leader gave no reason");
     if (call->merges_status)
         show_status(c, &call->caller, NULL, err.msg);
     else
@@ -533,20 +534,20 @@ static void expire(struct api_context *c, const struct call *call)
     struct err err;
     bool reads = call->call != NULL && strcmp(call->call->method, "GET") == 0;
     if (call->merges_status) {
-        err_set(&err, ERR_TIMEOUT, "the planner %s does not answer", call->asked);
+        err_set(&err, ERR_TIMEOUT, "the leader %s is not responding", call->asked);
         show_status(c, &call->caller, NULL, err.msg);
         return;
     }
     if (reads)
-        err_set(&err, ERR_TIMEOUT, "the planner %s did not answer in time; try: skein status",
+        err_set(&err, ERR_TIMEOUT, "the leader %s did not respond in time; try: skein status",
                 call->asked);
     else if (call->stage == CALL_PLANNING)
         err_set(&err, ERR_TIMEOUT,
                 "the request is recorded, but there is no plan for it yet; try: skein plan list");
     else
         err_set(&err, ERR_TIMEOUT,
-                "it is not known whether this was recorded; a command counts once only, so look "
-                "before you sign again; try: skein plan list");
+                "it is not known whether the command was recorded; check before you sign it again; "
+                "try: skein plan list");
     api_answer_err(c, &call->caller, &err);
 }
 

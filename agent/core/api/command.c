@@ -98,7 +98,7 @@ static int check_path(const struct api_request *r, unsigned verbs, const struct 
     if ((verbs & bit) == 0)
         return err_set(err, ERR_INVALID, "a signed \"%s\" does not belong to %s", verb, r->path);
     if (r->id[0] != '\0' && strncmp(w->vote.plan, r->id, strlen(r->id)) != 0)
-        return err_set(err, ERR_INVALID, "what was signed is about plan %s, not %s", w->vote.plan,
+        return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", w->vote.plan,
                        r->id);
     return 0;
 }
@@ -137,7 +137,7 @@ static int verify(const struct api_context *c, const struct api_request *r, unsi
     const struct node_conf *conf = c->step->conf;
     _cleanup_(trust_command_done) struct trust_command command = {0};
     if (r->body_len == 0)
-        return err_set(err, ERR_INVALID, "the body is empty: a signed envelope is wanted");
+        return err_set(err, ERR_INVALID, "the request body is empty; it must be a signed envelope");
     if (command_open(conf->trust, conf->cluster_uuid, r->body, r->body_len, c->step->now.wall,
                      &command, err) < 0)
         return -(int)err->code;
@@ -152,14 +152,16 @@ static int check_drill(const struct api_context *c, const char *host, struct err
     if (h == NULL && state_power(c->state, host) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
     if (step_votes(c->step->conf, host))
-        return err_set(err, ERR_CONFLICT, "%s votes: voters do not sleep", host);
+        return err_set(err, ERR_CONFLICT, "%s is a voter, and voters cannot enter standby", host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
-        return err_set(err, ERR_CONFLICT, "VMs run on %s: hosts sleep empty; try: skein drain %s",
-                       host, host);
+        return err_set(
+            err, ERR_CONFLICT,
+            "VMs run on %s, and only an empty host can enter standby; try: skein drain %s", host,
+            host);
     if (h != NULL && h->capability != NULL && h->capability->power != NULL &&
         strcmp(h->capability->power, "off") == 0)
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s has no way to sleep: set power.driver in its configuration", host);
+                       "%s cannot enter standby: set power.driver in its configuration", host);
     return 0;
 }
 
@@ -184,7 +186,7 @@ static int check_standing(const struct api_context *c, const struct order *order
     if (order->alerts_from[0] != '\0' &&
         !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ALERTS))
         return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters are known to take alerts yet: upgrade their agents");
+                       "not all voters support alerts yet: upgrade their agents");
     for (size_t i = 0; i < order->n_hosts; i++)
         if (view_find(c->view, order->hosts[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
@@ -198,7 +200,7 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
 {
     bool stopped = vm->has_state && vm->state == SKEIN__VM_STATE__VM_STOPPED;
     if (how->mode == MIGRATE_OFFLINE && !stopped)
-        return err_set(err, ERR_CONFLICT, "VM %s is not shut off: only such VMs move offline",
+        return err_set(err, ERR_CONFLICT, "VM %s is not shut off, so it cannot be migrated offline",
                        vm->name);
     if (how->mode != MIGRATE_OFFLINE && stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
@@ -207,8 +209,7 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
                        "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
                        vm->name);
     if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0)
-        return err_set(err, ERR_CONFLICT, "VM %s has no disk on its host only: copy none",
-                       vm->name);
+        return err_set(err, ERR_CONFLICT, "VM %s has no local disk; omit --copy-storage", vm->name);
     return 0;
 }
 
@@ -231,7 +232,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return 0;
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);
     if (vm == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is on no host that is known; try: skein vms",
+        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
                        vote->vm[0] != '\0' ? vote->vm : "?", vote->uuid);
     struct migration_choice how;
     gate_how(vote->parameters, &how);
@@ -243,9 +244,10 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
                                                      : check_disks(vm, &how, from, err);
     if (how.plain &&
         !admin_excepts(state_admin(c->state), vote->uuid, ADMIN_WITHOUT_TLS, c->step->now.wall))
-        return err_set(err, ERR_DENIED,
-                       "VM %s moves over TLS only: an admin may except it (skein except)",
-                       vote->vm[0] != '\0' ? vote->vm : vote->uuid);
+        return err_set(
+            err, ERR_DENIED,
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            vote->vm[0] != '\0' ? vote->vm : vote->uuid);
     const struct view_host *to = view_find(c->view, vote->to);
     if (to == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", vote->to);
@@ -272,10 +274,10 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
         const struct admin_fallback *f = &order->fallbacks[i];
         if (view_vm(c->view, f->uuid, &host) == NULL)
             return err_set(err, ERR_NOT_FOUND,
-                           "VM %s (%s) is on no host that is known; try: skein vms", f->vm,
-                           f->uuid);
+                           "VM %s (%s) is not on any known host; try: skein vms", f->vm, f->uuid);
         if (!is_drained(order, host->name))
-            return err_set(err, ERR_CONFLICT, "VM %s is on %s, which is not to be drained", f->vm,
+            return err_set(err, ERR_CONFLICT,
+                           "VM %s is on %s, which is not one of the hosts to drain", f->vm,
                            host->name);
     }
     return 0;
@@ -295,7 +297,7 @@ static int check_order(const struct api_context *c, const struct admin_command *
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_EXCEPT) &&
         view_vm(c->view, order->uuid, &host) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is on no host that is known; try: skein vms",
+        return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
                        order->vm[0] != '\0' ? order->vm : "?", order->uuid);
     return 0;
 }
@@ -320,8 +322,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
         if (json_object_get(doc, later[i].field) != NULL &&
             !view_voters_speak(c->view, c->step->conf, later[i].version))
             return err_set(err, ERR_UNAVAILABLE,
-                           "not all voters are known to understand a rule with \"%s\" yet: upgrade "
-                           "their agents",
+                           "not all voters support a rule with \"%s\" yet: upgrade their agents",
                            later[i].field);
     json_array_foreach(json_object_get(doc, "hosts"), i, item)
     {
@@ -332,7 +333,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
     json_array_foreach(json_object_get(doc, "vms"), i, item)
     {
         if (view_vm(c->view, json_string_value(item), &at) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "VM %s is on no host that is known; try: skein vms",
+            return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
                            json_string_value(item));
     }
     return 0;
@@ -345,7 +346,7 @@ static int check_token(const struct api_context *c, const struct tokens_command 
     if (token->verb == TOKENS_CREATE && !token->replace &&
         (step_votes(c->step->conf, token->host) || view_find(c->view, token->host) != NULL))
         return err_set(err, ERR_CONFLICT,
-                       "there is a host %s already; a token that replaces it wants --replace",
+                       "host %s already exists; to replace it, create the token with --replace",
                        token->host);
     return 0;
 }
@@ -356,8 +357,7 @@ static int check(const struct api_context *c, const struct signed_command *w, st
     if (!view_voters_speak(c->view, c->step->conf, w->speaks))
         return err_set(
             err, ERR_UNAVAILABLE,
-            "not all voters are known to judge passkeys yet: sign with a key, or upgrade "
-            "their agents");
+            "not all voters support passkeys yet: sign with a key, or upgrade their agents");
     switch (w->about) {
     case ABOUT_PLAN:
         return check_request(c, &w->vote, err);
@@ -510,7 +510,7 @@ bool api_answer_request(struct api_context *c, const struct call *call)
         return true;
     }
     if (r == NULL) /* pushed out by newer ones */
-        err_set(&err, ERR_UNKNOWN, "the request is not remembered; try: skein plan list");
+        err_set(&err, ERR_UNKNOWN, "the request is no longer stored; try: skein plan list");
     else
         err_set(&err, ERR_CONFLICT, "no plan: %s", r->message);
     api_answer_err(c, &call->caller, &err);

@@ -53,7 +53,8 @@ void api_send_answer(struct step *s, const struct caller *to, unsigned status, j
     if (len <= PART_MAX) {
         send_part(s, to, status, text, len, 0, 0);
     } else if (!to->takes_parts || len > TEXT_MAX || !send_packed(s, to, status, text, len)) {
-        err_set(&err, ERR_LIMIT, "an answer of %zu KiB is not handed on: ask on the host %s",
+        err_set(&err, ERR_LIMIT,
+                "a response of %zu KiB is too large to forward; run the command on host %s",
                 len >> 10, s->conf->host);
         effect_reply(s, to->host, to->id, NULL, &err);
     }

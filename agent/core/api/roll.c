@@ -51,7 +51,7 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
     char name[HV_NAME_MAX];
     if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ROLLS))
         return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters are known to understand rolls yet: upgrade their agents");
+                       "not all voters support rolling updates yet: upgrade their agents");
     for (const char *at = roll->terms.hosts; *at != '\0'; at = strchr(at, ' ') + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, " "), at);
         if (view_find(c->view, name) == NULL)
@@ -65,7 +65,8 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
         const struct view_host *h = view_at(c->view, i);
         if (view_reachable(h) && h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_ROLLS)
             return err_set(err, ERR_UNAVAILABLE,
-                           "the agent of %s does not understand rolls yet: upgrade it", h->name);
+                           "the agent of %s does not support rolling updates yet: upgrade it",
+                           h->name);
     }
     return 0;
 }

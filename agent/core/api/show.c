@@ -33,12 +33,12 @@ static int query_number(const char *query, const char *key, size_t max, size_t f
     for (const char *p = query; *p != '\0';) {
         size_t part = strcspn(p, "&");
         if (part <= len || strncmp(p, key, len) != 0 || p[len] != '=')
-            return err_set(err, ERR_INVALID, "query \"%.*s\": only %s is known here", (int)part, p,
-                           key);
+            return err_set(err, ERR_INVALID, "query \"%.*s\": the only supported parameter is %s",
+                           (int)part, p, key);
         char *end;
         unsigned long long v = strtoull(p + len + 1, &end, 10);
         if (p[len + 1] < '0' || p[len + 1] > '9' || end != p + part || v < 1 || v > max)
-            return err_set(err, ERR_INVALID, "query \"%.*s\": wants a number from 1 to %zu",
+            return err_set(err, ERR_INVALID, "query \"%.*s\": expected a number from 1 to %zu",
                            (int)part, p, max);
         *ret = (size_t)v;
         p += part + (p[part] == '&');

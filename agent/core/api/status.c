@@ -78,19 +78,19 @@ void api_no_planner(const struct api_context *c, struct err *err)
     bool enough = up > n / 2;
     if (enough && up - MIN(lost, up) <= n / 2) {
         err_set(err, ERR_UNAVAILABLE,
-                "no planner is elected: %zu of %zu voters have lost their state, and with it their "
-                "vote; nothing new starts until others are named: skein recover --help",
+                "no leader is elected: %zu of %zu voters have lost their state and cannot vote; no "
+                "new action starts until you appoint other voters: skein recover --help",
                 lost, n);
         return;
     }
     err_set(err, ERR_UNAVAILABLE,
-            "no planner is elected: %s reaches %zu of %zu voters, %zu are needed%s",
+            "no leader is elected: %s reaches %zu of %zu voters, %zu are needed%s",
             c->step->conf->host, up, n, n / 2 + 1,
-            enough ? "; an election should end soon"
-            : is_alone(c)
-                ? "; no other host is linked: does mesh.seeds name some that run? The log "
-                  "says what became of them"
-                : "; nothing new starts until then. Lost for good? skein recover");
+            enough        ? "; an election should end soon"
+            : is_alone(c) ? "; no other host is connected: check that mesh.seeds lists running "
+                            "hosts, and read the agent's log"
+                          : "; no new action starts without a quorum; if the voters are "
+                            "permanently lost, see skein recover");
 }
 
 /* Its turn in a roll that watches it: it may be away. */
@@ -112,14 +112,13 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
         if (is_rolled(c, name))
             continue;
         if (!up)
-            add_health(health, CHECK_VOTER_DOWN, name, "%s does not reach voter %s", conf->host,
+            add_health(health, CHECK_VOTER_DOWN, name, "%s cannot reach voter %s", conf->host,
                        name);
         else if (v != NULL && has_lost_vote(c, v))
-            add_health(
-                health, CHECK_VOTER_DOWN, name,
-                "voter %s has lost its state: it does not vote until the planner has it take "
-                "its place again",
-                name);
+            add_health(health, CHECK_VOTER_DOWN, name,
+                       "voter %s has lost its state: it cannot vote until the leader adds it to "
+                       "the voters again",
+                       name);
     }
     return list;
 }
@@ -128,7 +127,8 @@ static void check_temperature(json_t *health, enum check check, const char *host
                               bool known, int32_t now_milli, int32_t max_milli)
 {
     if (known && now_milli >= max_milli)
-        add_health(health, check, host, "%s: %s %.1f C, at most %.1f C", host, what,
+        add_health(health, check, host,
+                   "%s: %s temperature is %.1f C, at or above its limit of %.1f C", host, what,
                    now_milli / 1000.0, max_milli / 1000.0);
 }
 
@@ -147,12 +147,11 @@ static void check_silence(const struct api_context *c, const struct view_host *h
     if (is_worked_on(c, host) || snapshot_sleeps(host, c->state, c->step))
         return;
     if (silence < 0)
-        add_health(health, CHECK_HOST_SILENT, host->name, "%s: nothing was heard of its load yet",
-                   host->name);
+        add_health(health, CHECK_HOST_SILENT, host->name,
+                   "%s: the host has not sent a status update yet", host->name);
     else
         add_health(health, CHECK_HOST_SILENT, host->name, "%s: %s%lld s", host->name,
-                   host->left ? "its agent was stopped; nothing was heard for "
-                              : "nothing was heard for ",
+                   host->left ? "its agent was stopped; unreachable for " : "unreachable for ",
                    (long long)silence / 1000);
 }
 
@@ -185,18 +184,20 @@ static void check_host(const struct api_context *c, const struct view_host *host
         return;
     if (host->cloned || s->state == SKEIN__HOST_STATE__HOST_QUARANTINE)
         add_health(health, CHECK_QUARANTINE, host->name,
-                   "%s: two hosts speak in its name; nothing moves to it or from it", host->name);
+                   "%s: two hosts use this identity; no VM migrates to or from it", host->name);
     if (s->hung_mount != NULL)
         add_health(health, CHECK_STORAGE_HUNG, host->name,
                    "%s: shared mount %s does not respond; no migration that uses it will start",
                    host->name, s->hung_mount);
     if (s->has_hypervisor_ok && !s->hypervisor_ok)
         add_health(health, CHECK_HYPERVISOR_SILENT, host->name,
-                   "%s: the hypervisor does not answer; its VMs are left alone", host->name);
+                   "%s: the hypervisor is not responding; Skein does not act on its VMs",
+                   host->name);
     if (s->has_clock_offset_ms && (s->clock_offset_ms > conf->clock_skew_limit ||
                                    s->clock_offset_ms < -conf->clock_skew_limit))
         add_health(health, CHECK_CLOCK_SKEW, host->name,
-                   "%s: its clock is %d ms off the planner's; approvals are refused beyond %lld ms",
+                   "%s: its clock differs from the leader's by %d ms; approvals are refused beyond "
+                   "%lld ms",
                    host->name, s->clock_offset_ms, (long long)conf->clock_skew_limit);
     check_temperature(health, CHECK_HOT_INLET, host->name, "inlet",
                       s->has_inlet_millicelsius && s->has_inlet_max_millicelsius,
@@ -224,8 +225,8 @@ static void check_sensors(const struct api_context *c, json_t *health)
         buf_addf(&names, " and %zu more", n - NAMED_HOSTS);
     if (n > 0)
         add_health(health, CHECK_NO_TEMPERATURE, "hosts",
-                   "%s: no sensor tells how warm the processor is, so that heat moves nothing "
-                   "there; why: skein sensors, on that host",
+                   "%s: no CPU temperature sensor was found, so thermal policies cannot act there; "
+                   "for details, run skein sensors on the host",
                    names.data);
 }
 
@@ -355,9 +356,10 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
         const json_t *broken = json_object_get(policy, "broken");
         const char *why = json_string_value(json_object_get(broken, "reason"));
         if (broken != NULL)
-            add_health(health, CHECK_POLICY_FAILS, name != NULL ? name : "",
-                       "policy %s: the active version does not run, the one before it does: %s",
-                       name != NULL ? name : "?", why != NULL ? why : "see the log");
+            add_health(
+                health, CHECK_POLICY_FAILS, name != NULL ? name : "",
+                "policy %s: the active version fails, so the previous version runs instead: %s",
+                name != NULL ? name : "?", why != NULL ? why : "see the log");
         else if (json_integer_value(json_object_get(policy, "failures")) > 0)
             add_health(health, CHECK_POLICY_FAILS, name != NULL ? name : "", "policy %s fails: %s",
                        name != NULL ? name : "?", outcome != NULL ? outcome : "see the log");
@@ -431,7 +433,7 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
             continue;
         time_format((msec)r->deadline_ms, until);
         add_health(health, CHECK_DRAIN_OVERDUE, r->host,
-                   "%s: should be drained since %s, but %zu VMs run there", r->host, until,
+                   "%s: the drain was due at %s, but %zu VMs still run there", r->host, until,
                    api_host_vms(c, r->host));
     }
 }

@@ -77,7 +77,7 @@ static int check_host(const struct room *room, struct err *err)
     if (s->has_hypervisor_ok && !s->hypervisor_ok)
         return err_set(err, ERR_UNAVAILABLE, "the hypervisor does not answer");
     if (s->has_state && s->state != SKEIN__HOST_STATE__HOST_UP)
-        return err_set(err, ERR_UNAVAILABLE, "this host takes nothing in its state");
+        return err_set(err, ERR_UNAVAILABLE, "this host accepts no VMs in its current state");
     if (!s->has_cores || s->cores == 0 || !s->has_memory_total_mib)
         return err_set(err, ERR_CAPACITY, "this host's cores or memory are not known");
     if (s->memory_used_mib > s->memory_total_mib || s->memory_reserved_mib > s->memory_total_mib)

@@ -22,7 +22,7 @@ static void look_at_vm(json_t *list, const struct plan_move *m, const struct vie
     const struct view_host *host = NULL;
     const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
     if (vm == NULL)
-        err_set(&text, ERR_NOT_FOUND, "VM %s is on no host that is known", m->vm);
+        err_set(&text, ERR_NOT_FOUND, "VM %s is not on any known host", m->vm);
     else if (strcmp(host->name, m->from) != 0)
         err_set(&text, ERR_CONFLICT, "VM %s is on %s, not on %s", m->vm, host->name, m->from);
     else if (vm->name != NULL && strcmp(vm->name, m->vm) != 0)
@@ -37,7 +37,7 @@ static void look_at_host(json_t *list, const char *name, const struct view *view
     const struct view_host *host = view_find(view, name);
     if (host != NULL && !host->gone)
         return;
-    err_set(&text, ERR_UNAVAILABLE, "%s is not heard of", name);
+    err_set(&text, ERR_UNAVAILABLE, "host %s is unreachable", name);
     add(list, text.msg);
 }
 

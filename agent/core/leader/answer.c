@@ -171,10 +171,11 @@ int leader_body_read(const struct step *s, const struct question *q, const char 
     if (strcmp(body->snapshot_digest, q->snapshot_digest) != 0)
         return err_set(err, ERR_STALE, "plan %s was made from another snapshot", body->id);
     if (strcmp(body->policy, policy) != 0)
-        return err_set(err, ERR_POLICY, "the plan is of policy \"%s\", asked was \"%s\"",
+        return err_set(err, ERR_POLICY, "the plan is from policy \"%s\", but \"%s\" was evaluated",
                        body->policy, policy);
     if (digest[0] != '\0' && strcmp(body->policy_digest, digest) != 0)
-        return err_set(err, ERR_POLICY, "the plan is of version %.12s, asked was %.12s",
+        return err_set(err, ERR_POLICY,
+                       "the plan is from policy version %.12s, but %.12s was evaluated",
                        body->policy_digest, digest);
     if ((rc = check_body(q, answer, moment_world(&s->now), err)) < 0)
         return rc;
@@ -250,7 +251,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     struct err later;
     leader_wanted(e, s);
     if (busy != NULL) {
-        text = xasprintf("%s is part of plan %s, which runs", vm, busy->body->id);
+        text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
     } else if ((text = leader_gives_way(state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
     } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
@@ -461,7 +462,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     free(TAKE_PTR(q->health));
     if (answer != NULL && answer->health != NULL)
         q->health = xstrdup(answer->health);
-    const struct err lost = {.code = ERR_INTERNAL, .msg = "the evaluation has no answer"};
+    const struct err lost = {.code = ERR_INTERNAL, .msg = "the evaluation returned no result"};
     const struct err *failure = err->code != ERR_OK ? err : answer == NULL ? &lost : NULL;
     _cleanup_(freep) char *nothing = NULL;
     if (failure == NULL && answer->body != NULL)

@@ -29,9 +29,11 @@ static char *common(const struct plan_body *a, const struct plan_body *b)
             if (plan_move_same_subject(x, y))
                 return xasprintf("%s %s is part of both", plan_move_what(x), x->vm);
             if (pull(x, y))
-                return xasprintf("it brings VMs to %s, from which this takes some", x->from);
+                return xasprintf(
+                    "that plan moves VMs to %s, and this plan moves VMs away from there", x->from);
             if (pull(y, x))
-                return xasprintf("it takes VMs from %s, to which this brings some", y->from);
+                return xasprintf("that plan moves VMs away from %s, and this plan moves VMs there",
+                                 y->from);
         }
     return NULL;
 }

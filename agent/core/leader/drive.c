@@ -221,10 +221,10 @@ static int agreement(const struct drive *v)
 static void keep_evidence(const struct drive *v, bool succeeded, char *ret, size_t size)
 {
     const struct plan_move *m = v->i->move;
-    const char *why = source_silent(v) ? "source silent" : "the source has forgotten the action";
+    const char *why = source_silent(v) ? "source silent" : "the source has no record of the action";
     const int lasted = LEADER_PROOF_MS / 1000;
     if (plan_move_is_power(m))
-        snprintf(ret, size, "%s; %s was so for %d s", why, m->to, lasted);
+        snprintf(ret, size, "%s; %s was in the expected power state for %d s", why, m->to, lasted);
     else if (plan_move_is_in_place(m))
         snprintf(ret, size, "%s; seen %s on %s for %d s", why, succeeded ? "shut off" : "running",
                  m->from, lasted);
@@ -255,7 +255,7 @@ static void conclude(const struct drive *v)
         leader_found(v, SUCCEEDED, ERR_OK, "", text);
     else
         leader_found(v, leader_may_return(v->p, v->i) ? PENDING : FAILED, ERR_UNKNOWN,
-                     "it left no trace", text);
+                     "neither host shows that the action took place", text);
 }
 
 /* The source does not tell: look for ourselves. */
@@ -270,8 +270,8 @@ static void observe(const struct drive *v)
     }
     if (plan_item_state(v->i) != UNKNOWN && !sleeps)
         leader_found(v, UNKNOWN, ERR_UNKNOWN,
-                     source_silent(v) ? "the source does not answer"
-                                      : "the source has forgotten the action",
+                     source_silent(v) ? "the source is not responding"
+                                      : "the source has no record of the action",
                      "");
     if (v->s->now.mono >= r->next_look && !plan_move_is_power(v->i->move)) {
         r->next_look = v->s->now.mono + LEADER_RESEND_MS;
@@ -306,7 +306,7 @@ static bool given_up(const struct drive *v, char *ret, size_t size)
     if (plan_item_state(v->i) != UNKNOWN || !source_silent(v) || plan_move_is_power(m) ||
         (!in_place && (!to->known || to->present)) || !leader_holds_up_others(v))
         return false;
-    snprintf(ret, size, "%s went away in the middle of it%s%s", m->from,
+    snprintf(ret, size, "%s became unreachable during the action%s%s", m->from,
              in_place ? "" : ", and the VM is not on ", in_place ? "" : m->to);
     return true;
 }
@@ -337,7 +337,7 @@ static void drive_live(const struct drive *v)
     }
     if (overdue(v)) {
         leader_found(v, NEEDS_OPERATOR, ERR_UNKNOWN,
-                     "what became of the move could not be found out in time", "");
+                     "the outcome of the migration could not be determined in time", "");
         return;
     }
     if (v->run->not_started && permit_expired(v)) {
@@ -402,7 +402,8 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
         snprintf(text, sizeof text, stayed ? "it runs on %s, as before" : LEADER_MOVED_BY_HAND,
                  host);
         if (strcmp(host, item->move->to) == 0)
-            leader_found(&v, SUCCEEDED, ERR_OK, "", "seen there; its source is gone for good");
+            leader_found(&v, SUCCEEDED, ERR_OK, "",
+                         "the VM runs on the destination; the source has left the cluster");
         else
             leader_found(&v, FAILED, ERR_CONFLICT, text, "");
     }

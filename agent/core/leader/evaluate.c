@@ -317,9 +317,10 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
                          plan->body->id);
     const struct plan_move *moved = unseen(s, view, state);
     if (moved != NULL)
-        return xasprintf("%s is yet to tell of VM %s, which has just come", moved->to, moved->vm);
+        return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
+                         moved->vm);
     const char *silent = is_drain(e) ? untold(d, s, view, state) : NULL;
-    return silent != NULL ? xasprintf("%s is yet to tell of its VMs", silent) : NULL;
+    return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
 }
 
 static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
@@ -358,7 +359,7 @@ static void expire(struct question *q, const struct step *s)
         return;
     leader_question_forget(q);
     q->failures++;
-    leader_outcome(q, s, "the evaluation was not answered");
+    leader_outcome(q, s, "the evaluation timed out");
 }
 
 void leader_evaluate(struct leader *d, struct step *s, const struct view *view,

@@ -224,7 +224,8 @@ void leader_report(struct leader *d, struct step *s, const struct view *view,
 {
     struct err err = {0};
     if (!d->leads) {
-        err_set(&err, ERR_NOT_LEADER, "%s plans", d->leader[0] != '\0' ? d->leader : "nobody");
+        err_set(&err, ERR_NOT_LEADER, "%s is the leader",
+                d->leader[0] != '\0' ? d->leader : "nobody");
         effect_reply(s, host, id, NULL, &err);
         return;
     }
@@ -237,7 +238,7 @@ void leader_report(struct leader *d, struct step *s, const struct view *view,
         return;
     }
     if (!may_report(item, host)) {
-        err_set(&err, ERR_DENIED, "%s has no part in action %s", host, report->action);
+        err_set(&err, ERR_DENIED, "%s is not involved in action %s", host, report->action);
         effect_audit(s, "report.refused", "{s:s, s:s, s:s}", "plan", p->body->id, "action",
                      item->move->id, "who", host);
         effect_reply(s, host, id, NULL, &err);

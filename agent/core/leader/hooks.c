@@ -91,7 +91,7 @@ int leader_hooks_allow(struct leader *d, struct step *s, const struct view *view
     if ((yes || may_ask(q, now)) && !ask(d, s, view, state, p, item, q))
         return 0;
     return err_set(err, ERR_UNAVAILABLE, "%s",
-                   q->err.code != ERR_OK ? q->err.msg : "a gate rule's hook is being asked");
+                   q->err.code != ERR_OK ? q->err.msg : "waiting for the hook of an approval rule");
 }
 
 /* The longest notice that a rule wants. */

@@ -60,7 +60,7 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
     if (text.len == 0 && !leader_time_known(d, s))
         buf_adds(&text, "the time of the simulated world is not known yet");
     if (text.len == 0 && !leader_data_fresh(d, s, view, state, &fresh, &all))
-        buf_addf(&text, "fresh data of only %zu of %zu hosts", fresh, all);
+        buf_addf(&text, "only %zu of %zu hosts have sent recent data", fresh, all);
     if (text.len == 0 && !running)
         add_policies(d, &text);
     snprintf(d->idle, sizeof d->idle, "%s",
@@ -76,7 +76,7 @@ void leader_explain(struct leader *d, const struct step *s, const struct view *v
     if (d->leads)
         explain_leading(d, s, view, state);
     else if (d->leader[0] != '\0')
-        snprintf(d->idle, sizeof d->idle, "%.200s plans", d->leader);
+        snprintf(d->idle, sizeof d->idle, "%.200s is the leader", d->leader);
     else
-        snprintf(d->idle, sizeof d->idle, "no planner: a majority of the voters is missing");
+        snprintf(d->idle, sizeof d->idle, "no leader: the voters have no quorum");
 }

@@ -10,7 +10,7 @@ struct leader *leader_new(const struct node_conf *conf)
     struct leader *d = xcalloc(1, sizeof *d);
     d->conf = conf;
     leader_evaluators_new(d);
-    snprintf(d->idle, sizeof d->idle, "no planner is known yet");
+    snprintf(d->idle, sizeof d->idle, "no leader is known yet");
     return d;
 }
 
@@ -242,13 +242,14 @@ static void tend_waiting(struct leader *d, struct step *s, const struct state *s
     const struct plan *successor = find_successor(state, p);
     _cleanup_(freep) char *reason = NULL;
     if (s->now.wall >= (msec)p->put->expires_at_ms) {
-        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED, "nobody decided in time");
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED,
+                      "the plan was not approved in time");
         return;
     }
     if (drain_taken_back(state, p))
         reason = xasprintf("%s is not being drained any more", p->body->moves[0].from);
     else if (busy != NULL)
-        reason = xasprintf("%s is part of plan %s, which runs", vm, busy->body->id);
+        reason = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
     else if (successor != NULL)
         reason = xasprintf("replaced by plan %s", successor->body->id);
     else
@@ -268,7 +269,7 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
     if (state_gate(state, p, s->now.wall, &verdict, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED, err.msg);
     else if (drain_taken_back(state, p))
-        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, "the drain was taken back");
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, "the drain was cancelled");
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);
     else if (leader_hooks_told(d, s, view, state, p) &&

@@ -78,7 +78,7 @@ static bool is_awake(const struct drive *v)
 bool leader_power_is_due(const struct drive *v, const char **ret_why)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
-    *ret_why = standby ? "the host sleeps already" : "the host is awake already";
+    *ret_why = standby ? "the host is already in standby" : "the host is already awake";
     return standby ? !sleeps(v) : !is_awake(v);
 }
 

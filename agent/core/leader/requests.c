@@ -112,7 +112,7 @@ static void ask_return(struct requests *r, struct evaluation *q, const Skein__Ho
         add_move(q, home->departures[i]->uuid, home->host);
     q->class = "restore";
     q->reason =
-        xasprintf("%s is restored by %s: what left comes home", home->host, home->vote->person);
+        xasprintf("%s was restored by %s: the drained VMs return", home->host, home->vote->person);
     snprintf(r->home, sizeof r->home, "%s", home->host);
     snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
     r->nonce[0] = '\0';

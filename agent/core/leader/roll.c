@@ -109,7 +109,7 @@ static bool gives_up(const struct rolling *v, Skein__RollHost *h, const struct r
     msec now = v->s->now.mono;
     bool works = h->stage == ROLL_STAGE(WORKS);
     char text[64];
-    snprintf(text, sizeof text, "nothing was heard of it for %lld s",
+    snprintf(text, sizeof text, "unreachable for %lld s",
              (long long)(now - MAX(w->heard, w->began)) / 1000);
     /* One that refuses in its turn may have booted with a clock that is not set yet. */
     if (w->answer == ANSWER(FAILED) || (w->answer == ANSWER(REFUSED) && !works))
@@ -118,7 +118,10 @@ static bool gives_up(const struct rolling *v, Skein__RollHost *h, const struct r
     else if (now - MAX(w->heard, w->began) >= v->terms->away)
         stop(v, h, false, works ? "did not come back" : "does not answer", text);
     else if (now - w->began >= v->terms->timeout)
-        stop(v, h, false, works ? "is not well in time" : "does not say what it needs", w->message);
+        stop(v, h, false,
+             works ? "did not become healthy in time"
+                   : "did not report whether it needs the update",
+             w->message);
     else
         return false;
     return true;
@@ -168,7 +171,7 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     const Skein__VmDetail *vm = host != NULL ? view_active_vm(host) : NULL;
     ret[0] = '\0';
     if (!is_there(v, host))
-        snprintf(ret, size, "its agent or its hypervisor is silent");
+        snprintf(ret, size, "its agent or its hypervisor is not responding");
     else if (runs != NULL)
         snprintf(ret, size, "plan %s is under way", runs->body->id);
     else if (vm != NULL && waits != NULL)
@@ -213,7 +216,7 @@ static bool is_ours(const struct rolling *v, Skein__RollHost *h)
         xasprintf("it is %s%s%s", admin_state_name(admin_host_state(admin, h->host)),
                   r != NULL ? " by " : "", r != NULL ? r->vote->person : "");
     if (taken)
-        stop(v, h, false, "was given another order in its turn", now);
+        stop(v, h, false, "was cordoned, drained or restored by a user during its update", now);
     else
         advance(v, h, ROLL_STAGE(LEFT), now);
     return false;
@@ -225,11 +228,11 @@ static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct rol
     const struct view_host *host = view_find(v->view, h->host);
     bool there = is_there(v, host) || (host != NULL && snapshot_sleeps(host, v->state, v->s));
     snprintf(w->message, sizeof w->message, "%s",
-             there ? "" : "its agent or its hypervisor is silent");
+             there ? "" : "its agent or its hypervisor is not responding");
     if (there || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)
-        stop(v, h, false, "went away before its turn", w->message);
+        stop(v, h, false, "became unreachable before its update", w->message);
     return there;
 }
 
@@ -305,9 +308,9 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
     const struct view_host *host = view_find(v->view, h->host);
     bool fine = is_there(v, host) || admin_drains(state_admin(v->state), h->host) ||
                 (host != NULL && snapshot_sleeps(host, v->state, v->s));
-    _cleanup_(freep) char *what =
-        xasprintf("%s went away after its turn (to go on without it: skein maintenance %s)",
-                  h->host, h->host);
+    _cleanup_(freep) char *what = xasprintf(
+        "%s became unreachable after its update (to continue without it: skein maintenance %s)",
+        h->host, h->host);
     if (fine || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)

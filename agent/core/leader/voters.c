@@ -122,7 +122,7 @@ static bool take_back(struct leader *d, struct step *s, const struct view *view)
         const struct view_host *h = view_find(view, g->voters[i].host);
         if (strcmp(g->voters[i].host, d->conf->host) == 0 || !view_lost_store(h, &g->voters[i]))
             continue;
-        propose(d, s, g->voters[i].host, view_store(h), g->voters[i].host, "it has lost its store");
+        propose(d, s, g->voters[i].host, view_store(h), g->voters[i].host, "it has lost its state");
         return true;
     }
     return false;

@@ -78,7 +78,8 @@ void leader_yield(struct leader *d, struct step *s, const struct view *view,
     d->yield_at = s->now.mono + (to != NULL ? LEADER_YIELD_MS : LEADER_YIELD_LOOK_MS);
     if (to != NULL)
         yield_to(s, to,
-                 drains ? "this host is being emptied" : "this host's clock is off most voters'");
+                 drains ? "this host is being drained"
+                        : "this host's clock differs from those of most voters");
 }
 
 void leader_resign(struct leader *d, struct step *s, const struct view *view,
@@ -91,5 +92,5 @@ void leader_resign(struct leader *d, struct step *s, const struct view *view,
     if (to == NULL)
         to = find_successor(d, view, admin, true);
     if (to != NULL)
-        yield_to(s, to, "its agent is told to stop");
+        yield_to(s, to, "its agent is stopping");
 }

@@ -224,13 +224,15 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
     if (plan_move_stops(m) && check_stop(a, m, err) < 0)
         return -(int)err->code;
     if (m->type == PLAN_COPY_STORAGE && strcmp(body->class, "user") != 0)
-        return err_set(err, ERR_CANCELLED, "disks of VM %s move only where a person asks for it",
+        return err_set(err, ERR_CANCELLED, "the disks of VM %s move only at a user's request",
                        m->vm);
     if (m->how.plain && !admin_excepts(a, m->uuid, ADMIN_WITHOUT_TLS, wall))
-        return err_set(err, ERR_CANCELLED,
-                       "VM %s moves over TLS only: an admin may except it (skein except)", m->vm);
+        return err_set(
+            err, ERR_CANCELLED,
+            "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
+            m->vm);
     if (to != NULL && to->state != UP && m->type == PLAN_MIGRATE)
-        return err_set(err, ERR_CANCELLED, "%s takes nothing: %s by %s", m->to,
+        return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,
                        admin_state_name(to->state), to->vote->person);
     if (strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 && !plan_move_is_power(m) &&
         knows(a, m->from) && !admin_drains(a, m->from))

@@ -47,7 +47,7 @@ static int check_host(const struct admin *a, const char *host, enum admin_verb v
         return err_set(err, ERR_CONFLICT, "%s is up", host);
     if (verb == ADMIN_UNCORDON && drains)
         return err_set(err, ERR_CONFLICT,
-                       "%s is %s; try: skein restore %s, which brings home what left, or skein "
+                       "%s is %s; try: skein restore %s, which returns the drained VMs, or skein "
                        "restore --no-return %s",
                        host, admin_state_name(r->state), host, host);
     if (verb == ADMIN_CORDON && r != NULL && r->state == CORDONED)
@@ -65,7 +65,9 @@ static int check_hosts(const struct admin *a, const struct admin_command *c, str
         if (check_host(a, c->hosts[i], c->verb, err) < 0)
             return -(int)err->code;
     if (a->n_hosts + c->n_hosts > ADMIN_HOSTS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu hosts are not up already", a->n_hosts);
+        return err_set(err, ERR_LIMIT,
+                       "the limit of %zu cordoned, draining or maintenance hosts is reached",
+                       a->n_hosts);
     return 0;
 }
 
@@ -129,7 +131,7 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
                         const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
     if (c->until <= at)
-        return err_set(err, ERR_EXPIRED, "the freeze of %s is over already", c->person);
+        return err_set(err, ERR_EXPIRED, "the freeze by %s has already expired", c->person);
     if (a->n_freezes >= ADMIN_FREEZES_MAX)
         return err_set(err, ERR_LIMIT, "%zu freezes are in force already", a->n_freezes);
     Skein__Freeze f = SKEIN__FREEZE__INIT;
@@ -163,7 +165,7 @@ static int apply_unfreeze(struct admin *a, const struct admin_command *c, struct
         matching++;
         if (!may_take_back(c, f->vote))
             return err_set(err, ERR_DENIED,
-                           "the freeze %s is of %s: that person or an admin ends it", f->id,
+                           "freeze %s was set by %s; only that user or an admin can end it", f->id,
                            f->vote->person);
     }
     if (matching == 0)
@@ -204,7 +206,7 @@ static int apply_hold(struct holds *l, const struct admin_command *c,
 {
     const Skein__Hold *old = admin_find_hold(l, c->uuid);
     if (c->until <= at)
-        return err_set(err, ERR_EXPIRED, "the %s of %s is over already",
+        return err_set(err, ERR_EXPIRED, "the %s by %s has already expired",
                        c->verb == ADMIN_HOLD ? "hold" : "exception", c->person);
     if (old != NULL && !may_take_back(c, old->vote))
         return err_set(err, ERR_EXISTS, "VM %s is held by %s already", c->vm, old->vote->person);
@@ -221,16 +223,15 @@ static int apply_release(struct holds *l, const struct admin_command *c, struct 
     const Skein__Hold *h = admin_find_hold(l, c->uuid);
     const char *vm = c->vm[0] != '\0' ? c->vm : c->uuid;
     if (h == NULL)
-        return err_set(
-            err, ERR_NOT_FOUND,
-            c->verb == ADMIN_INCLUDE
-                ? "VM %s is not excepted from anything"
-                : "VM %s is not held here; a hold in its own metadata is taken back there",
-            vm);
+        return err_set(err, ERR_NOT_FOUND,
+                       c->verb == ADMIN_INCLUDE ? "VM %s has no exception"
+                                                : "VM %s has no hold from skein hold; to end a "
+                                                  "hold in the VM's metadata, edit the metadata",
+                       vm);
     if (!may_take_back(c, h->vote))
         return err_set(err, ERR_DENIED,
-                       "the hold of VM %s is of %s: that person or an admin ends it", h->vm,
-                       h->vote->person);
+                       "the hold on VM %s was set by %s; only that user or an admin can end it",
+                       h->vm, h->vote->person);
     admin_drop_hold(l, admin_hold_place(l, c->uuid));
     return 0;
 }

@@ -134,7 +134,7 @@ static int read_until(const json_t *command, int64_t max, struct admin_command *
     if (command_number(command, "seconds", max, &seconds, err) < 0)
         return -(int)err->code;
     if (seconds == 0)
-        return err_set(err, ERR_INVALID, "command: \"seconds\" is missing: it must end some time");
+        return err_set(err, ERR_INVALID, "command: \"seconds\" is missing; an expiry is required");
     c->until = c->issued_at + seconds * 1000;
     return 0;
 }
@@ -178,8 +178,9 @@ static int read_without(const json_t *command, struct admin_command *c, struct e
     }
     if (c->without == 0)
         return err_set(err, ERR_INVALID, "command: \"without\" is not a list of disk-lock, tls");
-    return c->reason[0] != '\0' ? 0
-                                : err_set(err, ERR_INVALID, "command: an exception has a reason");
+    return c->reason[0] != '\0'
+               ? 0
+               : err_set(err, ERR_INVALID, "command: an exception requires a reason");
 }
 
 static int read_rest(const json_t *command, struct admin_command *c, struct err *err)

@@ -58,7 +58,9 @@ int admin_shutdown(struct admin *a, const Skein__HostShutdown *m, msec at, struc
         return err_set(err, ERR_STALE, "%s is %s", m->host,
                        admin_state_name(admin_host_state(a, m->host)));
     if (m->begins && a->n_hosts >= ADMIN_HOSTS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu hosts are not up already", a->n_hosts);
+        return err_set(err, ERR_LIMIT,
+                       "the limit of %zu cordoned, draining or maintenance hosts is reached",
+                       a->n_hosts);
     if (m->begins)
         admin_take_for_shutdown(a, m->host, at);
     else

@@ -77,7 +77,7 @@ int command_part(const json_t *command, const char *key, const char *members, st
 int command_item(const json_t *item, const char *name, const char *members, struct err *err)
 {
     if (!json_is_object(item))
-        return err_set(err, ERR_INVALID, "command: \"%s\" holds what is no object", name);
+        return err_set(err, ERR_INVALID, "command: \"%s\" must contain only objects", name);
     return check_members(item, name, "", members, err);
 }
 

@@ -347,10 +347,12 @@ static int not_met(const struct gate_rule *rule, const struct plan_body *body, u
     if (rule->name == NULL)
         return err_set(err, ERR_DENIED, "plan %s: %u of %u approvals", body->id, n,
                        rule->approvers);
-    return err_set(
-        err, ERR_DENIED, "plan %s: %u of %u approvals that gate rule %s counts%s%s%s", body->id, n,
-        rule->approvers, rule->name, rule->ticket != NULL ? "; each names a ticket like " : "",
-        rule->ticket != NULL ? rule->ticket : "", rule->orders ? "" : "; no standing order does");
+    return err_set(err, ERR_DENIED,
+                   "plan %s: %u of %u approvals that approval rule %s counts%s%s%s", body->id, n,
+                   rule->approvers, rule->name,
+                   rule->ticket != NULL ? "; each must name a ticket like " : "",
+                   rule->ticket != NULL ? rule->ticket : "",
+                   rule->orders ? "" : "; a standing order does not count");
 }
 
 /* One rule's demand: by people, or by the order where it allows that. */
@@ -439,7 +441,7 @@ static bool asked_for_it(const struct gate_vote *v, const struct gate_facts *fac
 static int explain_left_out(const struct gate_vote *v, struct err *err)
 {
     struct err why = *err;
-    return err_set(err, ERR_DENIED, "%s; %s asked for it and does not approve it", why.msg,
+    return err_set(err, ERR_DENIED, "%s; %s requested the plan and cannot approve it", why.msg,
                    v->person);
 }
 
@@ -510,7 +512,7 @@ int gate_when(const struct gate_rules *rules, const struct gate_facts *facts,
     for (size_t i = 0; rules != NULL && i < rules->n; i++) {
         const struct gate_rule *r = &rules->rules[i];
         if (gate_rule_concerns(r, body, facts) && !gate_rule_open(r, begun, wall))
-            return err_set(err, ERR_UNAVAILABLE, "plan %s: gate rule %s is outside its windows",
+            return err_set(err, ERR_UNAVAILABLE, "plan %s: approval rule %s is outside its windows",
                            body->id, r->name);
     }
     return 0;

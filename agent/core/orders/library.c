@@ -51,8 +51,8 @@ static int check_source(const char *policy, size_t len, struct err *err)
     if (len == 0)
         return err_set(err, ERR_INVALID, "policy %s: its source is empty", policy);
     if (len > LIBRARY_SOURCE_MAX)
-        return err_set(err, ERR_LIMIT, "policy %s: %zu bytes of source, %u are replicated", policy,
-                       len, LIBRARY_SOURCE_MAX);
+        return err_set(err, ERR_LIMIT, "policy %s: the source has %zu bytes, but the limit is %u",
+                       policy, len, LIBRARY_SOURCE_MAX);
     return 0;
 }
 
@@ -172,9 +172,10 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
         bytes += version_size(l->items[i]->active) + version_size(l->items[i]->previous) +
                  version_size(l->items[i]->shadow);
     if (is_new && l->n >= LIBRARY_POLICIES_MAX)
-        return err_set(err, ERR_LIMIT, "%d policies are held already", LIBRARY_POLICIES_MAX);
+        return err_set(err, ERR_LIMIT, "the cluster already stores %d policies, which is the limit",
+                       LIBRARY_POLICIES_MAX);
     if (bytes > LIBRARY_BYTES_MAX)
-        return err_set(err, ERR_LIMIT, "the policies held would take %zu KiB, %u are allowed",
+        return err_set(err, ERR_LIMIT, "the stored policies would take %zu KiB, %u are allowed",
                        bytes >> 10, LIBRARY_BYTES_MAX >> 10);
     return 0;
 }
@@ -277,7 +278,7 @@ static int apply_promote(struct library *l, const struct library_command *c,
     Skein__PolicyVersion *v = r != NULL ? take_held(r, c->digest) : NULL;
     if (v == NULL && c->source == NULL)
         return err_set(err, ERR_NOT_FOUND,
-                       "policy %s: no version %.12s is held; try: skein policy shadow FILE",
+                       "policy %s: version %.12s is not stored; try: skein policy shadow FILE",
                        c->policy, c->digest);
     if (v == NULL) {
         if (check_room(l, r == NULL, c->source_len, err) < 0)

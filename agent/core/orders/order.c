@@ -133,7 +133,7 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
                        "standing order %s is for another version of policy %s (%.12s, not %.12s)",
                        o->name, o->policy, o->policy_digest, body->policy_digest);
     if (o->moves_per_hour == 0)
-        return err_set(err, ERR_DENIED, "standing order %s only lets alerts in", o->name);
+        return err_set(err, ERR_DENIED, "standing order %s only allows alerts", o->name);
     if (!names_class(o, body->class))
         return err_set(err, ERR_DENIED, "standing order %s is not for class %s", o->name,
                        body->class);

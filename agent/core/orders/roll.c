@@ -118,7 +118,9 @@ int roll_read(const struct trust_command *t, struct roll_command *c, struct err 
     c->verb = (enum roll_verb)verb;
     if ((c->roles & verbs[verb].roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s%s", c->person, verbs[verb].name,
-                       verb == ROLL_START ? ": it approves moves in advance, as admins do" : "");
+                       verb == ROLL_START
+                           ? ": it approves migrations in advance, which requires the admin role"
+                           : "");
     if (command_text(t->command, "reason", false, c->reason, sizeof c->reason, err) < 0)
         return -(int)err->code;
     if (verb == ROLL_START) {

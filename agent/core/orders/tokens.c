@@ -114,7 +114,7 @@ static int read_create(const json_t *command, struct tokens_command *c, struct e
     if (!name_ok(c->host))
         return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a host's name", c->host);
     if (!role_ok(c->role))
-        return err_set(err, ERR_INVALID, "command: role \"%s\": there is host and agent", c->role);
+        return err_set(err, ERR_INVALID, "command: role \"%s\": expected host or agent", c->role);
     snprintf(c->id, sizeof c->id, "%.*s", TOKENS_ID_SIZE - 1, c->hash);
     return 0;
 }
@@ -204,7 +204,7 @@ static int judge(const Skein__Token *token, msec wall, struct err *err)
         return err_set(err, ERR_CONFLICT, "the token was used already, at %s", text);
     }
     if (token->revoked != NULL)
-        return err_set(err, ERR_DENIED, "the token was taken back by %s", token->revoked->person);
+        return err_set(err, ERR_DENIED, "the token was revoked by %s", token->revoked->person);
     if (wall >= (msec)token->vote->expires_at_ms) {
         time_format((msec)token->vote->expires_at_ms, text);
         return err_set(err, ERR_EXPIRED, "the token expired at %s", text);

@@ -73,7 +73,9 @@ int budget_check(const struct budget *b, const struct budget_order *o, unsigned 
     }
     if (n < o->moves_per_hour)
         return 0;
-    return err_set(err, ERR_LIMIT, "standing order %s: %u moves in the last hour here, %u may be",
+    return err_set(err, ERR_LIMIT,
+                   "standing order %s: %u migrations started on this host in the last hour, and "
+                   "the limit is %u",
                    o->name, n, o->moves_per_hour);
 }
 

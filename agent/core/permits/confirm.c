@@ -20,7 +20,7 @@ static int confirm_check(const struct state *state, uint64_t term, const struct 
         return err_set(err, ERR_DENIED, "%s is neither source nor destination", from);
     uint64_t newest = MAX(term, state_term(state));
     if (p->term < newest)
-        return err_set(err, ERR_STALE, "it is of term %llu, and this is term %llu",
+        return err_set(err, ERR_STALE, "it is from term %llu, but the current term is %llu",
                        (unsigned long long)p->term, (unsigned long long)newest);
     if (state_permit(state, p->id, NULL) == NULL) {
         err_set(ret_not_yet, ERR_NOT_FOUND, "permit %s is not known at index %llu", p->id,
@@ -87,7 +87,7 @@ static void take_answer(struct voter *v, const struct confirm *c, const struct s
     msec apart = clock_apart(v, s, confirmed);
     if (apart > s->conf->clock_skew_limit || apart < -s->conf->clock_skew_limit) {
         v->said = SAID_NO;
-        err_set(&v->why, ERR_DENIED, "its clock is %lld ms %s ours; %lld are borne",
+        err_set(&v->why, ERR_DENIED, "its clock is %lld ms %s ours; the limit is %lld ms",
                 (long long)(apart > 0 ? apart : -apart), apart > 0 ? "ahead of" : "behind",
                 (long long)s->conf->clock_skew_limit);
         return;
@@ -240,7 +240,7 @@ int confirm_why(const struct confirm *c, enum confirm_outcome outcome, struct er
             buf_addf(&who, "; %s: %s", v->host, v->said == SAID_NOTHING ? "no answer" : v->why.msg);
     }
     int rc = err_set(err, outcome == CONFIRM_REFUSED ? ERR_STALE : ERR_TIMEOUT,
-                     "permit %s has the word of %zu of %zu voters, %zu are needed%s", c->permit->id,
+                     "permit %s is confirmed by %zu of %zu voters, %zu are needed%s", c->permit->id,
                      count(c, SAID_YES), c->n, c->n / 2 + 1, who.data != NULL ? who.data : "");
     buf_done(&who);
     return rc;

@@ -25,7 +25,8 @@ static int check_empty(const struct step *s, const struct view *view, const stru
     if (!admin_is_taken(state_admin(state), s->conf->host, id))
         return err_set(err, ERR_CONFLICT, "it is not drained by this roll, as far as it knows");
     if (own == NULL || own->detail_mono == 0 || s->now.mono - own->detail_mono > FRESH_MS)
-        return err_set(err, ERR_UNAVAILABLE, "its hypervisor does not say what runs there");
+        return err_set(err, ERR_UNAVAILABLE,
+                       "its hypervisor does not report which VMs are running");
     const Skein__VmDetail *vm = view_active_vm(own);
     if (vm != NULL)
         return err_set(err, ERR_CONFLICT, "VM %s runs there",
@@ -41,7 +42,8 @@ static int check_again(const struct step *s, const Skein__Vote *again, struct ro
     if (roll_verify(again, s->conf->trust, s->conf->cluster_uuid, s->now.wall, c, err) < 0)
         return -(int)err->code;
     if (c->verb != ROLL_RESUME || c->skip || strcmp(c->id, task->roll) != 0)
-        return err_set(err, ERR_DENIED, "nobody has signed that roll %s tries again", task->roll);
+        return err_set(err, ERR_DENIED, "no user has signed a retry of rolling update %s",
+                       task->roll);
     memcpy(task->run, c->digest, sizeof task->run - 1);
     return 0;
 }
@@ -54,7 +56,8 @@ int roll_check(const struct step *s, const struct view *view, const struct state
     if (roll_verify(ask->roll, s->conf->trust, s->conf->cluster_uuid, s->now.wall, c, err) < 0)
         return -(int)err->code;
     if (c->verb != ROLL_START || !roll_names(c->terms.hosts, s->conf->host))
-        return err_set(err, ERR_DENIED, "what %s signed is no roll of this host", c->person);
+        return err_set(err, ERR_DENIED,
+                       "the command signed by %s is not a rolling update of this host", c->person);
     memcpy(task.roll, c->id, sizeof task.roll);
     memcpy(task.run, c->id, sizeof task.run);
     memcpy(task.program, c->terms.program, sizeof task.program);

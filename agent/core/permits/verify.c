@@ -12,7 +12,8 @@ static int check_permit_form(const Skein__Permit *p, struct err *err)
             return err_set(err, ERR_INVALID, "the permit is incomplete");
     if (p->expires_at_ms > INT64_MAX || p->issued_at_ms >= p->expires_at_ms ||
         p->expires_at_ms - p->issued_at_ms > STATE_PERMIT_MAX_MS)
-        return err_set(err, ERR_INVALID, "permit %s: its times make no sense", p->id);
+        return err_set(err, ERR_INVALID, "permit %s: its issue and expiry times are invalid",
+                       p->id);
     return 0;
 }
 
@@ -63,7 +64,8 @@ static int find_facts(const struct step *s, const struct plan_body *body,
     for (size_t i = 0; rules != NULL && ret->vm == NULL && i < rules->n; i++)
         if (rules->rules[i].n_tags > 0)
             return err_set(err, ERR_UNAVAILABLE,
-                           "plan %s: gate rule %s asks for tags of a VM that is not known here",
+                           "plan %s: approval rule %s depends on the tags of a VM that this host "
+                           "does not know",
                            body->id, rules->rules[i].name);
     return 0;
 }
@@ -103,7 +105,7 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     if (rc < 0)
         return rc;
     if (!verdict.open)
-        return err_set(err, ERR_DENIED, "the gate is not open");
+        return err_set(err, ERR_DENIED, "the plan lacks the required approvals");
     rc = check_move(parsed, digest, permit, &move, err);
     if (rc < 0)
         return rc;
@@ -127,7 +129,7 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
     if (rc == 0 && strcmp(move->from, s->conf->host) == 0 && !s->conf->shuts_down &&
         strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 &&
         admin_is_taken(state_admin(state), move->from, ADMIN_SHUTDOWN))
-        return err_set(err, ERR_CANCELLED, "%s does not shut down", move->from);
+        return err_set(err, ERR_CANCELLED, "%s is not shutting down", move->from);
     if (rc == 0 || (s->conf->seated && state_permit(state, permit->id, &term) != NULL))
         return rc;
     /* This host has not seen the log up to the permit, so the order may have been lifted before it.

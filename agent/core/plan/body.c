@@ -71,7 +71,7 @@ static int get_array(const struct place *at, const char *key, const json_t **ret
 {
     *ret = json_object_get(at->object, key);
     if (!json_is_array(*ret) || json_array_size(*ret) == 0)
-        return err_set(err, ERR_INVALID, "%s.%s: not an array with something in it", at->path, key);
+        return err_set(err, ERR_INVALID, "%s.%s: must be a non-empty array", at->path, key);
     return 0;
 }
 
@@ -133,7 +133,7 @@ static int read_type(const struct place *at, struct plan_move *m, struct err *er
             m->type = types[i];
             return 0;
         }
-    return err_set(err, ERR_UNSUPPORTED, "%s.type: \"%s\" is not carried out by this version",
+    return err_set(err, ERR_UNSUPPORTED, "%s.type: \"%s\" is not supported by this version",
                    at->path, type);
 }
 

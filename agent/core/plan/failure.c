@@ -167,7 +167,7 @@ static const struct entry {
      ERR_STALE,
      {NULL},
      {"not-confirmed", "a quorum of voters did not confirm the permit",
-      "Skein retries the action; run skein status to check the voters and the planner"}},
+      "Skein retries the action; run skein status to check the voters and the leader"}},
     {NULL,
      ERR_LIMIT,
      {NULL},

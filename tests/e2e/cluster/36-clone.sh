@@ -21,7 +21,7 @@ at_exit end_copy
 
 check "the two are found out" wait_until 90 is_in hv4 quarantine
 check "all others are as they were" eval 'is_in hv1 up && is_in hv2 up && is_in hv3 up'
-check "people are told" wait_until 30 prints "SKEIN_QUARANTINE: hv4: two hosts speak in its name" skein status
+check "people are told" wait_until 30 prints "SKEIN_QUARANTINE: hv4: two hosts use this identity" skein status
 guest=$(world | jq -r 'first(.guests[] | select(.host == "hv1") | .name)')
 # shellcheck disable=SC2046
 check "nothing can be moved there" prints quarantine exits 1 skein migrate "$guest" hv4 $(as operator)

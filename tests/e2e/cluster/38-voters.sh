@@ -31,7 +31,7 @@ check "a planner is known" wait_until 20 planner_known
 first=$(planner_now)
 check "$first plans, and is drained" skein drain "$first" $(as operator)
 check "another one plans" wait_until 20 planner_other_than "$first"
-check "as it was asked to" yielded "$first" "this host is being emptied"
+check "as it was asked to" yielded "$first" "this host is being drained"
 second=""
 until [ -n "$second" ] && [ "$second" != "$first" ]; do
     second=$(planner_now)
@@ -39,7 +39,7 @@ done
 note "$second plans"
 check "its agent is stopped" sim agent stop "$second"
 check "another one plans" wait_until 20 planner_other_than "$second"
-check "as it was asked to, too" yielded "$second" "its agent is told to stop"
+check "as it was asked to, too" yielded "$second" "its agent is stopping"
 sim agent start "$second"
 check "the drain is taken back" wait_until 20 skein restore "$first" $(as operator)
 
@@ -71,7 +71,7 @@ member=hv4
 sim agent kill "$member"
 rm -rf "$STATE/hosts/$member/state"
 check "a voter, $member, comes back with nothing" sim agent start "$member"
-votes_again() { sim log "$member" | has 'voter.added.*"it has lost its store"'; }
+votes_again() { sim log "$member" | has 'voter.added.*"it has lost its state"'; }
 check "it votes again, with its new store" wait_until 60 votes_again
 check "the voters are the same hosts" wait_until 20 voters_are "$now"
 check "a planner is known" wait_until 20 planner_known

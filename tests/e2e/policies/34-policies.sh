@@ -102,7 +102,7 @@ check "what does not load is refused here" fails signed admin promote "$SIM_FOLD
 check "what only fails with this fleet is taken" signed admin promote "$SIM_FOLDER/broken.lua"
 check "and makes way for the one before" wait_until 40 record gold_apart '.state == "broken" and .run.digest == .previous.digest and .run.failures == 0'
 check "which people are told" prints "cannot run" skein policy list
-check "and the status, too" prints "does not run" skein status
+check "and the status, too" prints "the active version fails" skein status
 check "reverted" signed operator revert gold_apart --reason "it never ran"
 check "all is as before" wait_until 20 record gold_apart '.state == "ok" and .active.person == "operator" and .previous == null'
 check "retired" signed operator revert gold_apart

@@ -121,21 +121,21 @@ give "$to"
 check "carla has another key" wait_until 20 both_hold roster.json
 three=sign=$(person carla) old=sign=$PEOPLE/old/carla.key:$PEOPLE/old/carla.pem
 both_refuse DENIED "one person with two certificates" ticket=CHG1 "$three" "$old"
-check "source: with carla two people approve, and no voter knows the permit" prints "has the word of 0 of 5 voters" lie "$from" start ticket=CHG1 "$one" "$three"
+check "source: with carla two people approve, and no voter knows the permit" prints "is confirmed by 0 of 5 voters" lie "$from" start ticket=CHG1 "$one" "$three"
 tool cert revoke --directory "$PKI" "$PEOPLE/carla.pem" >/dev/null
 as_user cp "$PKI/crl.pem" "$HOSTS/$to/pki/skein/crl.pem"
 give "$to"
 check "carla's certificate is revoked" wait_until 20 both_hold crl.pem
 both_refuse DENIED "a revoked certificate" ticket=CHG1 "$one" "$three"
 both_refuse EXPIRED "an old permit" ticket=CHG1 "$one" "$two" old
-check "source: approved by two, but no voter knows the permit" prints "has the word of 0 of 5 voters" lie "$from" start ticket=CHG1 "$one" "$two"
+check "source: approved by two, but no voter knows the permit" prints "is confirmed by 0 of 5 voters" lie "$from" start ticket=CHG1 "$one" "$two"
 check "the source has audited it" audited "$from" start.refused DENIED
 check "so has the destination" audited "$to" reserve.refused DENIED
 sim agent start "$liar"
 # The source itself lies: the destination asks the voters, too.
 in_sources_name() {
     liar=$from listen=$(sed -n 's/.*listen = "\([0-9.:]*\)".*/\1/p' "$HOSTS/$from/agent.conf" | sed -n 1p)
-    prints "has the word of 0 of 5 voters" lie "$to" reserve ticket=CHG1 "$one" "$two"
+    prints "is confirmed by 0 of 5 voters" lie "$to" reserve ticket=CHG1 "$one" "$two"
 }
 sim agent kill "$from"
 check "destination: asked by the source, but no voter knows the permit" in_sources_name

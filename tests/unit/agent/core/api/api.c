@@ -65,12 +65,12 @@ static void test_status_of_silent_hosts(void **unused _unused_)
     w->step.now.mono += 90000;
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *silent = answered(w, 200);
-    assert_string_equal(said_of_silence(silent, "hv2"), "hv2: nothing was heard for 90 s");
+    assert_string_equal(said_of_silence(silent, "hv2"), "hv2: unreachable for 90 s");
     view_member(w->view, "hv2", &left);
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *stopped = answered(w, 200);
     assert_string_equal(said_of_silence(stopped, "hv2"),
-                        "hv2: its agent was stopped; nothing was heard for 90 s");
+                        "hv2: its agent was stopped; unreachable for 90 s");
     s.host = (char *)"hv2";
     s.has_incarnation = s.has_sequence = s.has_state = 1;
     s.incarnation = s.sequence = 1u << 20;
@@ -91,7 +91,7 @@ static void test_status_of_silent_hosts(void **unused _unused_)
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *dead = answered(w, 200);
     assert_string_equal(said_of_silence(dead, "hv2"),
-                        "hv2: its agent was stopped; nothing was heard for 2 s");
+                        "hv2: its agent was stopped; unreachable for 2 s");
     world_free(w);
 }
 
@@ -244,7 +244,7 @@ static void test_wrong_paths(void **unused _unused_)
         {"GET", "/v1/plans", "limit=0", 400, "INVALID", "a number from 1"},
         {"GET", "/v1/plans", "limit=-1", 400, "INVALID", "a number from 1"},
         {"GET", "/v1/plans", "limit=5x", 400, "INVALID", "a number from 1"},
-        {"GET", "/v1/plans", "limt=5", 400, "INVALID", "only limit is known"},
+        {"GET", "/v1/plans", "limt=5", 400, "INVALID", "parameter is limit"},
         {"GET", "/v1/plans", "limit=99999999999999999999999", 400, "INVALID", "a number from 1"},
     };
 
@@ -293,15 +293,15 @@ static void test_refused_commands(void **unused _unused_)
     _cleanup_(freep) char *nowhere = migration(UUID2, "hv2");
     _cleanup_(freep) char *no_host = migration(UUID, "hv9");
     _cleanup_(freep) char *stays = migration(UUID, "hv1");
-    assert_refused_here(w, approvals, NULL, 400, "INVALID", "the body is empty");
+    assert_refused_here(w, approvals, NULL, 400, "INVALID", "body is empty");
     assert_refused_here(w, approvals, "{", 400, "INVALID", "envelope");
     assert_refused_here(w, approvals, "{}", 401, "UNAUTHENTICATED", "does not fit");
     assert_refused_here(w, approvals, viewer, 403, "DENIED", "vera has no role that may approve");
     assert_refused_here(w, approvals, large, 413, "LIMIT", "too large");
     assert_refused_here(w, cancel, good, 400, "INVALID", "does not belong to");
     assert_refused_here(w, "/v1/migrations", good, 400, "INVALID", "does not belong to");
-    assert_refused_here(w, "/v1/plans/abcdef/approvals", good, 400, "INVALID", "is about plan");
-    assert_refused_here(w, "/v1/migrations", nowhere, 404, "NOT_FOUND", "is on no host");
+    assert_refused_here(w, "/v1/plans/abcdef/approvals", good, 400, "INVALID", "is for plan");
+    assert_refused_here(w, "/v1/migrations", nowhere, 404, "NOT_FOUND", "is not on any known host");
     assert_refused_here(w, "/v1/migrations", no_host, 404, "NOT_FOUND", "no host \"hv9\"");
     assert_refused_here(w, "/v1/migrations", stays, 409, "CONFLICT", "runs on hv1 already");
     world_free(w);
@@ -360,7 +360,7 @@ static void test_what_not_all_voters_understand(void **unused _unused_)
     capability.has_speaks = 1;
     for (size_t i = 0; i < ARRAY_SIZE(voters); i++) {
         call(w, "POST", "/v1/migrations", NULL, text);
-        assert_refused(w, 503, "UNAVAILABLE", "not all voters are known to judge passkeys yet");
+        assert_refused(w, 503, "UNAVAILABLE", "not all voters support passkeys yet");
         capability.host = (char *)(uintptr_t)voters[i];
         capability.speaks = VIEW_SPEAKS_PASSKEYS;
         view_capability(w->view, &capability, w->step.now);
@@ -476,7 +476,7 @@ static void test_tokens(void **unused _unused_)
     _cleanup_json_ json_t *made = answered(w, 200);
     assert_memory_equal(text_at(made, "token"), hash, 12);
     call(w, "POST", "/v1/tokens/use", NULL, "{\"proof\":\"x\"}");
-    assert_refused(w, 400, "INVALID", "wants proof and request");
+    assert_refused(w, 400, "INVALID", "proof and request");
     call(w, "POST", "/v1/tokens/use", NULL, use);
     assert_null(find_effect(w, EFFECT_ANSWER)); /* not before it is committed */
     commit_proposal(w);

@@ -91,11 +91,11 @@ static void all_vms_reach_another_agent(void **unused _unused_)
 
     ask_for_vms(asker, planner, false); /* a link that is full loses frames */
     deliver(asker, planner, 1);
-    assert_refused(asker, 502, "UNAVAILABLE", "no sound answer");
+    assert_refused(asker, 502, "UNAVAILABLE", "an invalid response");
 
     ask_for_vms(asker, planner, true);
     deliver(asker, planner, 0);
-    assert_refused(asker, 429, "LIMIT", "ask on the host hv1");
+    assert_refused(asker, 429, "LIMIT", "run the command on host hv1");
     world_free(planner);
     world_free(asker);
 }
@@ -105,7 +105,7 @@ static void what_packs_badly_is_refused(void **unused _unused_)
     struct world *planner = planner_of(1000, NETWORKS_MAX), *asker = world_new("hv2");
     ask_for_vms(asker, planner, false);
     deliver(asker, planner, 0);
-    assert_refused(asker, 429, "LIMIT", "ask on the host hv1");
+    assert_refused(asker, 429, "LIMIT", "run the command on host hv1");
     world_free(planner);
     world_free(asker);
 }
@@ -130,7 +130,7 @@ static void parts_that_make_no_answer(void **unused _unused_)
                   &(Skein__Reply){.id = frame->request->id,
                                   .kind_case = SKEIN__REPLY__KIND_API,
                                   .api = &answer});
-        assert_refused(w, 502, "UNAVAILABLE", "no sound answer");
+        assert_refused(w, 502, "UNAVAILABLE", "an invalid response");
     }
     world_free(w);
 }

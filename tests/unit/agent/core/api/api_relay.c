@@ -61,10 +61,10 @@ static void test_relay(void **unused _unused_)
     assert_int_equal(w->out.n, 0);
     call(w, "GET", "/v1/plans", NULL, NULL);
     reply(w, asked(w, "hv2"), 200, "not JSON", NULL);
-    assert_refused(w, 502, "UNAVAILABLE", "no sound answer");
+    assert_refused(w, 502, "UNAVAILABLE", "an invalid response");
     call(w, "GET", "/v1/plans", NULL, NULL);
     reply(w, asked(w, "hv2"), 999, "{}", NULL);
-    assert_refused(w, 502, "UNAVAILABLE", "no sound answer");
+    assert_refused(w, 502, "UNAVAILABLE", "an invalid response");
     call(w, "GET", "/v1/plans", NULL, NULL);
     reply(w, asked(w, "hv2"), 0, "an answer of 2000 KiB", "LIMIT");
     assert_refused(w, 429, "LIMIT", "an answer of 2000 KiB");
@@ -72,7 +72,7 @@ static void test_relay(void **unused _unused_)
     w->step.now.mono += API_TIMEOUT_MS;
     effects_clear(&w->out);
     api_tick(w->api, &w->c);
-    assert_refused(w, 504, "TIMEOUT", "hv2 did not answer");
+    assert_refused(w, 504, "TIMEOUT", "hv2 did not respond");
     world_free(w);
 }
 
@@ -110,10 +110,10 @@ static void test_relay_needs_a_planner(void **unused _unused_)
 {
     struct world *w = world_new("");
     call_in_vain(w);
-    assert_refused(w, 503, "UNAVAILABLE", "no planner is elected");
+    assert_refused(w, 503, "UNAVAILABLE", "no leader is elected");
     w->c.leader = "hv3"; /* never linked */
     call_in_vain(w);
-    assert_refused(w, 503, "UNAVAILABLE", "hv1 does not hear of the planner hv3");
+    assert_refused(w, 503, "UNAVAILABLE", "hv1 cannot reach the leader hv3");
     call(w, "GET", "/v1/vms", NULL, NULL); /* better than nothing */
     _cleanup_json_ json_t *o = answered(w, 200);
     assert_true(json_is_true(json_object_get(o, "partial")));
@@ -159,7 +159,7 @@ static void test_relayed_command(void **unused _unused_)
     assert_int_equal(w->out.n, 0);
     w->step.now.mono += API_TIMEOUT_MS;
     api_tick(w->api, &w->c);
-    assert_refused(w, 504, "TIMEOUT", "it is not known whether this was recorded");
+    assert_refused(w, 504, "TIMEOUT", "it is not known whether the command was recorded");
     world_free(w);
 }
 
@@ -278,7 +278,7 @@ static void test_status_is_completed_by_the_planner(void **unused _unused_)
     w->step.now.mono += 2000;
     api_tick(w->api, &w->c);
     _cleanup_json_ json_t *alone = answered(w, 200);
-    assert_string_equal(text_at(alone, "idle_reason"), "the planner hv2 does not answer");
+    assert_string_equal(text_at(alone, "idle_reason"), "the leader hv2 is not responding");
     world_free(w);
 }
 
@@ -288,7 +288,7 @@ static void test_bounded_waiting(void **unused _unused_)
     for (int i = 0; i < 256; i++)
         call(w, "GET", "/v1/plans", NULL, NULL);
     call(w, "GET", "/v1/plans", NULL, NULL);
-    assert_refused(w, 503, "UNAVAILABLE", "256 calls wait already");
+    assert_refused(w, 503, "UNAVAILABLE", "256 requests are already waiting");
     world_free(w);
 }
 

@@ -8,7 +8,7 @@ static void a_hot_host_is_relieved(void **state)
     WITH_WORLD(1);
     assert_string_equal(leader_idle_reason(w.voters[0].d),
                         "alpha: no host is hot; beta: no host is hot");
-    assert_string_equal(leader_idle_reason(w.voters[1].d), "hv1 plans");
+    assert_string_equal(leader_idle_reason(w.voters[1].d), "hv1 is the leader");
     run_to_ongoing(&w);
     assert_string_equal(leader_idle_reason(w.voters[0].d), "");
     run_until(&w, S(SUCCEEDED), 30000);
@@ -263,7 +263,8 @@ static void stale_data_makes_no_plan(void **state)
     want_one(&w);
     world_run(&w, 60000);
     assert_int_equal(count_plans(&w), 0);
-    assert_non_null(strstr(leader_idle_reason(w.voters[0].d), "fresh data of only 0 of 4 hosts"));
+    assert_non_null(
+        strstr(leader_idle_reason(w.voters[0].d), "only 0 of 4 hosts have sent recent data"));
 }
 
 /* Its source has said that it left, its destination nothing yet: a drain would leave it out. */
@@ -275,16 +276,16 @@ static void a_vm_that_nobody_tells_of_is_waited_for(void **state)
     w.views_frozen = true;
     run_until(&w, S(SUCCEEDED), 30000);
     for (msec end = w.now + LEADER_SEEN_MS;
-         w.now < end && strstr(leader_idle_reason(w.voters[0].d), "yet to tell") == NULL;) {
+         w.now < end && strstr(leader_idle_reason(w.voters[0].d), "has not reported") == NULL;) {
         show_host(&w, 0);
         show_host(&w, 1);
         show_host(&w, 3);
         world_tick(&w);
     }
-    assert_non_null(strstr(leader_idle_reason(w.voters[0].d), "hv3 is yet to tell of VM vm0"));
+    assert_non_null(strstr(leader_idle_reason(w.voters[0].d), "hv3 has not reported VM vm0"));
     w.views_frozen = false;
     world_run(&w, 10000);
-    assert_null(strstr(leader_idle_reason(w.voters[0].d), "yet to tell"));
+    assert_null(strstr(leader_idle_reason(w.voters[0].d), "has not reported"));
 }
 
 /* A new planner knows of an older time what runs on the host: the plan would leave some behind. */
@@ -298,15 +299,15 @@ static void a_drain_waits_for_the_hosts_own_word(void **state)
     elect(&w, 1);
     const struct leader *d = w.voters[1].d;
     for (msec end = w.now + 10000;
-         w.now < end && strstr(leader_idle_reason(d), "hv1 is yet to tell of its VMs") == NULL;) {
+         w.now < end && strstr(leader_idle_reason(d), "hv1 has not reported its VMs") == NULL;) {
         for (int h = 1; h < HOSTS; h++)
             show_host(&w, h);
         world_tick(&w);
     }
-    assert_non_null(strstr(leader_idle_reason(d), "hv1 is yet to tell of its VMs"));
+    assert_non_null(strstr(leader_idle_reason(d), "hv1 has not reported its VMs"));
     w.views_frozen = false;
     world_run(&w, 5000);
-    assert_null(strstr(leader_idle_reason(d), "yet to tell"));
+    assert_null(strstr(leader_idle_reason(d), "has not reported"));
 }
 
 /* What the drains' policy says: all VMs of hosts that are drained go to hv3. */

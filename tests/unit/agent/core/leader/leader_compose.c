@@ -109,7 +109,7 @@ static void the_earlier_stands(void **state)
     world_run(&w, 60000);
     assert_null(plan_of(&w, "beta", S(PENDING_APPROVAL)));
     assert_non_null(strstr(outcome_of(&w, "beta", text, sizeof text),
-                           "it takes VMs from hv1, to which this brings some"));
+                           "that plan moves VMs away from hv1, and this plan moves VMs there"));
     wish(1, 1, "hv2", "hv3"); /* the same direction */
     wait_for(&w, "beta", S(PENDING_APPROVAL));
     assert_non_null(plan_of(&w, "alpha", S(PENDING_APPROVAL)));
@@ -204,7 +204,7 @@ static void the_hour_is_one_for_all(void **state)
     assert_non_null(beta);
     assert_int_equal(plan_count(beta, SKEIN__ACTION_STATE__ACTION_PENDING), 2);
     assert_non_null(strstr(leader_idle_reason(w.voters[w.leader].d),
-                           "the cluster may move 3 VMs an hour: 2 moved"));
+                           "the cluster may move 3 VMs an hour: 2 migrations"));
     limit_hour(&w, 4);
     wait_for(&w, "beta", S(SUCCEEDED));
 }

@@ -263,7 +263,7 @@ static void a_dead_host_holds_up_no_others(void **state)
     run_until(&w, S(PARTIAL), 3 * MINUTE);
     assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
     assert_string_equal(first_item(&w)->report->message,
-                        "hv1 went away in the middle of it, and the VM is not on hv3");
+                        "hv1 became unreachable during the action, and the VM is not on hv3");
     assert_int_equal(plan_item_state(&newest(&w)->items[1]), A(CANCELLED));
     assert_int_equal(plan_item_state(&newest(&w)->items[2]), A(SUCCEEDED));
     w.host_up[0] = true;
@@ -295,7 +295,7 @@ static void a_source_that_forgot_is_looked_at(void **state)
     assert_int_equal(plan_item_state(first_item(&w)), A(RUNNING));
     w.journals[0].forgotten = true;
     run_until(&w, S(SUCCEEDED), MINUTE);
-    assert_non_null(strstr(first_item(&w)->report->evidence, "has forgotten"));
+    assert_non_null(strstr(first_item(&w)->report->evidence, "has no record"));
 }
 
 /* Its agent was killed before it began: the VM runs where it was, and nothing stands against

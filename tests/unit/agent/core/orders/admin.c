@@ -138,15 +138,17 @@ static void a_freeze_is_its_owners(void **state)
                "nothing is frozen");
     assert_ok(said(&f, "olga", TRUST_OPERATOR, freeze(60)), &f.err);
     assert_ok(said(&f, "anna", TRUST_APPROVER, freeze(60)), &f.err);
-    assert_err(said(&f, "olga", TRUST_OPERATOR, json_incref(un)), &f.err, ERR_DENIED, "of anna");
+    assert_err(said(&f, "olga", TRUST_OPERATOR, json_incref(un)), &f.err, ERR_DENIED,
+               "set by anna");
     Skein__Freeze *const *freezes;
     assert_int_equal(admin_freezes(admin(&f), &freezes), 2);
     json_t *one = json_pack("{s:s, s:s}", "type", "unfreeze", "freeze", freezes[0]->id);
     /* the nonces of tests begin alike: the id names both */
-    assert_err(said(&f, "olga", TRUST_OPERATOR, one), &f.err, ERR_DENIED, "of anna");
+    assert_err(said(&f, "olga", TRUST_OPERATOR, one), &f.err, ERR_DENIED, "set by anna");
     assert_ok(said(&f, "adam", TRUST_ADMIN, un), &f.err);
     assert_null(admin_freeze(admin(&f), f.now));
-    assert_err(said(&f, "olga", TRUST_OPERATOR, freeze(0)), &f.err, ERR_INVALID, "must end");
+    assert_err(said(&f, "olga", TRUST_OPERATOR, freeze(0)), &f.err, ERR_INVALID,
+               "expiry is required");
     assert_err(said(&f, "olga", TRUST_OPERATOR, freeze(ADMIN_FREEZE_MAX_S + 1)), &f.err,
                ERR_INVALID, "seconds");
 }
@@ -218,12 +220,12 @@ static void a_hold_ends(void **state)
     char uuid[UUID_SIZE];
     test_uuid(1, uuid);
     assert_err(said(&f, "olga", TRUST_OPERATOR, hold("release", 1, 0)), &f.err, ERR_NOT_FOUND,
-               "not held");
+               "has no hold");
     assert_ok(said(&f, "olga", TRUST_OPERATOR, hold("hold", 1, 600)), &f.err);
     assert_err(said(&f, "otto", TRUST_OPERATOR, hold("hold", 1, 900)), &f.err, ERR_EXISTS,
                "held by olga");
     assert_err(said(&f, "otto", TRUST_OPERATOR, hold("release", 1, 0)), &f.err, ERR_DENIED,
-               "of olga");
+               "set by olga");
     assert_ok(said(&f, "olga", TRUST_OPERATOR, hold("hold", 1, 900)), &f.err); /* longer */
     assert_non_null(admin_hold(admin(&f), uuid, f.now + 899000));
     assert_null(admin_hold(admin(&f), uuid, f.now + 901000));
@@ -328,7 +330,7 @@ static void without_tls_only_by_exception(void **state)
     plain.how.plain = true;
     assert_ok(admin_check_move(admin(&f), body, &body->moves[0], 0, f.now, &f.err), &f.err);
     assert_err(admin_check_move(admin(&f), body, &plain, 0, f.now, &f.err), &f.err, ERR_CANCELLED,
-               "TLS only");
+               "over TLS");
     assert_ok(said(&f, "adam", TRUST_ADMIN, except("[\"tls\",\"disk-lock\"]", "old cards")),
               &f.err);
     assert_ok(admin_check_move(admin(&f), body, &plain, 0, f.now, &f.err), &f.err);

@@ -13,7 +13,7 @@ static void nothing_comes_to_a_host_that_takes_nothing(void **state)
         assert_ok(permit(&f, p, "s1-0"), &f.err);
         assert_ok(confirm(&f, p, "s1-0"), &f.err);
         assert_ok(ordered(&f, verbs[i], "hv2"), &f.err);
-        assert_err(confirm(&f, p, "s1-0"), &f.err, ERR_CANCELLED, "hv2 takes nothing");
+        assert_err(confirm(&f, p, "s1-0"), &f.err, ERR_CANCELLED, "hv2 accepts no VMs");
         assert_ok(permit(&f, p, "s1-1"), &f.err); /* to hv3 */
         assert_ok(ordered(&f, "restore", "hv2"), &f.err);
         assert_ok(confirm(&f, p, "s1-0"), &f.err);
@@ -176,9 +176,9 @@ static void not_by(struct fixture *f, const struct plan *p, const char *person, 
     assert_err(
         said(f, person, TRUST_OPERATOR | TRUST_APPROVER, test_vote("approve", p->body->digest)),
         &f->err, ERR_DENIED, "cannot approve it");
-    assert_err(judged(f, p, person, admin(f), &f->err), &f->err, ERR_DENIED, "asked for it");
+    assert_err(judged(f, p, person, admin(f), &f->err), &f->err, ERR_DENIED, "requested the plan");
     assert_err(judged(f, p, person, state_admin(other), &f->err), &f->err, ERR_DENIED,
-               "asked for it");
+               "requested the plan");
     assert_ok(judged(f, p, "bert", state_admin(other), &f->err), &f->err);
 }
 
@@ -199,7 +199,7 @@ static void who_orders_a_drain_does_not_approve_it(void **state)
     assert_ok(said(&f, "bert", both, order("restore", "hv1")), &f.err);
     static const struct test_move home = {0, 1, "hv2", "hv1"};
     p = proposed(&f, "", "restore", &home);
-    assert_err(judged(&f, p, "bert", admin(&f), &f.err), &f.err, ERR_DENIED, "asked for it");
+    assert_err(judged(&f, p, "bert", admin(&f), &f.err), &f.err, ERR_DENIED, "requested the plan");
     assert_ok(said(&f, "anna", both, test_vote("approve", p->body->digest)), &f.err);
 }
 

@@ -173,7 +173,7 @@ static void an_author_does_not_approve(void **state)
     /* nor does a second one who asked for the same */
     say(&f, "anna", TRUST_ADMIN, test_request(1, "hv2"));
     say(&f, "anna", TRUST_ADMIN, test_vote("approve", f.digest));
-    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "anna asked for it");
+    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "anna requested the plan");
     say(&f, "bert", TRUST_ADMIN, test_vote("approve", f.digest));
     assert_ok(check(&f, NOW, &v, &err), &err);
 }

@@ -135,7 +135,7 @@ static void two_distinct_people(void **state)
     WITH_COURT("p", "safety");
     approves(&c, "anna", NULL);
     assert_err(check(&c, NULL, &v, &err), &err, ERR_DENIED,
-               "1 of 2 approvals that gate rule two counts");
+               "1 of 2 approvals that approval rule two counts");
     assert_int_equal(v.needed, 2);
     approves(&c, "anna", NULL); /* the same person twice */
     assert_err(check(&c, NULL, &v, &err), &err, ERR_DENIED, "1 of 2");
@@ -158,14 +158,14 @@ static void one_person_suffices_where_the_roster_says_so(void **state)
     WITH_COURT("", "user");
     says(&c, "olga", TRUST_ADMIN, NOW + MINUTE, test_request(1, "hv2"));
     says(&c, "olga", TRUST_ADMIN, NOW + MINUTE, test_vote("approve", c.digest));
-    assert_err(check(&c, &knows, &v, &err), &err, ERR_DENIED, "olga asked for it");
+    assert_err(check(&c, &knows, &v, &err), &err, ERR_DENIED, "olga requested the plan");
     {
         WITH_RULES("[{\"name\":\"one-person\",\"asked\":true}]");
         assert_ok(check(&c, &knows, &v, &err), &err);
         assert_true(v.one_person);
         assert_string_equal(v.approvers, "olga");
         /* Where somebody else who judges would not count her, nobody does. */
-        assert_err(check(&c, &older, &v, &err), &err, ERR_DENIED, "olga asked for it");
+        assert_err(check(&c, &older, &v, &err), &err, ERR_DENIED, "olga requested the plan");
         assert_false(v.one_person);
     }
     {
@@ -257,7 +257,8 @@ static void only_those_named(void **state)
     WITH_RULES("[{\"name\":\"db\",\"approvers\":1,\"people\":[\"dora\",\"emil\"]}]");
     WITH_COURT("p", "safety");
     approves(&c, "anna", NULL);
-    assert_err(check(&c, NULL, &v, &err), &err, ERR_DENIED, "0 of 1 approvals that gate rule db");
+    assert_err(check(&c, NULL, &v, &err), &err, ERR_DENIED,
+               "0 of 1 approvals that approval rule db");
     approves(&c, "emil", NULL);
     assert_ok(check(&c, NULL, &v, &err), &err);
 }
@@ -502,7 +503,7 @@ static void windows_open_and_run_over(void **state)
     assert_ok(vote(&f, "anna"), &f.err);
     assert_int_equal(f.p->state, SKEIN__PLAN_STATE__PLAN_APPROVED);
     assert_err(to(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err, ERR_UNAVAILABLE,
-               "gate rule night is outside its windows");
+               "approval rule night is outside its windows");
     f.now = day + 1320 * MINUTE;
     assert_ok(to(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err);
     assert_ok(permits(&f, "s1-0"), &f.err);

@@ -172,7 +172,8 @@ static void promoted_and_reverted(void **state)
     say(&w, "olga", TRUST_OPERATOR, command("policy-shadow", "alpha", "moves hv4", "moves hv4"));
     refused(&w, TRUST_OPERATOR | TRUST_APPROVER,
             command("policy-promote", "alpha", "moves hv4", NULL), "no role");
-    refused(&w, TRUST_ADMIN, command("policy-promote", "alpha", "moves hv2", NULL), "is held");
+    refused(&w, TRUST_ADMIN, command("policy-promote", "alpha", "moves hv2", NULL),
+            "is not stored");
     say(&w, "anna", TRUST_ADMIN, command("policy-promote", "alpha", "moves hv4", NULL));
     assert_null(record(&w, "alpha")->shadow);
     world_run(&w, 20000);

@@ -248,7 +248,7 @@ static void test_budget(void **state)
     budget_spend(b, &s, &o, "p1", "a1");
     budget_spend(b, &s, &o, "p1", "a1"); /* the same action once more: counted once */
     assert_ok(budget_check(b, &o, 0, "p1", "a2", NOW, &err), &err);
-    assert_err(budget_check(b, &o, 1, "p1", "a2", NOW, &err), &err, ERR_LIMIT, "2 may be");
+    assert_err(budget_check(b, &o, 1, "p1", "a2", NOW, &err), &err, ERR_LIMIT, "the limit is 2");
     budget_spend(b, &s, &o, "p1", "a2");
     assert_err(budget_check(b, &o, 0, "p1", "a3", NOW, &err), &err, ERR_LIMIT, "night");
     assert_ok(budget_check(b, &o, 0, "p1", "a2", NOW, &err), &err); /* it may go on */

@@ -239,14 +239,14 @@ static void a_host_believes_signatures_alone(void **state _unused_)
     WITH_STATE;
     assert_ok(start(&f, "{\"hosts\": [\"hv10\"]}"), &f.err);
     Skein__RollAsk ask = question(&f);
-    assert_err(check(&f, &ask, 0, &task), &f.err, ERR_DENIED, "no roll of this host");
+    assert_err(check(&f, &ask, 0, &task), &f.err, ERR_DENIED, "not a rolling update of this host");
     assert_ok(steer(&f, "roll-cancel", false), &f.err);
     assert_ok(start(&f, "{}"), &f.err);
     ask = question(&f);
     Skein__Vote forged = *ask.roll;
     forged.envelope = (ProtobufCBinaryData){15, (uint8_t *)"{\"forged\":true}"};
     ask.again = ask.roll;
-    assert_err(check(&f, &ask, 0, &task), &f.err, ERR_DENIED, "tries again");
+    assert_err(check(&f, &ask, 0, &task), &f.err, ERR_DENIED, "a retry");
     bring(&f, "hv1", ROLL_STAGE(WORKS));
     assert_ok(step(&f, "hv1", STOP), &f.err);
     assert_ok(steer(&f, "roll-resume", false), &f.err);
@@ -282,7 +282,7 @@ static void no_vm_leaves_for_a_shutdown_that_the_host_does_not_know_of(void **st
     assert_ok(permit(&f, p, p->body->moves[0].id), &f.err);
     const struct step s = {.now.wall = f.now, .conf = &own};
     assert_err(verify_orders(&s, f.st, p->body, p->body->moves, p->items[0].permit, &f.err), &f.err,
-               ERR_CANCELLED, "does not shut down");
+               ERR_CANCELLED, "is not shutting down");
     own.shuts_down = true;
     assert_ok(verify_orders(&s, f.st, p->body, p->body->moves, p->items[0].permit, &f.err), &f.err);
     assert_ok(shuts_down(&f, "hv1", false), &f.err);

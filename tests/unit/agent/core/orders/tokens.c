@@ -118,8 +118,8 @@ static void taken_back_or_late(void **state _unused_)
     say(&w, "berta", TRUST_ADMIN, taking_back(m.id));
     assert_non_null(strstr(w.audit.data, "token.revoked"));
     assert_string_equal(tokens_status(found(&w, &m), wall(&w)), "revoked");
-    is_refused(use(&w, m.proof, "r"), ERR_DENIED, "taken back by berta");
-    refused(&w, TRUST_ADMIN, taking_back(m.id), ERR_DENIED, "taken back");
+    is_refused(use(&w, m.proof, "r"), ERR_DENIED, "revoked by berta");
+    refused(&w, TRUST_ADMIN, taking_back(m.id), ERR_DENIED, "revoked");
     refused(&w, TRUST_ADMIN, taking_back("000000000000"), ERR_NOT_FOUND, "no token");
     w.now += 20 * MINUTE; /* as long as the signature counts */
     assert_string_equal(tokens_status(found(&w, &late), wall(&w)), "expired");

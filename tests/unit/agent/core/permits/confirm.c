@@ -147,7 +147,8 @@ static void clocks_that_differ_are_no_word(void **state)
     say_at(&a, 4, "v5", true, 4, 500000);
     assert_int_equal(outcome(&a), CONFIRM_REFUSED);
     assert_int_equal(confirm_why(a.c, CONFIRM_REFUSED, &err), -ERR_STALE);
-    assert_non_null(strstr(err.msg, "v3: its clock is 2001 ms ahead of ours; 2000 are borne"));
+    assert_non_null(
+        strstr(err.msg, "v3: its clock is 2001 ms ahead of ours; the limit is 2000 ms"));
     assert_non_null(strstr(err.msg, "v4: its clock is 2001 ms behind ours"));
     asker_done(&a);
 }
