@@ -5,7 +5,7 @@ import uuid
 
 from hosts import LOCAL, SHARED, Host
 
-DISK_MIB = 16
+DISK_MIB = 48  # Skein tolerates up to 32 MiB of zeros in a copy, so a smaller disk would not test thin provisioning
 PASSPHRASE = "differential-test"
 SECRET = f"--object secret,id=key,data={PASSPHRASE}"
 NVRAM = "/var/lib/libvirt/qemu/nvram"

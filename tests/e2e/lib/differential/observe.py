@@ -17,7 +17,7 @@ class Observation:
 
 
 def digest(host: Host, command: str) -> str:
-    status, output = host.attempt(f"(set -o pipefail; {command} | md5sum)")
+    status, output = host.attempt(f"(set -o pipefail; {command} | cksum)")
     return output.split()[0] if status == 0 else "unreadable: " + output
 
 
@@ -80,7 +80,7 @@ def observe_files(hosts: list[Host]) -> dict[tuple[str, str], str]:
     files = {}
     for host in hosts:
         directories = f"{LOCAL} {NVRAM} {SAVED} /etc/libvirt/qemu" + f" {SHARED}" * (host is hosts[0])
-        for line in host.run(f"find {directories} -maxdepth 1 -type f -exec md5sum {{}} +").splitlines():
-            checksum, path = line.split(None, 1)
-            files["shared" if path.startswith(SHARED) else host.name, path] = checksum
+        for line in host.run(f"find {directories} -maxdepth 1 -type f -exec cksum {{}} +").splitlines():
+            checksum, size, path = line.split(None, 2)
+            files["shared" if path.startswith(SHARED) else host.name, path] = f"{checksum} {size}"
     return files
