@@ -1,6 +1,22 @@
 # The planner: core is pure, check is the second opinion and shares only proto with it.
+function(embed in name)
+    get_filename_component(array ${name} NAME)
+    set(out ${CMAKE_CURRENT_BINARY_DIR}/${name}.h)
+    add_custom_command(
+        OUTPUT ${out}
+        COMMAND ${CMAKE_COMMAND} -DIN=${in} -DOUT=${out} -DNAME=${array}
+                -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
+        DEPENDS ${in} ${CMAKE_SOURCE_DIR}/proto/embed.cmake VERBATIM)
+    set(generated ${generated} ${out} PARENT_SCOPE)
+endfunction()
+
+set(generated "")
+foreach(policy alert_relief balance consolidation enforce_rules maintenance_drain night_consolidation
+               spread_ha thermal_relief)
+    embed(${CMAKE_SOURCE_DIR}/policies/${policy}.lua core/model/${policy}_lua)
+endforeach()
 file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS core/*.c)
-add_library(skein_planner_core STATIC ${core_sources})
+add_library(skein_planner_core STATIC ${core_sources} ${generated})
 target_link_libraries(skein_planner_core PUBLIC skein_proto PRIVATE PkgConfig::yajl)
 # A walk is the same on every processor only if none fuses a multiplication with a sum.
 set_source_files_properties(core/search/random.c core/search/relax.c core/search/search.c

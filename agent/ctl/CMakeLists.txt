@@ -1,12 +1,7 @@
 # The operator's command line.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
-set(generated "")
-foreach(policy alert_relief balance consolidation enforce_rules maintenance_drain night_consolidation
-               spread_ha thermal_relief)
-    embed(${CMAKE_SOURCE_DIR}/policies/${policy}.lua common/${policy}_lua)
-endforeach()
-add_library(skein_agent_ctl STATIC ${sources} ${generated})
+add_library(skein_agent_ctl STATIC ${sources})
 target_link_libraries(skein_agent_ctl PUBLIC skein_proto skein_tls skein_agent_setup skein_planner_worker
                                              skein_planner_check skein_planner_trace skein_planner_core
                                              skein_console skein_agent_survey PkgConfig::libmicrohttpd PkgConfig::libcurl PkgConfig::smartcols skein_agent_inventory)

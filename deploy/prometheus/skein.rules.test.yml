@@ -81,3 +81,41 @@ tests:
             exp_annotations:
               summary: plan 1c0b (thermal) is not approved yet and expires soon
               description: "Review with skein plan show 1c0b, then run: skein plan approve 1c0b"
+  - interval: 1m
+    input_series:
+      - {series: 'skein_health_alert{code="SKEIN_ORDER_EXPIRES",severity="warning",about="balance",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_ORDER_EXPIRED",severity="warning",about="night",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_ORDER_INEFFECTIVE",severity="warning",about="heat",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_POLICY_FAILS",severity="warning",about="mine",instance="hv1"}', values: '1x30'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: SkeinAutomationStopped # an admin has time to run skein policy auto after a promotion
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: SkeinHealthWarning # these codes have their own alerts
+        exp_alerts: []
+      - eval_time: 6m
+        alertname: SkeinOrderExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_ORDER_EXPIRES, about: balance}
+            exp_annotations:
+              summary: the standing order for policy balance expires soon
+              description: "Add a new standing order, or run: skein policy auto balance"
+      - eval_time: 6m
+        alertname: SkeinAutomationStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_ORDER_EXPIRED, about: night}
+            exp_annotations:
+              summary: the standing order for policy night has expired or covers nothing
+              description: "Run skein status for the cause. To resume the automation, run: skein policy auto night"
+          - exp_labels: {severity: warning, code: SKEIN_ORDER_INEFFECTIVE, about: heat}
+            exp_annotations:
+              summary: the standing order for policy heat has expired or covers nothing
+              description: "Run skein status for the cause. To resume the automation, run: skein policy auto heat"
+      - eval_time: 6m
+        alertname: SkeinPolicyFails
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_POLICY_FAILS, about: mine}
+            exp_annotations:
+              summary: policy mine is failing
+              description: "Run skein policy list for the error. Fix the policy, or run: skein policy revert mine"

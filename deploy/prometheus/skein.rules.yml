@@ -13,7 +13,7 @@ groups:
           description: "Skein reports this health error. Run skein status for the details and the remedy."
 
       - alert: SkeinHealthWarning
-        expr: max by (code, about) (skein_health_alert{severity="warning"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_ORDER_.*|SKEIN_POLICY_FAILS"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -28,6 +28,31 @@ groups:
         annotations:
           summary: "{{ $labels.code }} {{ $labels.about }}"
           description: "Run skein status for the affected hosts and the remedy."
+
+      # The agents report this 14 days ahead, unless another order replaces the expiring one.
+      - alert: SkeinOrderExpires
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_ORDER_EXPIRES"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the standing order for policy {{ $labels.about }} expires soon"
+          description: "Add a new standing order, or run: skein policy auto {{ $labels.about }}"
+
+      - alert: SkeinAutomationStopped
+        expr: max by (code, about) (skein_health_alert{code=~"SKEIN_ORDER_(EXPIRED|INEFFECTIVE)"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the standing order for policy {{ $labels.about }} has expired or covers nothing"
+          description: "Run skein status for the cause. To resume the automation, run: skein policy auto {{ $labels.about }}"
+
+      - alert: SkeinPolicyFails
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_POLICY_FAILS"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "policy {{ $labels.about }} is failing"
+          description: "Run skein policy list for the error. Fix the policy, or run: skein policy revert {{ $labels.about }}"
 
       - alert: SkeinPlanWaits
         expr: max by (plan, class) (skein_plan_remaining_seconds)

@@ -1,15 +1,4 @@
 # The policy worker: the only place that knows Lua. The trusted Lua is compiled in.
-function(embed in name)
-    get_filename_component(array ${name} NAME)
-    set(out ${CMAKE_CURRENT_BINARY_DIR}/${name}.h)
-    add_custom_command(
-        OUTPUT ${out}
-        COMMAND ${CMAKE_COMMAND} -DIN=${in} -DOUT=${out} -DNAME=${array}
-                -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
-        DEPENDS ${in} ${CMAKE_SOURCE_DIR}/proto/embed.cmake VERBATIM)
-    set(generated ${generated} ${out} PARENT_SCOPE)
-endfunction()
-
 set(generated "")
 embed(${CMAKE_SOURCE_DIR}/policies/prelude.lua api/prelude_lua)
 embed(${CMAKE_SOURCE_DIR}/policies/prelude_lists.lua api/prelude_lists_lua)

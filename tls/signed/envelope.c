@@ -16,6 +16,13 @@ static int check_command(const json_t *command, struct err *err)
     return 0;
 }
 
+static bool is_until_revoked(const json_t *command)
+{
+    const char *type = json_string_value(json_object_get(command, "type"));
+    return type != NULL && strcmp(type, "order") == 0 &&
+           json_is_true(json_object_get(command, "until_revoked"));
+}
+
 static int check_lifetime(msec lifetime, struct err *err)
 {
     if (lifetime <= 0 || lifetime > ENVELOPE_LIFETIME_MAX)
@@ -31,7 +38,7 @@ static json_t *payload_json(const json_t *command, const struct cluster *cluster
 {
     char issued_at[TIME_TEXT_SIZE], expires_at[TIME_TEXT_SIZE], hex[2 * ENVELOPE_NONCE_SIZE + 1];
     time_format(now, issued_at);
-    time_format(now + lifetime, expires_at);
+    time_format(is_until_revoked(command) ? ENVELOPE_NEVER : now + lifetime, expires_at);
     for (size_t i = 0; i < ENVELOPE_NONCE_SIZE; i++)
         snprintf(hex + 2 * i, 3, "%02x", nonce[i]);
     return json_pack("{s:s, s:s, s:s, s:s, s:o}", "cluster", cluster->uuid, "nonce", hex,
@@ -104,10 +111,13 @@ static int parse_time(const char *what, const char *text, msec *ret, struct err 
     return rc < 0 ? err_wrap(err, "envelope: %s", what) : 0;
 }
 
-static int check_times(const struct envelope *e, msec now, struct err *err)
+static int check_times(const struct envelope *e, bool until_revoked, msec now, struct err *err)
 {
     char text[TIME_TEXT_SIZE];
-    int rc = check_lifetime(e->expires_at - e->issued_at, err);
+    if (until_revoked && e->expires_at != ENVELOPE_NEVER)
+        return err_set(err, ERR_INVALID,
+                       "envelope: with \"until_revoked\", expires_at must be 9999-12-31T23:59:59Z");
+    int rc = until_revoked ? 0 : check_lifetime(e->expires_at - e->issued_at, err);
     if (rc < 0)
         return rc;
     if (e->issued_at > now + ENVELOPE_SKEW) {
@@ -164,7 +174,7 @@ static int parse_payload(const json_t *raw, const struct cluster *cluster, msec 
     if ((rc = check_command(command, err)) < 0 ||
         (rc = parse_time("issued_at", issued_at, &e->issued_at, err)) < 0 ||
         (rc = parse_time("expires_at", expires_at, &e->expires_at, err)) < 0 ||
-        (rc = check_times(e, now, err)) < 0)
+        (rc = check_times(e, is_until_revoked(command), now, err)) < 0)
         return rc;
     e->command = json_incref(command);
     return 0;
@@ -220,8 +230,16 @@ int envelope_verify(const char *bytes, size_t len, const struct roster *roster,
         (rc = parse_outer(doc, &parts, err)) < 0 ||
         (rc = parse_payload(parts.payload, cluster, now, &e, err)) < 0)
         return rc;
-    if ((rc = check_signer(&parts, roster, people, cluster, now, &e, err)) < 0)
+    bool lasts = is_until_revoked(e.command);
+    if ((rc = check_signer(&parts, roster, people, cluster, lasts ? e.issued_at : now, &e, err)) <
+        0)
         return err_wrap(err, "envelope");
+    /* After a renewal, the revoked certificate is not the one in the envelope. Revocation lists
+     * have a resolution of one second. */
+    if (lasts && anchor_person_revoked_at(people, e.person) >= e.issued_at / 1000 * 1000)
+        return err_set(err, ERR_DENIED,
+                       "envelope: a certificate of %s was revoked after the order was signed",
+                       e.person);
     *ret = e;
     e = (struct envelope){0};
     return 0;

@@ -7,7 +7,11 @@
  * and signature: {"id": TEXT, "authenticator": BYTES, "client": BYTES, "signature": BYTES}, an
  * assertion whose challenge is the digest below. The signature is over "skein.envelope/1" NUL
  * canonical(payload); the digest is the SHA-256 of the same bytes, so that it names the command
- * whoever re-encodes the signature. Pure: time and nonce are arguments. */
+ * whoever re-encodes the signature. Pure: time and nonce are arguments.
+ *
+ * A standing order with "until_revoked" is the only command that does not expire. The signer's
+ * certificate must have been valid when the order was signed. The order ends when the signer's key
+ * leaves the roster, or when any certificate of the signer is revoked afterwards. */
 #ifndef SKEIN_TLS_SIGNED_ENVELOPE_H
 #define SKEIN_TLS_SIGNED_ENVELOPE_H
 
@@ -21,6 +25,7 @@
 #define ENVELOPE_MAX (256 << 10)                    /* bytes */
 #define ENVELOPE_LIFETIME_MAX ((msec)31 * 86400000) /* used digests are kept this long */
 #define ENVELOPE_SKEW ((msec)2000) /* approvals are refused when clocks differ by more */
+#define ENVELOPE_NEVER ((msec)253402300799000) /* 9999-12-31T23:59:59Z */
 #define ENVELOPE_NONCE_SIZE 16
 
 /* command: an object with a "type" (borrowed). The document, to be freed. */

@@ -18,7 +18,8 @@ import { badge, card, longTable, refusals, table, vmLink, withPlans } from './pa
  * @property {number} [agreed] of a version in shadow: how often it wanted what the active one wanted ...
  * @property {number} [differed] ... and how often not
  *
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null}} Policy
+ * @typedef {{level: string, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, shipped_differs?: boolean}} Policy
  */
 
 /** @param {Policy} policy */
@@ -56,23 +57,30 @@ function inShadow({ name, run, shadow_run: shadow }) {
     h('p', { class: 'small' }, 'A shadow version creates no plans. To activate it: ', h('code', {}, `skein policy promote ${quoted(name)}`)))
 }
 
-/** @typedef {{name: string, policy_digest: string, moves_per_hour: number, expires_at: string}} StandingOrder */
-
-/** Whether a standing order approves the plans of the active version. @param {Policy} policy @param {StandingOrder[]} orders */
-function automation({ active }, orders) {
-  const order = orders.find((one) => one.policy_digest === active?.digest && one.moves_per_hour > 0)
-  return active && h('p', { class: 'small' }, order
-    ? `Automatic: the standing order ${order.name} approves up to ${count(order.moves_per_hour, 'migration')} per hour, until ${time(order.expires_at)}.`
-    : 'Not automatic: no standing order covers this version, so its plans need approval.')
+/** The automation level, and whether a standing order approves the plans. @param {Policy} policy */
+function automation({ name, active, automation: level }) {
+  const command = h('code', {}, `skein policy auto ${quoted(name)}`)
+  if (level?.problem) return h('p', { class: 'warning' }, `Automation is suspended: ${level.problem}. To resume it: `, command)
+  if (!active || !level) return null
+  return level.level === 'auto'
+    ? h('p', { class: 'small' }, `Automatic until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`)
+    : h('p', { class: 'small' }, 'Not automatic: the plans need approval. To change that: ', command)
 }
 
-/** @param {Policy} policy @param {StandingOrder[]} orders */
-function one(policy, orders) {
+/** @param {Policy} policy */
+function update({ name, automation: level, shipped_differs: differs }) {
+  return differs && h('p', { class: 'small' }, 'The shipped version differs from the active version. To activate it: ',
+    h('code', {}, level?.level === 'manual' ? `skein policy promote ${quoted(`${name}.lua`)}` : `skein policy auto --upgrade ${quoted(name)}`))
+}
+
+/** @param {Policy} policy */
+function one(policy) {
   const { run } = policy
   const refused = run?.refused ?? []
   return card([policy.name, ' ', badge(policy.state)],
     h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'The policy is idle until it is needed.' : 'The policy is not being evaluated.'),
-    automation(policy, orders),
+    automation(policy),
+    update(policy),
     troubles(run),
     h('div', {}, refused.length > 0 && h('details', {}, h('summary', {}, `${count(refused.length, 'move')} refused`), refusals(refused))),
     versions(policy),
@@ -80,8 +88,8 @@ function one(policy, orders) {
 }
 
 export async function policiesPage() {
-  const [{ policies }, { orders }] = await Promise.all([call('/v1/policies'), call('/v1/orders')])
+  const { policies } = await call('/v1/policies')
   return [h('h1', {}, 'Policies'),
     h('p', { class: 'small' }, 'Policies evaluate the cluster and propose plans. You can test a new version in shadow mode, in which it is evaluated but creates no plans.'),
-    ...policies.map((/** @type {Policy} */ policy) => one(policy, orders))]
+    ...policies.map((/** @type {Policy} */ policy) => one(policy))]
 }

@@ -5,6 +5,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/state/automation.h"
 
 #define MIB (1024.0 * 1024.0)
 
@@ -235,6 +236,43 @@ static void waiting(const struct api_context *c, struct buf *b)
     }
 }
 
+static void levels(const struct api_context *c, const struct automation *list, size_t n,
+                   struct buf *b)
+{
+    static const char name[] = "skein_policy_automatic";
+    Skein__PolicyRecord *const *records = NULL;
+    size_t count = api_leads(c) ? library_records(state_library(c->state), &records) : 0;
+    metrics_family(b, name, "gauge",
+                   "1 if a standing order approves the plans of the policy's active version. Only "
+                   "the leader reports this metric.");
+    for (size_t i = 0; i < count; i++) {
+        const struct automation *a = automation_of(list, n, records[i]->name);
+        _cleanup_(buf_done) struct buf labels = {0};
+        add_label(&labels, "policy", records[i]->name);
+        metrics_sample(b, name, labels.data, a != NULL && a->state >= AUTOMATION_EXPIRING);
+    }
+}
+
+static void automation(const struct api_context *c, struct buf *b)
+{
+    static const char name[] = "skein_order_remaining_seconds";
+    _cleanup_(freep) struct automation *list = NULL;
+    size_t n = api_leads(c) ? automation_list(c->state, c->step->now.wall, &list) : 0;
+    levels(c, list, n, b);
+    metrics_family(b, name, "gauge",
+                   "Time until a time-limited standing order expires; negative after its expiry. "
+                   "Only the leader reports this metric.");
+    for (size_t i = 0; i < n; i++) {
+        if (list[i].until_revoked)
+            continue;
+        _cleanup_(buf_done) struct buf labels = {0};
+        _cleanup_(freep) char *id = xasprintf("%.12s", list[i].vote->key);
+        add_label(&labels, "policy", list[i].policy);
+        add_label(&labels, "order", id);
+        metrics_sample(b, name, labels.data, (double)(list[i].ends_at - c->step->now.wall) / 1e3);
+    }
+}
+
 static void histogram(struct buf *b, const char *name, const char *help,
                       const unsigned bounds[TALLY_BUCKETS], const struct histogram *h)
 {
@@ -317,6 +355,7 @@ void metrics_render(const struct api_context *c, const struct tally *tally, stru
     raft(c, ret);
     plans(c, ret);
     waiting(c, ret);
+    automation(c, ret);
     metrics_tally(ret, tally);
     health(c, ret);
 }

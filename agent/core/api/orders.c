@@ -264,7 +264,7 @@ static json_t *standing_json(const Skein__Vote *v)
                                 "moves_per_hour", (int)order.moves_per_hour);
     static const char *const keys[] = {"name",     "policy",      "policy_digest",  "classes",
                                        "hosts",    "max_actions", "moves_per_hour", "windows",
-                                       "rollback", "alerts_from"};
+                                       "rollback", "alerts_from", "until_revoked"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (json_object_get(command, keys[i]) != NULL)
             json_object_set(o, keys[i], json_object_get(command, keys[i]));
@@ -290,6 +290,7 @@ int api_show_orders(const struct api_context *c, const struct api_request *r, js
     for (size_t i = 0; i < n; i++)
         if ((msec)orders[i]->expires_at_ms > c->step->now.wall)
             json_array_append_new(list, standing_json(orders[i]));
+    api_mark_orders(c, list);
     *ret = json_pack("{s:o}", "orders", list);
     return 0;
 }

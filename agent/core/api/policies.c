@@ -71,8 +71,10 @@ int api_show_policies(const struct api_context *c, const struct api_request *r, 
     size_t n = library_records(state_library(c->state), &records);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         json_array_append_new(list, record_json(records[i], duty, false));
+        api_mark_policy(c, records[i], json_array_get(list, i));
+    }
     *ret = json_pack("{s:o}", "policies", list);
     return 0;
 }
@@ -86,5 +88,6 @@ int api_show_policy(const struct api_context *c, const struct api_request *r, js
                        r->id);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     *ret = record_json(record, duty, true);
+    api_mark_policy(c, record, *ret);
     return 0;
 }

@@ -493,6 +493,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_orders(c, o, health);
     put_roll(c, o, health);
     api_check_guards(c, health);
+    api_check_automation(c, health);
     if (api_leads(c)) {
         check_copies(c, health);
         put_managed(c, o);

@@ -41,6 +41,14 @@
       "for details, run: skein report @")                                                          \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
       "fix the policy, or run: skein policy revert @")                                             \
+    X(ORDER_EXPIRES, "warning", "a standing order expires soon",                                   \
+      "add a new standing order, or make the policy automatic without expiry: skein policy auto "  \
+      "@")                                                                                         \
+    X(ORDER_EXPIRED, "warning", "a standing order has expired",                                    \
+      "add a new standing order, or make the policy automatic without expiry: skein policy auto "  \
+      "@")                                                                                         \
+    X(ORDER_INEFFECTIVE, "warning", "a standing order or automation level covers nothing",         \
+      "as an admin, run skein policy auto @, or end the automation: skein policy manual @")        \
     X(APPROVAL_RULE_UNMATCHED, "warning",                                                          \
       "an approval rule names hosts or tags that do not exist",                                    \
       "correct the rule with skein roster set --gates, then run: skein cert publish")              \

@@ -91,7 +91,8 @@ static msec compare(struct ledger *l, const json_t *wanted, const json_t *told, 
         key = l->told->keys[i];
         bool over = json_object_get(wanted, key) == NULL && !wanted_perhaps(wanted, key);
         msec lasted = over ? differs(l, since, key, now) : -1;
-        longest = MAX(longest, lasted);
+        if (!wanted_ends_silently(key))
+            longest = MAX(longest, lasted);
     }
     json_decref(l->since);
     l->since = since;

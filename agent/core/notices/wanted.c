@@ -12,11 +12,38 @@ static const struct health_check waits = {"SKEIN_PLAN_WAITS", "info",
 static const struct health_check expires = {"SKEIN_PLAN_EXPIRES", "warning",
                                             "a plan is about to expire", APPROVE};
 
+/* Events are announced once, and are never "over". A receiver that is down for longer than this
+ * misses them. */
+#define EVENT_MS (6 * (msec)3600000)
+#define EVENT_MOVES_MAX 5 /* named in one message */
+static const struct health_check acted = {"SKEIN_PLAN_AUTOMATIC", "info",
+                                          "a plan has run automatically",
+                                          "for details, run: skein report @"};
+static const struct health_check rolled = {"SKEIN_ROLL_FINISHED", "info",
+                                           "a rolling update has finished",
+                                           "for details, run: skein roll show"};
+
 static const struct health_check *check_named(const char *code)
 {
-    return strcmp(code, waits.code) == 0     ? &waits
-           : strcmp(code, expires.code) == 0 ? &expires
-                                             : health_named(code);
+    static const struct health_check *const own[] = {&waits, &expires, &acted, &rolled};
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        if (strcmp(code, own[i]->code) == 0)
+            return own[i];
+    return health_named(code);
+}
+
+static const struct health_check *check_of_key(const char *key)
+{
+    _cleanup_(freep) char *code = xasprintf("%.*s", (int)strcspn(key, " "), key);
+    return check_named(code);
+}
+
+/* That a plan waits no more is said once. Only for keys that never recur: a receiver's list keeps
+ * such a key until the next message. */
+bool wanted_ends_silently(const char *key)
+{
+    const struct health_check *check = check_of_key(key);
+    return check == NULL || check == &expires || check == &acted || check == &rolled;
 }
 
 bool wanted_knows(const char *code)
@@ -33,8 +60,8 @@ static const char *text_of(const json_t *o, const char *key)
 /* Takes finding. */
 static json_t *notice_of(json_t *finding, const struct health_check *check, const char *state)
 {
-    bool of_plan =
-        check == &waits || check == &expires || check == health_check(CHECK_NEEDS_OPERATOR);
+    bool of_plan = check == &waits || check == &expires || check == &acted ||
+                   check == health_check(CHECK_NEEDS_OPERATOR);
     json_object_set_new(finding, "headline", json_string(check->headline));
     json_object_set_new(finding, "state", json_string(state));
     if (of_plan)
@@ -72,6 +99,56 @@ static json_t *plan_finding(const struct plan *p, const struct health_check *che
                                           until, b->reason));
 }
 
+/* A rolling update is a standing order too, but only its end is announced. */
+static bool ran_automatically(const struct plan *p)
+{
+    struct order o;
+    struct err err;
+    if (plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
+        return false;
+    for (size_t i = 0; i < p->n_votes; i++)
+        if (strcmp(p->votes[i]->verdict, gate_verb_name(GATE_ORDER)) == 0 &&
+            state_read_order(p->votes[i], &o, &err) == 0 && o.rolled[0] == '\0')
+            return true;
+    return false;
+}
+
+static json_t *acted_finding(const struct plan *p)
+{
+    _cleanup_(buf_done) struct buf done = {0};
+    size_t n = 0;
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        const struct plan_move *m = p->items[i].move;
+        if (plan_item_state(&p->items[i]) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED ||
+            n++ >= EVENT_MOVES_MAX)
+            continue;
+        buf_adds(&done, n > 1 ? ", " : "");
+        if (plan_move_is_power(m))
+            buf_addf(&done, "host %s %s", m->to, m->type == PLAN_WAKE ? "woken" : "in standby");
+        else if (plan_move_is_in_place(m))
+            buf_addf(&done, "%s %s on %s", m->vm, plan_move_stops(m) ? "stopped" : "disks moved",
+                     m->from);
+        else
+            buf_addf(&done, "%s from %s to %s", m->vm, m->from, m->to);
+    }
+    if (n > EVENT_MOVES_MAX)
+        buf_addf(&done, " and %zu more", n - EVENT_MOVES_MAX);
+    return health_finding_of(
+        &acted, p->body->id,
+        json_sprintf("policy %s ran plan %s automatically (%zu of %zu actions succeeded): %s; "
+                     "reason: %s",
+                     p->body->policy, p->body->id, n, p->body->n_moves, done.data,
+                     p->body->reason));
+}
+
+static json_t *rolled_finding(const Skein__Roll *r)
+{
+    return health_finding_of(
+        &rolled, r->id,
+        json_sprintf("rolling update %s has finished: %zu of %zu hosts were updated", r->id,
+                     roll_count(r, ROLL_STAGE(DONE)), r->n_hosts));
+}
+
 json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
                    const char *const *ignored, size_t n_ignored)
 {
@@ -82,12 +159,19 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
     for (size_t i = 0, n = state_plans(state, &plans); i < n; i++) {
         const struct plan *p = plans[i];
         msec end = (msec)p->put->expires_at_ms;
+        if (plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < EVENT_MS &&
+            ran_automatically(p))
+            put(wanted, acted_finding(p), ignored, n_ignored);
         if (!plan_state_waits(p->state))
             continue;
         put(wanted, plan_finding(p, &waits), ignored, n_ignored);
         if (sat_sub(end, wall) <= MIN(REMIND_MS, sat_sub(end, p->made_at) / 4))
             put(wanted, plan_finding(p, &expires), ignored, n_ignored);
     }
+    const Skein__Roll *roll = state_roll(state);
+    if (roll != NULL && roll->state == ROLL_STATE(DONE) &&
+        sat_sub(wall, (msec)roll->changed_ms) < EVENT_MS)
+        put(wanted, rolled_finding(roll), ignored, n_ignored);
     return wanted;
 }
 
@@ -99,10 +183,9 @@ static const char *about_of(const char *key)
 
 json_t *wanted_no_more(const char *key, const struct state *state)
 {
-    _cleanup_(freep) char *code = xasprintf("%.*s", (int)strcspn(key, " "), key);
-    const struct health_check *check = check_named(code);
+    const struct health_check *check = check_of_key(key);
     const char *about = about_of(key);
-    if (check == NULL || check == &expires) /* that the plan waits no more is said once */
+    if (check == NULL || wanted_ends_silently(key))
         return NULL;
     const struct plan *p = check == &waits ? state_plan(state, about) : NULL;
     json_t *message =

@@ -1,4 +1,5 @@
-/* wanted.h - what wants a person now: the findings of the status, and plans that wait. Pure.
+/* wanted.h - what wants a person now: the findings of the status, and plans that wait. Also the
+ * recent events that users are told about: automatic plans and finished rolling updates. Pure.
  *
  * A notice is a finding (base/health.h) with "headline", "state": "open" or "over", and perhaps
  * "page", a place on the console. Its key is "CODE ABOUT". */
@@ -16,6 +17,8 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
                    const char *const *ignored, size_t n_ignored);
 /* What is said when it is over; a new reference. NULL: nothing. */
 json_t *wanted_no_more(const char *key, const struct state *state);
+/* Is nothing said when it is over? */
+bool wanted_ends_silently(const char *key);
 /* It is not among the wanted: is that only because nothing is heard of its host? */
 bool wanted_perhaps(const json_t *wanted, const char *key);
 bool wanted_knows(const char *code);

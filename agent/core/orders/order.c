@@ -67,9 +67,10 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
     if (command_members(
             command,
             "name policy policy_digest classes hosts max_actions moves_per_hour windows "
-            "rollback alerts_from",
+            "rollback alerts_from until_revoked",
             err) < 0 ||
         command_flag(command, "rollback", &o.rollback, err) < 0 ||
+        command_flag(command, "until_revoked", &o.until_revoked, err) < 0 ||
         command_text(command, "name", true, o.name, sizeof o.name, err) < 0 ||
         command_text(command, "policy", true, o.policy, sizeof o.policy, err) < 0 ||
         command_text(command, "policy_digest", true, o.policy_digest, sizeof o.policy_digest, err) <

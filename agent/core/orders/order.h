@@ -9,6 +9,9 @@
  * With "alerts_from" the policy sees the alerts that this person sends about these hosts. Such an
  * order may be without "moves_per_hour": then it approves nothing.
  *
+ * With "until_revoked" the order does not expire (tls/signed/envelope.h). Such an order is the
+ * automation level "auto" of its policy, and replaces the previous one for that policy.
+ *
  * A roll (roll.h) is read as one, too: for the drains' moves away from its hosts. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_ORDER_H
 #define SKEIN_AGENT_CORE_ORDERS_ORDER_H
@@ -23,6 +26,9 @@
 #define ORDER_CLASSES_MAX 8
 #define ORDER_WINDOWS_MAX 4
 #define ORDER_MOVES_MAX 1000 /* an hour */
+/* An order with "until_revoked" must be submitted this soon after it was signed. The limit prevents
+ * replay after removal, and backdating to a time when an expired certificate was valid. */
+#define ORDER_SUBMIT_MS ((msec)3600000)
 
 struct order {
     char name[65], policy[129], policy_digest[HASH_HEX_SIZE];
@@ -32,7 +38,7 @@ struct order {
     unsigned max_actions;    /* of a plan; 0: not bounded */
     unsigned moves_per_hour; /* 0: it approves nothing */
     char alerts_from[129];   /* a person, or "" */
-    bool rollback;
+    bool rollback, until_revoked;
     char rolled[ROLL_NAMES_SIZE]; /* of a roll: its hosts; else "" */
 };
 

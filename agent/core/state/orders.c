@@ -1,4 +1,5 @@
 /* state/orders.c - standing orders: given, taken back, and used for plans that wait. */
+#include "agent/core/state/automation.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
 
@@ -26,11 +27,48 @@ static void forget(struct state *st, size_t i)
     memmove(&st->orders[i], &st->orders[i + 1], (--st->n_orders - i) * sizeof *st->orders);
 }
 
-static void forget_expired(struct state *st)
+static bool has_expired(const struct state *st, size_t i)
 {
-    for (size_t i = st->n_orders; i-- > 0;)
-        if ((msec)st->orders[i]->expires_at_ms <= st->last.at)
+    return (msec)st->orders[i]->expires_at_ms <= st->last.at;
+}
+
+/* An expired order is kept while its expiry is reported. It has no effect on any log entry, because
+ * older voters delete it immediately. Returns the number of orders that have not expired. */
+static size_t forget_expired(struct state *st)
+{
+    size_t expired = 0;
+    for (size_t i = st->n_orders; i-- > 0;) {
+        if (!has_expired(st, i))
+            continue;
+        if (expired < ORDERS_MAX && st->last.at < automation_reported_until(st->orders[i]))
+            expired++;
+        else
             forget(st, i);
+    }
+    return st->n_orders - expired;
+}
+
+/* After a user has added or removed an order, earlier expiries of that policy are not reported. */
+static void forget_expired_of(struct state *st, const struct order *changed)
+{
+    struct order o;
+    struct err err;
+    for (size_t i = st->n_orders; changed->rolled[0] == '\0' && i-- > 0;)
+        if (has_expired(st, i) && state_read_order(st->orders[i], &o, &err) == 0 &&
+            strcmp(o.policy, changed->policy) == 0)
+            forget(st, i);
+}
+
+/* The order that the new one replaces, or NULL. */
+static const Skein__Vote *replaced_by(const struct state *st, const struct order *next)
+{
+    struct order o;
+    struct err err;
+    for (size_t i = 0; next->until_revoked && i < st->n_orders; i++)
+        if (state_read_order(st->orders[i], &o, &err) == 0 && o.until_revoked &&
+            strcmp(o.policy, next->policy) == 0)
+            return st->orders[i];
+    return NULL;
 }
 
 size_t state_orders(const struct state *st, Skein__Vote *const **ret)
@@ -44,7 +82,7 @@ static int find_order(const struct state *st, const char *id, size_t *ret, struc
 {
     size_t found = 0, len = strlen(id);
     for (size_t i = 0; i < st->n_orders; i++)
-        if (len > 0 && strncmp(st->orders[i]->key, id, len) == 0) {
+        if (len > 0 && !has_expired(st, i) && strncmp(st->orders[i]->key, id, len) == 0) {
             *ret = i;
             found++;
         }
@@ -65,14 +103,21 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
 {
     _cleanup_(freep) char *text = NULL;
     size_t len;
-    forget_expired(st);
-    if (st->n_orders >= ORDERS_MAX)
+    if (v->order.until_revoked && st->last.at >= sat_add(v->issued_at, ORDER_SUBMIT_MS))
+        return err_set(err, ERR_EXPIRED,
+                       "the order was signed more than an hour ago; sign it again");
+    size_t in_force = forget_expired(st);
+    const Skein__Vote *replaced = replaced_by(st, &v->order);
+    if (replaced == NULL && in_force >= ORDERS_MAX)
         return err_set(err, ERR_LIMIT,
                        "the limit of %d standing orders has been reached; remove one first (skein "
                        "order remove)",
                        ORDERS_MAX);
     if (canon_dump(command, &text, &len, err) < 0)
         return -(int)err->code;
+    if (replaced != NULL)
+        state_drop_order(st, replaced->key);
+    forget_expired_of(st, &v->order);
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);
     free(vote->key);
     vote->key = xstrdup(v->envelope_digest);
@@ -118,6 +163,10 @@ int state_apply_order_remove(struct state *st, const struct gate_vote *v, struct
     st->last.verb = GATE_ORDER_REMOVE;
     snprintf(st->last.about, sizeof st->last.about, "%.12s", st->orders[i]->key);
     set_text(st->last.reason, sizeof st->last.reason, v->reason);
+    struct order removed;
+    struct err unreadable;
+    if (state_read_order(st->orders[i], &removed, &unreadable) == 0)
+        forget_expired_of(st, &removed);
     state_drop_order(st, v->digest);
     return 0;
 }
@@ -191,7 +240,8 @@ const Skein__Vote *state_order_for(const struct state *st, const struct plan *p,
     struct err why;
     err_set(err, ERR_NOT_FOUND, "no standing order is active");
     for (size_t i = 0; i < st->n_orders; i++) {
-        if (check_use(st, p, st->orders[i], wall, &why) == 0)
+        if (check_use(st, p, st->orders[i], wall, &why) == 0 &&
+            automation_check_signer(st, st->orders[i], wall, &why) == 0)
             return st->orders[i];
         struct order o; /* of those for its policy, the reason is worth telling */
         if (state_read_order(st->orders[i], &o, err) == 0 && strcmp(o.policy, p->body->policy) == 0)

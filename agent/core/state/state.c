@@ -10,6 +10,7 @@ struct state *state_new(const struct node_conf *conf)
     st->library = library_new();
     st->rulebook = rulebook_new();
     st->tokens = tokens_new();
+    st->signer_checks = json_object();
     return st;
 }
 
@@ -27,6 +28,7 @@ static void clear(struct state *st)
     for (size_t i = 0; i < st->n_orders; i++)
         skein__vote__free_unpacked(st->orders[i], NULL);
     free(st->orders);
+    json_decref(st->signer_checks);
     state_drop_roots(st);
     state_power_clear(st);
     state_told_clear(st);

@@ -27,6 +27,7 @@ struct state {
     size_t n_heads, cap_heads;
     Skein__Vote **orders; /* oldest first */
     size_t n_orders, cap_orders;
+    json_t *signer_checks;    /* owned; a cache of state/automation.c, not replicated */
     struct trust *agreed;     /* owned; NULL: nothing is agreed on */
     Skein__HostPower **power; /* sorted by host */
     size_t n_power, cap_power;

@@ -203,7 +203,8 @@ static void remember_used(struct state *st, const struct trust_command *c)
     Skein__UsedCommand u = SKEIN__USED_COMMAND__INIT;
     u.digest = (char *)c->digest;
     u.has_expires_at_ms = 1;
-    u.expires_at_ms = (uint64_t)c->expires_at;
+    bool lasts = json_is_true(json_object_get(c->command, "until_revoked"));
+    u.expires_at_ms = (uint64_t)(lasts ? sat_add(c->issued_at, ORDER_SUBMIT_MS) : c->expires_at);
     ARRAY_RESERVE(st->used, st->cap_used, st->n_used + 1);
     st->used[st->n_used++] = (Skein__UsedCommand *)codec_copy(&u.base);
 }

@@ -271,7 +271,8 @@ static int check_retire(const struct cli *cli, const struct args *args, const st
     return err_set(
         err, ERR_CONFLICT,
         "the old root CAs are still needed by: %.300s; renew the hosts (skein cert rotate) and "
-        "standing orders (skein order add), let the plans finish, or use --without NAME",
+        "standing orders (skein policy auto, skein order add), let the plans finish, or use "
+        "--without NAME",
         s.old.data);
 }
 

@@ -132,3 +132,21 @@ json_t *args_list(const char *text)
             json_array_append_new(list, json_string(word));
     return list;
 }
+
+json_t *args_windows(const char *text)
+{
+    json_t *list = json_array();
+    _cleanup_(freep) char *copy = xstrdup(text);
+    _cleanup_(buf_done) struct buf whole = {0};
+    char *rest = copy;
+    for (char *word; (word = strsep(&rest, ",")) != NULL;) {
+        buf_addf(&whole, "%s%s", whole.len > 0 ? "," : "", word);
+        if (strchr(word, ':') == NULL)
+            continue;
+        json_array_append_new(list, json_string(whole.data));
+        whole.len = 0;
+    }
+    if (whole.len > 0) /* the agent says what is wrong with it */
+        json_array_append_new(list, json_string(whole.data));
+    return list;
+}

@@ -66,24 +66,6 @@ json_t *host_order(const char *type, char *const *hosts, size_t n)
     return json_pack("{s:s, s:o}", "type", type, "hosts", list);
 }
 
-json_t *host_order_windows(const char *text)
-{
-    json_t *list = json_array();
-    _cleanup_(freep) char *copy = xstrdup(text);
-    _cleanup_(buf_done) struct buf whole = {0};
-    char *rest = copy;
-    for (char *word; (word = strsep(&rest, ",")) != NULL;) {
-        buf_addf(&whole, "%s%s", whole.len > 0 ? "," : "", word);
-        if (strchr(word, ':') == NULL)
-            continue;
-        json_array_append_new(list, json_string(whole.data));
-        whole.len = 0;
-    }
-    if (whole.len > 0) /* the agent says what is wrong with it */
-        json_array_append_new(list, json_string(whole.data));
-    return list;
-}
-
 bool host_order_within(const char *domain, const char *prefix)
 {
     size_t n = strlen(prefix);

@@ -3,11 +3,11 @@
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
-#include "agent/ctl/orders/host_order.h"
-#include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "tls/pki/file.h"
 
 /* ---- list ---- */
 
@@ -15,7 +15,7 @@ static const char list_help[] =
     "usage: skein order list [-o table|json] [--socket PATH]\n\n"
     "List the active standing orders. A standing order approves the plans of one policy\n"
     "automatically. The list shows each order's limits, its expiry time and the admin who signed\n"
-    "it.\n\n"
+    "it. If an order covers nothing, the reason is printed below the table.\n\n"
     "Examples:\n"
     "  skein order list\n"
     "  skein order list -o json | jq -r '.orders[].id'\n";
@@ -55,11 +55,20 @@ static void print_orders(const json_t *orders)
         table_set(t, 3, text_number(number_at(o, "moves_per_hour"), moves));
         table_set(t, 4, hosts);
         table_set(t, 5, windows);
-        table_set(t, 6, text_or(o, "expires_at", "?"));
+        table_set(t, 6,
+                  json_is_true(json_object_get(o, "until_revoked"))
+                      ? "no expiry"
+                      : text_or(o, "expires_at", "?"));
         table_set(t, 7, text_or(o, "person", "?"));
         table_set(t, 8, text_or(o, "alerts_from", "-"));
     }
     table_print(t, stdout);
+    json_array_foreach(orders, i, o)
+    {
+        if (text_at(o, "problem") != NULL)
+            printf("\nwarning: standing order %s for %s covers nothing: %s\n",
+                   text_or(o, "id", "?"), text_or(o, "policy", "?"), text_at(o, "problem"));
+    }
 }
 
 static int cmd_order_list(int argc, char **argv)
@@ -70,39 +79,32 @@ static int cmd_order_list(int argc, char **argv)
 /* ---- add ---- */
 
 static const char add_help[] =
-    "usage: skein order add --policy-file FILE --moves-per-hour N --key FILE [OPTION]...\n\n"
-    "Make a policy automatic. A standing order approves the plans of one exact version of a\n"
-    "policy in advance, within the limits that you set. Every agent verifies the order and counts\n"
-    "the migrations itself. Requires the admin role.\n\n"
+    "usage: skein order add --policy-file POLICY --moves-per-hour N --key FILE [OPTION]...\n\n"
+    "Make a policy automatic for a limited time. A standing order approves the plans of one exact\n"
+    "version of a policy in advance, within the limits that you set. Every agent verifies the "
+    "order\n"
+    "and counts the migrations itself. Requires the admin role.\n\n"
     "A standing order expires after --lifetime, which defaults to 30 days for this command (at\n"
-    "most 31 days). If you change the policy, you must add a new standing order.\n\n"
-    "  --policy-file FILE      the policy's source file, or the name of a shipped policy; the\n"
-    "                          order covers its name and digest\n"
+    "most 31 days). For automation that does not expire, use skein policy auto.\n"
+    "If you change the policy, you must add a new standing order.\n"
+    "An order with --alerts-from and without an hourly limit approves no plans.\n\n"
+    "  --policy-file POLICY    a policy's name, which means the active version, or a source file,\n"
+    "                          which must match the active version or the shadow version\n"
     "  --param NAME=VALUE      cover the policy version that has this parameter (repeatable)\n"
-    "  --moves-per-hour N      allow at most N migrations per hour; the cluster and each host\n"
-    "                          enforce this limit\n"
     "  --name NAME             the name of the order (default: the policy's name)\n"
-    "  --classes LIST          approve only plans of these comma-separated classes\n"
-    "  --hosts LIST            approve only migrations between these hosts\n"
-    "  --max-actions N         approve only plans with at most N actions\n"
-    "  --windows LIST          approve only within these time windows (UTC), for example\n"
-    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\"\n"
-    "  --alerts-from PERSON    pass the policy the alerts that Alertmanager sends with this\n"
-    "                          user's certificate; if you set no hourly limit, the order approves\n"
-    "                          no plans\n"
-    "  --rollback              also approve rollbacks of the plans\n" SIGN_HELP "\n"
+    "  --classes LIST          approve only plans of these comma-separated "
+    "classes\n" ORDER_LIMITS_HELP SIGN_HELP "\n"
     "Examples:\n"
-    "  skein order add --policy-file policies/thermal_relief.lua --moves-per-hour 20 \\\n"
-    "      --key admin.key\n"
+    "  skein order add --policy-file thermal_relief --moves-per-hour 20 --key admin.key\n"
     "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"
     "  skein order add --policy-file night.lua --moves-per-hour 60 --windows \"22:00-05:00\" \\\n"
     "      --lifetime 7d --key admin.key --reason \"CHG-4711\"\n";
 
 struct order_args {
     struct sign_args sign;
-    const char *policy_file, *moves, *name, *classes, *hosts, *max_actions, *windows, *alerts_from;
+    struct order_limits limits;
+    const char *policy_file, *name, *classes;
     const struct policy_params *params;
-    bool rollback;
 };
 
 /* An order that no plan of the policy can stand under would only seem to approve something. */
@@ -125,37 +127,65 @@ static int check_classes(const json_t *classes, const struct policy_version *pol
                    policy->name, policy->class);
 }
 
-static int command_of(const struct order_args *args, json_t **ret, struct err *err)
+/* "balance" and "balance.lua" are names, unless the working directory has the file balance.lua. */
+static int find_version(const struct cli *cli, const struct order_args *args,
+                        struct policy_version *ret, struct err *err)
+{
+    const char *given = args->policy_file;
+    size_t len = strspn(given, POLICY_NAME_CHARS);
+    if (len > 4 && strcmp(given + len - 4, ".lua") == 0)
+        len -= 4;
+    bool bare = given[len] == '\0';
+    if (!bare && (strcmp(given + len, ".lua") != 0 || file_exists(given)))
+        return policy_version_of_file(given, args->params, ret, err);
+    _cleanup_json_ json_t *record = NULL;
+    _cleanup_(freep) char *name = xasprintf("%.*s", (int)len, given);
+    int rc = order_limits_record(cli, name, &record, err);
+    if (rc < 0)
+        return rc;
+    if (text_at(record, "active.digest") == NULL && file_exists(given))
+        return policy_version_of_file(given, args->params, ret, err);
+    return order_limits_version(record, name, args->params, ret, err);
+}
+
+/* An order may be signed before its version is promoted. Any other mismatch is a mistake. */
+static int check_covers(const struct cli *cli, const struct policy_version *v, struct err *err)
+{
+    _cleanup_json_ json_t *record = NULL;
+    int rc = order_limits_record(cli, v->name, &record, err);
+    const char *active = text_at(record, "active.digest");
+    if (rc < 0 || (active != NULL && strcmp(active, v->digest) == 0))
+        return rc;
+    if (active != NULL && strcmp(text_or(record, "shadow.digest", ""), v->digest) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "the order would cover nothing: it is for version %.12s of %s, but version "
+                       "%.12s is active; promote the version first, or use --policy-file %s "
+                       "without --param",
+                       v->digest, v->name, active, v->name);
+    fprintf(stderr, "warning: the order covers nothing until you promote version %.12s of %s\n",
+            v->digest, v->name);
+    return 0;
+}
+
+static int command_of(const struct cli *cli, const struct order_args *args, json_t **ret,
+                      struct err *err)
 {
     _cleanup_(policy_version_done) struct policy_version policy = {0};
-    int moves = 0, max_actions = 0, rc;
-    if ((rc = policy_version_of_file(args->policy_file, args->params, &policy, err)) < 0 ||
-        (args->moves != NULL &&
-         (rc = args_number("--moves-per-hour", args->moves, 1000, &moves, err)) < 0) ||
-        (args->max_actions != NULL &&
-         (rc = args_number("--max-actions", args->max_actions, 1000, &max_actions, err)) < 0))
+    int rc = find_version(cli, args, &policy, err);
+    if (rc < 0)
         return rc;
-    json_t *o = json_pack("{s:s, s:s, s:s, s:s, s:i, s:b}", "type", "order", "name",
-                          args->name != NULL ? args->name : policy.name, "policy", policy.name,
-                          "policy_digest", policy.digest, "moves_per_hour", moves, "rollback",
-                          (int)args->rollback);
+    _cleanup_json_ json_t *o =
+        order_limits_command(args->name != NULL ? args->name : policy.name, &policy);
     if (o == NULL)
         return err_set(err, ERR_INVALID, "--name or the policy's name is not UTF-8");
-    if (max_actions > 0)
-        json_object_set_new(o, "max_actions", json_integer(max_actions));
     if (args->classes != NULL)
         json_object_set_new(o, "classes", args_list(args->classes));
-    if ((rc = check_classes(json_object_get(o, "classes"), &policy, args->rollback, err)) < 0) {
-        json_decref(o);
+    if ((rc = order_limits_apply(&args->limits, o, err)) < 0 ||
+        (rc = check_classes(json_object_get(o, "classes"), &policy, args->limits.rollback, err)) <
+            0 ||
+        (args->limits.moves != NULL && (rc = check_covers(cli, &policy, err)) < 0))
         return rc;
-    }
-    if (args->alerts_from != NULL)
-        json_object_set_new(o, "alerts_from", json_string(args->alerts_from));
-    if (args->hosts != NULL)
-        json_object_set_new(o, "hosts", args_list(args->hosts));
-    if (args->windows != NULL)
-        json_object_set_new(o, "windows", host_order_windows(args->windows));
-    *ret = o;
+    *ret = TAKE_PTR(o);
     return 0;
 }
 
@@ -167,14 +197,9 @@ static int cmd_order_add(int argc, char **argv)
     const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
                                          {"policy-file", '\0', NULL, &args.policy_file},
                                          {"param", CLI_MANY, NULL, params.texts},
-                                         {"moves-per-hour", '\0', NULL, &args.moves},
+                                         ORDER_LIMITS_OPTIONS(args.limits),
                                          {"name", '\0', NULL, &args.name},
                                          {"classes", '\0', NULL, &args.classes},
-                                         {"hosts", '\0', NULL, &args.hosts},
-                                         {"max-actions", '\0', NULL, &args.max_actions},
-                                         {"windows", '\0', NULL, &args.windows},
-                                         {"alerts-from", '\0', NULL, &args.alerts_from},
-                                         {"rollback", '\0', &args.rollback, NULL},
                                          {0}};
     struct cli cli = {.command = "order add", .help = add_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
@@ -183,12 +208,12 @@ static int cmd_order_add(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO)
         return rc;
-    if (args.policy_file == NULL || (args.moves == NULL && args.alerts_from == NULL))
+    if (args.policy_file == NULL || (args.limits.moves == NULL && args.limits.alerts_from == NULL))
         return cli_usage(&cli, "--%s is missing",
                          args.policy_file == NULL ? "policy-file" : "moves-per-hour");
     if ((rc = policy_params_take(&cli, &params)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
         return rc;
-    if (command_of(&args, &command, &err) < 0 ||
+    if (command_of(&cli, &args, &command, &err) < 0 ||
         sign_command(&cli, &args.sign, command, "/v1/orders", &answer, &err) < 0)
         return cli_failed(&err);
     if (cli.format == CLI_JSON)

@@ -79,7 +79,7 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
     json_object_set_new(command, "parallel", json_integer(parallel));
     json_object_set_new(command, "n_plus", json_integer(n_plus));
     if (a->windows != NULL)
-        json_object_set_new(command, "windows", host_order_windows(a->windows));
+        json_object_set_new(command, "windows", args_windows(a->windows));
     if (a->program != NULL && json_object_set_new(command, "program", json_string(a->program)) < 0)
         return err_set(err, ERR_INVALID, "--program is not UTF-8");
     return 0;

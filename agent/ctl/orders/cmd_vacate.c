@@ -31,7 +31,7 @@ static const char help[] =
     "  --at-shutdown           do nothing unless systemd is shutting the machine down\n"
     "  --cancel                cancel the drain and return the host to service\n\n"
     "Examples:\n"
-    "  skein order add --policy-file maintenance_drain.lua --moves-per-hour 200 --key ada.key\n"
+    "  skein policy auto --key ada.key maintenance_drain\n"
     "  skein vacate --timeout 20m && systemctl kexec\n";
 
 static bool system_stops(void)
@@ -91,7 +91,8 @@ static bool nobody_approves(const struct cli *cli)
     json_array_foreach(json_object_get(doc, "orders"), i, order)
     {
         if (strcmp(text_or(order, "policy", ""), "maintenance_drain") == 0 &&
-            text_at(order, "policy_digest") != NULL && number_at(order, "moves_per_hour") > 0)
+            text_at(order, "policy_digest") != NULL && number_at(order, "moves_per_hour") > 0 &&
+            text_at(order, "problem") == NULL)
             return false;
     }
     return rc == 0;
@@ -166,7 +167,7 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
         tell_agent(cli, SIGUSR2, err);
         return err_set(err, ERR_DENIED,
                        "cannot drain %s, because no standing order approves drains; try: skein "
-                       "order add --policy-file maintenance_drain.lua --moves-per-hour 200",
+                       "policy auto maintenance_drain",
                        host);
     }
     return follow(cli, host, limit, err);

@@ -19,7 +19,7 @@ static const char help[] =
     "       skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
     "       skein policy backtest POLICY... --trace DIR [OPTION]...\n"
     "       skein policy record export --to DIR [OPTION]... [DIRECTORY]...\n"
-    "       skein policy list | shadow | promote | revert [OPTION]...\n"
+    "       skein policy list | shadow | promote | revert | auto | manual [OPTION]...\n"
     "\n"
     "  check     Check a policy's syntax, declaration, parameters and hooks\n"
     "  test      Run a policy's tests (NAME_test.lua) and the built-in property checks\n"
@@ -32,6 +32,8 @@ static const char help[] =
     "  shadow    Evaluate a version on live data without proposing plans\n"
     "  promote   Make a version the active one\n"
     "  revert    Return to the previous version\n"
+    "  auto      Approve the plans of the active version automatically, until revoked\n"
+    "  manual    Require a user's approval for the policy's plans again\n"
     "\n"
     "Run skein policy COMMAND --help for details.\n"
     "\n"
@@ -208,7 +210,8 @@ int cmd_policy(int argc, char **argv)
         {"diff", NULL, cmd_policy_diff},     {"backtest", NULL, cmd_policy_backtest},
         {"record", NULL, cmd_policy_record}, {"list", NULL, cmd_policy_list},
         {"shadow", NULL, cmd_policy_shadow}, {"promote", NULL, cmd_policy_promote},
-        {"revert", NULL, cmd_policy_revert},
+        {"revert", NULL, cmd_policy_revert}, {"auto", NULL, cmd_policy_auto},
+        {"manual", NULL, cmd_policy_manual},
     };
     return commands_run("skein policy", commands, ARRAY_SIZE(commands), help, argc, argv);
 }

@@ -23,6 +23,10 @@ int cmd_policy_list(int argc, char **argv);
 int cmd_policy_shadow(int argc, char **argv);
 int cmd_policy_promote(int argc, char **argv);
 int cmd_policy_revert(int argc, char **argv);
+int cmd_policy_auto(int argc, char **argv);
+int cmd_policy_manual(int argc, char **argv);
+/* Prints what skein policy list says below its table about the level and updates of a policy. */
+void policy_print_automation(const json_t *policy);
 
 /* --param NAME=VALUE, any number of times: {"param", CLI_MANY, NULL, P.texts} in the options. */
 #define POLICY_PARAM_HELP                                                                          \
@@ -52,6 +56,10 @@ void policy_version_done(struct policy_version *v);
  * is one of the policies that are shipped. */
 int policy_version_of_file(const char *path, const struct policy_params *p,
                            struct policy_version *ret, struct err *err);
+/* Stores the parameters in v->source, loads the source in the sandbox, and fills in the rest of v.
+ * The policy knows the types and bounds of its parameters. */
+int policy_version_check(const char *what, const struct policy_params *p, struct policy_version *v,
+                         struct err *err);
 
 /* eval, explain and diff ask a policy the same question, and take the same options for it: see
  * plan_args.h. */

@@ -31,13 +31,18 @@ static const char list_help[] =
     "  retired      The policy has no active version\n"
     "  shadow only  The policy has only a shadow version\n"
     "\n"
+    "LEVEL is one of:\n"
+    "  manual       The policy's plans need a user's approval\n"
+    "  auto         A standing order approves the plans (see skein policy auto)\n"
+    "  suspended    The policy's standing order covers nothing; the reason is below the table\n"
+    "\n"
     "Examples:\n"
     "  skein policy list\n"
     "  skein policy list -o json | jq '.policies[] | {name, state}'\n";
 
 static const struct table_column list_columns[] = {
-    {.name = "NAME"}, {.name = "STATE"},  {.name = "ACTIVE"},      {.name = "SINCE"},
-    {.name = "BY"},   {.name = "SHADOW"}, {.name = "LAST OUTCOME"}};
+    {.name = "NAME"}, {.name = "STATE"},  {.name = "ACTIVE"}, {.name = "SINCE"},
+    {.name = "BY"},   {.name = "SHADOW"}, {.name = "LEVEL"},  {.name = "LAST OUTCOME"}};
 
 static void set_version(struct table *t, size_t column, const json_t *policy, const char *path)
 {
@@ -56,7 +61,8 @@ static void add_policy(struct table *t, const json_t *p)
     table_set(t, 3, text_or(p, "active.since", "-"));
     table_set(t, 4, text_or(p, "active.person", active ? "(its file)" : "-"));
     set_version(t, 5, p, "shadow.digest");
-    table_set(t, 6, text_or(p, "run.outcome", text_or(p, "shadow_run.outcome", "-")));
+    table_set(t, 6, text_or(p, "automation.level", "?"));
+    table_set(t, 7, text_or(p, "run.outcome", text_or(p, "shadow_run.outcome", "-")));
 }
 
 static bool has_move(const json_t *moves, const json_t *one)
@@ -171,6 +177,7 @@ int cmd_policy_list(int argc, char **argv)
     {
         print_params(p, "active");
         print_params(p, "shadow");
+        policy_print_automation(p);
         print_shadow(p);
         print_notes(p);
     }
@@ -230,9 +237,8 @@ int policy_params_write(const struct policy_params *p, char **source, size_t *le
     return 0;
 }
 
-/* Checked with its parameters: the policy knows their types and bounds. */
-static int carry(const char *what, const struct policy_params *p, struct policy_version *v,
-                 struct err *err)
+int policy_version_check(const char *what, const struct policy_params *p, struct policy_version *v,
+                         struct err *err)
 {
     int rc = policy_params_write(p, &v->source, &v->len, err);
     return rc < 0 ? rc : check_version(what, v, err);
@@ -242,7 +248,7 @@ int policy_version_of_file(const char *path, const struct policy_params *p,
                            struct policy_version *ret, struct err *err)
 {
     int rc = policy_source_read(path, &ret->source, &ret->len, err);
-    return rc < 0 ? rc : carry(path, p, ret, err);
+    return rc < 0 ? rc : policy_version_check(path, p, ret, err);
 }
 
 static const char *const held_active[] = {"active", NULL};
@@ -276,7 +282,7 @@ static int version_held(const struct cli *cli, const char *name, const char *con
                        "policy %s has no version in shadow; try: skein policy shadow FILE", name);
     ret->len = json_string_length(source);
     ret->source = xmemdup(json_string_value(source), ret->len);
-    if ((rc = carry(name, p, ret, err)) < 0)
+    if ((rc = policy_version_check(name, p, ret, err)) < 0)
         return rc;
     return strcmp(ret->name, name) == 0
                ? 0
@@ -408,7 +414,7 @@ static const char promote_help[] =
     "The previous version is kept for skein policy revert, and takes over if the new one cannot "
     "run.\n"
     "A standing order covers one version, so plans of the new version wait for approval until you\n"
-    "add a new order.\n"
+    "run skein policy auto NAME or add a new order.\n"
     "\n" POLICY_PARAM_HELP SIGN_HELP "\n"
     "Examples:\n"
     "  skein policy promote --key admin.key my_policy\n"
@@ -429,8 +435,8 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
         if (strcmp(text_or(o, "policy", ""), v->name) == 0 &&
             strcmp(text_or(o, "policy_digest", ""), v->digest) != 0)
             printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
-                   "approval until you add a standing order for it\n",
-                   text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest);
+                   "approval until you add a standing order for it, or run: skein policy auto %s\n",
+                   text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest, v->name);
     }
 }
 

@@ -250,6 +250,34 @@ static void revoked_people_are_refused(void **state)
         &err, ERR_DENIED, "revoked");
 }
 
+#define YEAR ((msec)365 * 86400000)
+#define LASTING "{\"type\":\"order\",\"until_revoked\":true}"
+
+static void an_order_until_revoked_outlives_the_certificate(void **state)
+{
+    const struct court *c = *state;
+    struct err err = {0};
+    struct envelope e = {0};
+    _cleanup_(freep) char *order = sign(c, c->admin, LASTING);
+    assert_ok(verify_at(c, order, NOW + 5 * YEAR, &e, &err), &err);
+    assert_int_equal(e.expires_at, ENVELOPE_NEVER);
+    assert_int_equal(e.roles, ROLE_ADMIN);
+    envelope_done(&e);
+
+    _cleanup_(freep) char *other =
+        sign(c, c->admin, "{\"type\":\"approve\",\"until_revoked\":true}");
+    assert_err(verify_at(c, other, NOW + 60000, &e, &err), &err, ERR_EXPIRED, "expired at");
+    _cleanup_(freep) char *stranger = sign(c, c->mallory, LASTING);
+    assert_err(verify_at(c, stranger, NOW, &e, &err), &err, ERR_DENIED, "not in the roster");
+
+    _cleanup_json_ json_t *command = json_loads(LASTING, 0, NULL);
+    _cleanup_(freep) char *late = NULL;
+    assert_ok(envelope_sign(command, c->admin, &c->world.cluster, NOW + 2 * YEAR, 60000, nonce,
+                            &late, &err),
+              &err);
+    assert_err(verify_at(c, late, NOW + 2 * YEAR, &e, &err), &err, ERR_EXPIRED, "certificate");
+}
+
 static void size_is_bounded(void **state)
 {
     const struct court *c = *state;
@@ -276,6 +304,7 @@ int main(void)
         cmocka_unit_test(strangers_are_refused),
         cmocka_unit_test(hosts_do_not_command),
         cmocka_unit_test(revoked_people_are_refused),
+        cmocka_unit_test(an_order_until_revoked_outlives_the_certificate),
         cmocka_unit_test(size_is_bounded),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,0 +1,117 @@
+/* api/automation.c - automation levels and standing orders in the status, listings and metrics. */
+#include "agent/core/state/automation.h"
+#include "agent/core/api/api_priv.h"
+#include "agent/core/base/health.h"
+#include "planner/core/model/shipped.h"
+#include "proto/canon.h"
+
+static size_t list_orders(const struct api_context *c, struct automation **ret)
+{
+    return automation_list(c->state, c->step->now.wall, ret);
+}
+
+int api_check_until_revoked(const struct api_context *c, struct err *err)
+{
+    /* Any host may be a source or destination, which verifies the order itself. */
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        if (view_reachable(h) && h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_AUTO)
+            return err_set(err, ERR_UNAVAILABLE,
+                           "the agent on %s does not support automation levels; upgrade the agent, "
+                           "or use skein order add until then",
+                           h->name);
+    }
+    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters are known to support automation levels; start or upgrade "
+                       "their agents, or use skein order add until then");
+    return 0;
+}
+
+/* ---- status ---- */
+
+static char *describe(const struct automation *a)
+{
+    char at[TIME_TEXT_SIZE];
+    const char *effect =
+        a->moves_per_hour > 0 ? "its plans need manual approval" : "it receives no alerts";
+    time_format((msec)a->vote->expires_at_ms / 1000 * 1000, at);
+    if (a->state == AUTOMATION_INEFFECTIVE)
+        return xasprintf("covers nothing: %s", a->problem.msg);
+    if (a->state == AUTOMATION_EXPIRED)
+        return xasprintf("expired at %s, so %s", at, effect);
+    if (a->certificate_expires)
+        return xasprintf("ends early, because the certificate of %s expires within 14 days",
+                         a->vote->person);
+    return xasprintf("expires at %s; after that, %s", at, effect);
+}
+
+static json_t *finding_of(const struct automation *a)
+{
+    _cleanup_(freep) char *what = describe(a);
+    _cleanup_(freep) char *text =
+        xasprintf("policy %s: standing order %.12s %s", a->policy, a->vote->key, what);
+    enum check check = a->state == AUTOMATION_INEFFECTIVE ? CHECK_ORDER_INEFFECTIVE
+                       : a->state == AUTOMATION_EXPIRED   ? CHECK_ORDER_EXPIRED
+                                                          : CHECK_ORDER_EXPIRES;
+    return health_finding(check, a->policy, api_text(text));
+}
+
+void api_check_automation(const struct api_context *c, json_t *health)
+{
+    _cleanup_(freep) struct automation *list = NULL;
+    _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
+    size_t n = api_leads(c) ? list_orders(c, &list) : 0;
+    for (size_t i = 0; i < n; i++) {
+        if (list[i].state == AUTOMATION_OK || automation_is_superseded(list, n, i))
+            continue;
+        _cleanup_(freep) char *key = xasprintf("%d %s", (int)list[i].state, list[i].policy);
+        if (json_object_get(seen, key) == NULL)
+            json_array_append_new(health, finding_of(&list[i]));
+        json_object_set_new(seen, key, json_true());
+    }
+}
+
+/* ---- listings ---- */
+
+static json_t *problem_json(const struct automation *a)
+{
+    return a->state == AUTOMATION_INEFFECTIVE ? api_text(a->problem.msg) : json_null();
+}
+
+void api_mark_orders(const struct api_context *c, json_t *orders)
+{
+    _cleanup_(freep) struct automation *list = NULL;
+    size_t n = list_orders(c, &list), i;
+    json_t *o;
+    json_array_foreach(orders, i, o)
+    {
+        json_object_set_new(o, "problem", json_null());
+        for (size_t k = 0; k < n; k++)
+            if (strcmp(list[k].vote->key, json_string_value(json_object_get(o, "digest"))) == 0)
+                json_object_set_new(o, "problem", problem_json(&list[k]));
+    }
+}
+
+static json_t *level_json(const struct automation *a)
+{
+    if (a == NULL || a->state == AUTOMATION_EXPIRED)
+        return json_pack("{s:s}", "level", "manual");
+    return json_pack("{s:s, s:s#, s:s, s:i, s:o, s:o}", "level",
+                     a->state == AUTOMATION_INEFFECTIVE ? "suspended" : "auto", "order",
+                     a->vote->key, 12, "person", a->vote->person, "moves_per_hour",
+                     (int)a->moves_per_hour, "expires_at",
+                     a->until_revoked ? json_null() : canon_time(a->vote->expires_at_ms), "problem",
+                     problem_json(a));
+}
+
+void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy)
+{
+    _cleanup_(freep) struct automation *list = NULL;
+    size_t n = list_orders(c, &list);
+    bool differs =
+        r->active != NULL &&
+        shipped_differs(r->name, (const char *)r->active->source.data, r->active->source.len);
+    json_object_set_new(policy, "automation", level_json(automation_of(list, n, r->name)));
+    json_object_set_new(policy, "shipped_differs", json_boolean(differs));
+}

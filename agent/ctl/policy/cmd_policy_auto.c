@@ -1,0 +1,317 @@
+/* skein policy auto, manual: the automation level of a policy. The level "auto" is a standing order
+ * that lasts until it is revoked. */
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/policy/order_limits.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+/* A plan with more migrations than the hourly limit is never approved. The default therefore grows
+ * with the cluster, and is higher for drains, which must empty a host before it shuts down. */
+#define DEFAULT_MOVES 60
+#define DEFAULT_DRAIN_MOVES 200
+
+void policy_print_automation(const json_t *policy)
+{
+    const char *name = text_or(policy, "name", "?");
+    const char *problem = text_at(policy, "automation.problem");
+    const char *until = text_at(policy, "automation.expires_at");
+    if (problem != NULL)
+        printf("\n%s: automation is suspended: %s; to resume it, run: skein policy auto %s\n", name,
+               problem, name);
+    else if (text_at(policy, "automation.order") != NULL)
+        printf("\n%s: automatic until %s, up to %lld migrations per hour, signed by %s\n", name,
+               until != NULL ? until : "revoked",
+               (long long)number_at(policy, "automation.moves_per_hour"),
+               text_or(policy, "automation.person", "?"));
+    if (json_is_true(json_object_get(policy, "shipped_differs")))
+        printf("\n%s: the shipped version differs from the active version; to activate it, run: "
+               "skein policy %s %s%s\n",
+               name, text_at(policy, "automation.order") != NULL ? "auto --upgrade" : "promote",
+               name, text_at(policy, "automation.order") != NULL ? "" : ".lua");
+}
+
+/* A rolling update is listed as an order too, but names no version. */
+static bool is_order_of(const json_t *order, const char *policy)
+{
+    return strcmp(text_or(order, "policy", ""), policy) == 0 &&
+           text_at(order, "policy_digest") != NULL;
+}
+
+static bool lasts(const json_t *order)
+{
+    return json_is_true(json_object_get(order, "until_revoked"));
+}
+
+/* ---- auto ---- */
+
+static const char auto_help[] =
+    "usage: skein policy auto --key FILE [OPTION]... NAME\n"
+    "\n"
+    "Let the active version of a policy act without approval, until you run skein policy manual.\n"
+    "If the cluster has no active version, the shipped policy of this name is activated first.\n"
+    "Requires the admin role.\n"
+    "\n"
+    "The command signs a standing order that does not expire. The order survives package upgrades\n"
+    "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
+    "the roster, or if one of your certificates is revoked. skein status then reports that.\n"
+    "\n"
+    "The order covers one version. After skein policy promote or revert, run this command again.\n"
+    "Limits that you do not give are copied from the policy's current standing order. The default\n"
+    "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n"
+    "\n"
+    "  --param NAME=VALUE      first change this parameter of the active version (repeatable)\n"
+    "  --upgrade               first activate the shipped version, with the stored parameters\n"
+    "  --reset-limits          do not copy the limits of the current standing "
+    "order\n" ORDER_LIMITS_HELP SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein policy auto --key admin.key thermal_relief\n"
+    "  skein policy auto --key admin.key --param limit=70 --moves-per-hour 20 thermal_relief\n"
+    "  skein policy auto --key admin.key --upgrade thermal_relief\n";
+
+struct auto_args {
+    struct sign_args sign;
+    struct order_limits limits;
+    struct policy_params *params;
+    bool upgrade, reset;
+};
+
+static int choose_version(const json_t *record, const char *name, const struct auto_args *args,
+                          struct policy_version *ret, struct err *err)
+{
+    size_t len;
+    if (!args->upgrade)
+        return order_limits_version(record, name, args->params, ret, err);
+    if (shipped_policy(name, &len) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "--upgrade: %s is not a shipped policy", name);
+    _cleanup_(policy_params_done) struct policy_params params = {
+        .all = json_deep_copy(json_at(record, "active.params"))};
+    if (params.all == NULL)
+        params.all = json_incref(args->params->all);
+    else if (args->params->all != NULL)
+        json_object_update(params.all, args->params->all);
+    return order_limits_version(NULL, name, &params, ret, err);
+}
+
+/* The order that lasts until revoked, or else the newest that approves plans, or else the newest.
+ */
+static const json_t *current_order(const json_t *orders, const char *policy)
+{
+    const json_t *best = NULL, *o;
+    int best_rank = 0;
+    size_t i;
+    json_array_foreach(orders, i, o)
+    {
+        int rank = lasts(o) ? 2 : number_at(o, "moves_per_hour") > 0;
+        if (is_order_of(o, policy) && rank >= best_rank) {
+            best = o;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+static int set_limits(const struct cli *cli, const struct auto_args *args, const json_t *current,
+                      const struct policy_version *v, json_t *command, struct err *err)
+{
+    static const char *const copied[] = {"moves_per_hour", "hosts",    "max_actions",
+                                         "windows",        "rollback", "alerts_from"};
+    _cleanup_json_ json_t *status = NULL;
+    for (size_t i = 0; !args->reset && i < ARRAY_SIZE(copied); i++)
+        if (json_object_get(current, copied[i]) != NULL)
+            json_object_set(command, copied[i], json_object_get(current, copied[i]));
+    int rc = order_limits_apply(&args->limits, command, err);
+    if (rc < 0 || number_at(command, "moves_per_hour") > 0)
+        return rc;
+    if ((rc = cli_call(cli, "/v1/status", NULL, &status, err)) < 0)
+        return rc;
+    int64_t least = strcmp(v->class, "drain") == 0 ? DEFAULT_DRAIN_MOVES : DEFAULT_MOVES;
+    int64_t moves = MAX(least, MIN(number_at(status, "vms"), (int64_t)ORDER_LIMITS_MOVES_MAX));
+    json_object_set_new(command, "moves_per_hour", json_integer(moves));
+    return 0;
+}
+
+static int promote(const struct cli *cli, const struct signer *signer,
+                   const struct policy_version *v, struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    json_t *command = json_pack("{s:s, s:s, s:s, s:s%}", "type", "policy-promote", "policy",
+                                v->name, "digest", v->digest, "source", v->source, v->len);
+    if (command == NULL)
+        return err_set(err, ERR_INVALID, "policy %s: the source is not UTF-8", v->name);
+    int rc = sign_post(cli, signer, command, "/v1/policies", &answer, err);
+    if (rc == 0 && cli->format != CLI_JSON)
+        printf("%s %.12s is active\n", v->name, v->digest);
+    return rc;
+}
+
+static void print_list(const char *label, const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        printf("%s%s", i == 0 ? label : ", ", json_string_value(json_array_get(list, i)));
+}
+
+static void print_level(const json_t *command, const json_t *orders)
+{
+    const char *policy = text_or(command, "policy", "?");
+    const json_t *o;
+    size_t i;
+    printf("%s %.12s is automatic until you run: skein policy manual %s\n", policy,
+           text_or(command, "policy_digest", "?"), policy);
+    printf("limits: %lld migrations per hour", (long long)number_at(command, "moves_per_hour"));
+    if (number_at(command, "max_actions") > 0)
+        printf("; %lld actions per plan", (long long)number_at(command, "max_actions"));
+    print_list("; hosts ", json_object_get(command, "hosts"));
+    print_list("; windows (UTC) ", json_object_get(command, "windows"));
+    if (text_at(command, "alerts_from") != NULL)
+        printf("; alerts from %s", text_at(command, "alerts_from"));
+    printf("\n");
+    json_array_foreach(orders, i, o)
+    {
+        if (!lasts(o) && number_at(o, "moves_per_hour") > 0 &&
+            json_equal(json_object_get(o, "policy_digest"),
+                       json_object_get(command, "policy_digest")))
+            printf("standing order %s also approves plans, within its own limits, until %s\n",
+                   text_or(o, "id", "?"), text_or(o, "expires_at", "?"));
+    }
+}
+
+static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
+{
+    const char *name = cli->operands[0];
+    _cleanup_json_ json_t *record = NULL, *doc = NULL, *command = NULL, *answer = NULL;
+    _cleanup_(policy_version_done) struct policy_version v = {0};
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    int rc;
+    if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
+        (rc = choose_version(record, name, args, &v, err)) < 0 ||
+        (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0)
+        return rc;
+    const json_t *orders = json_object_get(doc, "orders");
+    if (strcmp(v.name, name) != 0 || (command = order_limits_command(name, &v)) == NULL)
+        return err_set(err, ERR_CONFLICT,
+                       "the policy's source declares the name \"%s\", not \"%s\"", v.name, name);
+    json_object_set_new(command, "until_revoked", json_true());
+    if ((rc = set_limits(cli, args, current_order(orders, name), &v, command, err)) < 0 ||
+        (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
+        return rc;
+    /* The order goes first: if the cluster refuses it, nothing has changed. */
+    rc = sign_post(cli, signer, json_deep_copy(command), "/v1/orders", &answer, err);
+    if (rc == -ERR_INVALID && strstr(err->msg, "invalid lifetime") != NULL)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "this agent or the leader does not support automation levels; upgrade all "
+                       "agents, or use skein order add until then");
+    if (rc < 0)
+        return rc;
+    if (strcmp(text_or(record, "active.digest", ""), v.digest) != 0 &&
+        promote(cli, signer, &v, err) < 0)
+        return err_wrap(err,
+                        "cannot activate version %.12s, so the automation of %s is suspended; "
+                        "run this command again",
+                        v.digest, name);
+    if (cli->format == CLI_JSON) {
+        json_object_del(command, "type");
+        json_object_set(command, "order", json_object_get(answer, "order"));
+        cli_print_json(command);
+    } else {
+        print_level(command, orders);
+    }
+    return 0;
+}
+
+int cmd_policy_auto(int argc, char **argv)
+{
+    _cleanup_(policy_params_done) struct policy_params params = {0};
+    struct auto_args args = {.params = &params};
+    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
+                                         ORDER_LIMITS_OPTIONS(args.limits),
+                                         {"param", CLI_MANY, NULL, params.texts},
+                                         {"upgrade", '\0', &args.upgrade, NULL},
+                                         {"reset-limits", '\0', &args.reset, NULL},
+                                         {0}};
+    struct cli cli = {.command = "policy auto", .help = auto_help, .formats = CLI_JSON};
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO)
+        return rc;
+    if (args.sign.lifetime != NULL)
+        return cli_usage(&cli, "an automation level does not expire; for a time limit, use skein "
+                               "order add --lifetime");
+    if ((rc = policy_params_take(&cli, &params)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
+        return rc;
+    return make_automatic(&cli, &args, &err) < 0 ? cli_failed(&err) : 0;
+}
+
+/* ---- manual ---- */
+
+static const char manual_help[] =
+    "usage: skein policy manual --key FILE [--cert FILE] [--reason TEXT] NAME\n"
+    "\n"
+    "Require a user's approval for the plans of a policy again. This removes every standing order\n"
+    "that approves the policy's plans, including time-limited ones. Plans that these orders\n"
+    "approved start no further migrations. Requires the approver or admin role.\n"
+    "\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein policy manual --key admin.key --reason \"change freeze\" thermal_relief\n";
+
+static int remove_order(const struct cli *cli, const struct signer *signer, const json_t *order,
+                        struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    json_t *command =
+        json_pack("{s:s, s:s}", "type", "order-remove", "order", text_or(order, "digest", ""));
+    int rc = sign_post(cli, signer, command, "/v1/orders", &answer, err);
+    if (rc == 0 && cli->format != CLI_JSON)
+        printf("standing order %s is removed%s\n", text_or(order, "id", "?"),
+               text_at(order, "alerts_from") != NULL ? "; it also passed alerts to the policy"
+                                                     : "");
+    return rc;
+}
+
+static int make_manual(const struct cli *cli, const struct sign_args *sign, json_t *removed,
+                       struct err *err)
+{
+    const char *name = cli->operands[0];
+    _cleanup_json_ json_t *record = NULL, *doc = NULL;
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    const json_t *o;
+    size_t i;
+    int rc;
+    if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
+        (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0 ||
+        (rc = sign_open(cli, sign, &signer, err)) < 0)
+        return rc;
+    json_array_foreach(json_object_get(doc, "orders"), i, o)
+    {
+        if (!is_order_of(o, name) || number_at(o, "moves_per_hour") <= 0)
+            continue;
+        if ((rc = remove_order(cli, signer, o, err)) < 0)
+            return rc;
+        json_array_append(removed, json_object_get(o, "id"));
+    }
+    if (record == NULL && json_array_size(removed) == 0)
+        return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
+                       name);
+    return 0;
+}
+
+int cmd_policy_manual(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
+    struct cli cli = {.command = "policy manual", .help = manual_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *removed = json_array();
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (make_manual(&cli, &sign, removed, &err) < 0)
+        return cli_failed(&err);
+    _cleanup_json_ json_t *answer =
+        json_pack("{s:s, s:O}", "policy", cli.operands[0], "removed", removed);
+    if (cli.format == CLI_JSON)
+        cli_print_json(answer);
+    else
+        printf("%s is manual: its plans need approval\n", cli.operands[0]);
+    return 0;
+}

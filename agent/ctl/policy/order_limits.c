@@ -1,0 +1,70 @@
+#include "agent/ctl/policy/order_limits.h"
+
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/policy/policy_held.h"
+#include "agent/ctl/show/text.h"
+
+json_t *order_limits_command(const char *name, const struct policy_version *policy)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:b}", "type", "order", "name", name, "policy",
+                     policy->name, "policy_digest", policy->digest, "moves_per_hour", 0, "rollback",
+                     0);
+}
+
+static int set_number(json_t *command, const char *key, const char *option, const char *text,
+                      struct err *err)
+{
+    int value;
+    if (text == NULL)
+        return 0;
+    int rc = args_number(option, text, ORDER_LIMITS_MOVES_MAX, &value, err);
+    if (rc == 0)
+        json_object_set_new(command, key, json_integer(value));
+    return rc;
+}
+
+int order_limits_apply(const struct order_limits *l, json_t *command, struct err *err)
+{
+    if (set_number(command, "moves_per_hour", "--moves-per-hour", l->moves, err) < 0 ||
+        set_number(command, "max_actions", "--max-actions", l->max_actions, err) < 0)
+        return -(int)err->code;
+    if (l->rollback)
+        json_object_set_new(command, "rollback", json_true());
+    if (l->alerts_from != NULL)
+        json_object_set_new(command, "alerts_from", json_string(l->alerts_from));
+    if (l->hosts != NULL)
+        json_object_set_new(command, "hosts", args_list(l->hosts));
+    if (l->windows != NULL)
+        json_object_set_new(command, "windows", args_windows(l->windows));
+    return 0;
+}
+
+int order_limits_record(const struct cli *cli, const char *name, json_t **ret, struct err *err)
+{
+    *ret = NULL;
+    if (name[0] == '\0' || strspn(name, POLICY_NAME_CHARS) != strlen(name))
+        return err_set(err, ERR_INVALID, "\"%.64s\" is not a policy name; try: skein policy list",
+                       name);
+    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
+    int rc = cli_call(cli, path, NULL, ret, err);
+    return rc == -ERR_NOT_FOUND ? 0 : rc;
+}
+
+int order_limits_version(const json_t *record, const char *name, const struct policy_params *params,
+                         struct policy_version *ret, struct err *err)
+{
+    const char *active = text_at(record, "active.digest");
+    if (active != NULL) {
+        ret->source = policy_held(record, active, &ret->len);
+    } else {
+        const char *shipped = shipped_policy(name, &ret->len);
+        ret->source = shipped != NULL ? xasprintf("%.*s", (int)ret->len, shipped) : NULL;
+    }
+    if (ret->source == NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "policy %.64s has no active version; try: skein policy list, skein policy "
+                       "promote FILE",
+                       name);
+    return policy_version_check(name, params, ret, err);
+}

@@ -1,0 +1,48 @@
+/* order_limits.h - the options that skein order add and skein policy auto have in common. */
+#ifndef SKEIN_AGENT_CTL_POLICY_ORDER_LIMITS_H
+#define SKEIN_AGENT_CTL_POLICY_ORDER_LIMITS_H
+
+#include "agent/ctl/policy/cmd_policy.h"
+
+#define ORDER_LIMITS_MOVES_MAX 1000 /* per hour; the agents accept no more */
+
+struct order_limits {
+    const char *moves, *hosts, *max_actions, *windows, *alerts_from;
+    bool rollback;
+};
+
+#define ORDER_LIMITS_OPTIONS(l)                                                                    \
+    {"moves-per-hour", '\0', NULL, &(l).moves}, {"hosts", '\0', NULL, &(l).hosts},                 \
+        {"max-actions", '\0', NULL, &(l).max_actions}, {"windows", '\0', NULL, &(l).windows},      \
+        {"alerts-from", '\0', NULL, &(l).alerts_from},                                             \
+    {                                                                                              \
+        "rollback", '\0', &(l).rollback, NULL                                                      \
+    }
+
+#define ORDER_LIMITS_HELP                                                                          \
+    "  --moves-per-hour N      allow at most N migrations per hour; the cluster and each host\n"   \
+    "                          enforce this limit\n"                                               \
+    "  --hosts LIST            approve only migrations between these hosts\n"                      \
+    "  --max-actions N         approve only plans with at most N actions\n"                        \
+    "  --windows LIST          approve only within these time windows (UTC), for example\n"        \
+    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\"\n"                          \
+    "  --alerts-from PERSON    pass the policy the alerts that Alertmanager sends with this\n"     \
+    "                          user's certificate\n"                                               \
+    "  --rollback              also approve rollbacks of the plans\n"
+
+/* The command for a standing order that covers this version and has no limits yet. NULL if a name
+ * is not UTF-8. */
+json_t *order_limits_command(const char *name, const struct policy_version *policy);
+
+/* Sets the limits that were given in the command, and leaves the others. */
+int order_limits_apply(const struct order_limits *limits, json_t *command, struct err *err);
+
+/* The record of GET /v1/policies/NAME; *ret is NULL if the cluster has no such policy. */
+int order_limits_record(const struct cli *cli, const char *name, json_t **ret, struct err *err);
+
+/* The active version in such a record (NULL is fine), with these parameters. If there is no active
+ * version, the shipped policy of that name. */
+int order_limits_version(const json_t *record, const char *name, const struct policy_params *params,
+                         struct policy_version *ret, struct err *err);
+
+#endif

@@ -1,0 +1,52 @@
+#include "planner/core/model/shipped.h"
+
+#include "planner/core/model/alert_relief_lua.h"
+#include "planner/core/model/balance_lua.h"
+#include "planner/core/model/consolidation_lua.h"
+#include "planner/core/model/enforce_rules_lua.h"
+#include "planner/core/model/maintenance_drain_lua.h"
+#include "planner/core/model/night_consolidation_lua.h"
+#include "planner/core/model/settings.h"
+#include "planner/core/model/spread_ha_lua.h"
+#include "planner/core/model/thermal_relief_lua.h"
+#include "proto/base/util.h"
+#include "proto/canon.h"
+
+const char *shipped_policy(const char *name, size_t *ret_len)
+{
+    const struct {
+        const char *name;
+        const unsigned char *source;
+        size_t len;
+    } all[] = {
+        {"alert_relief", alert_relief_lua, alert_relief_lua_len},
+        {"balance", balance_lua, balance_lua_len},
+        {"consolidation", consolidation_lua, consolidation_lua_len},
+        {"enforce_rules", enforce_rules_lua, enforce_rules_lua_len},
+        {"maintenance_drain", maintenance_drain_lua, maintenance_drain_lua_len},
+        {"night_consolidation", night_consolidation_lua, night_consolidation_lua_len},
+        {"spread_ha", spread_ha_lua, spread_ha_lua_len},
+        {"thermal_relief", thermal_relief_lua, thermal_relief_lua_len},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+        size_t n = strlen(all[i].name);
+        if (strncmp(name, all[i].name, n) != 0 ||
+            (name[n] != '\0' && strcmp(name + n, ".lua") != 0))
+            continue;
+        *ret_len = all[i].len;
+        return (const char *)all[i].source;
+    }
+    return NULL;
+}
+
+bool shipped_differs(const char *name, const char *source, size_t len)
+{
+    _cleanup_json_ json_t *params = NULL;
+    size_t shipped_len, skip = 0;
+    struct err err;
+    const char *shipped = shipped_policy(name, &shipped_len);
+    if (shipped == NULL || settings_read(source, len, &params, &skip, &err) < 0)
+        return false;
+    return len - skip != shipped_len || memcmp(source + skip, shipped, shipped_len) != 0;
+}

@@ -1,0 +1,15 @@
+/* shipped.h - the policies that come with Skein, compiled in so that they work without an install.
+ */
+#ifndef SKEIN_PLANNER_CORE_MODEL_SHIPPED_H
+#define SKEIN_PLANNER_CORE_MODEL_SHIPPED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* The Lua source of "balance" or "balance.lua", without a final NUL; NULL if there is none. */
+const char *shipped_policy(const char *name, size_t *ret_len);
+
+/* Is there a shipped policy of this name with another source? Stored parameters are ignored. */
+bool shipped_differs(const char *name, const char *source, size_t len);
+
+#endif
