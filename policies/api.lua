@@ -464,6 +464,7 @@ function List:all(spec) end
 ---@field host_tier? fun(host: skein.Host): number? sources of higher tiers get moves and capacity first (goal "relieve")
 ---@field urgent? skein.Host|skein.Host[]|skein.Hosts sources whose VMs ignore cooldowns, moves_per_hour and `comfort` limits
 ---@field no_return? number seconds in which a VM does not return to its previous host, like duration("6h"); gives way as `comfort` limits do
+---@field empty_spares? boolean a plan that puts hosts in standby also empties the hosts that stay awake for `n_plus`
 ---@field make_room? boolean VMs on hosts that are not sources may move to make room
 ---@field exchange? boolean sources may receive VMs from other sources (goal "drain")
 ---@field weights? skein.Weights

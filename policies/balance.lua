@@ -1,176 +1,138 @@
--- balance: evens out what hosts really use (CPU time and pressure, not what was requested), when the
--- difference is large enough to matter and the plan mends enough of it. A host that lasts under pressure
--- gives VMs away however even the fleet is; one that is short of memory goes first. Pressure of I/O moves
--- nothing: mostly it is of storage that hosts share, and a VM takes its I/O along.
+-- balance: relieves contention first, the worst host first: a host that is nearly out of CPU or memory, or whose VMs
+-- wait for either. Without contention, it evens out CPU use only if the difference is large and lasts.
+-- I/O pressure moves nothing, because a VM takes its I/O to the same shared storage.
 
 local P = policy {
     name = "balance", api = 1, goal = "balance", class = "optimise", cooldown = "6h",
-    description = "evens out the hosts' use",
+    description = "relieves hosts that are short of CPU or memory, and evens out large differences",
     params = {
-        threshold = { type = "percent", default = 12, min = 2, max = 50,
-                      doc = "mean deviation of the hosts' CPU use at which something is done" },
-        gain = { type = "percent", default = 10, min = 1, max = 100,
-                 doc = "part of the imbalance that a plan must mend; less where max_moves are few for the fleet" },
-        cpu_limit = { type = "percent", default = 80, min = 20, max = 100,
-                      doc = "CPU use of a destination after the move, at most" },
-        temperature = { type = "celsius", default = 72, min = 40, max = 110,
-                        doc = "CPU temperature of a destination after the move, at most: below what thermal_relief calls hot" },
-        temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
-                               doc = "a destination's CPU stays this far below its maximum" },
-        memory_limit = { type = "percent", default = 85, min = 20, max = 100,
-                         doc = "memory in use of a destination after the move, at most, where another host is short of it" },
+        cpu_high = { type = "percent", default = 90, min = 20, max = 100,
+                     doc = "CPU use above which a host is relieved" },
+        memory_high = { type = "percent", default = 90, min = 20, max = 100,
+                        doc = "memory use, without caches, above which a host is relieved" },
         pressure = { type = "percent", default = 10, min = 1, max = 100,
-                     doc = "pressure of CPU or memory at which a host is to give VMs away, and takes none" },
-        max_moves = { type = "integer", default = 5, min = 1, max = 100,
-                      doc = "moves of one plan at most" },
+                     doc = "CPU or memory pressure at which a host is relieved, and takes no VMs" },
+        threshold = { type = "percent", default = 12, min = 2, max = 50,
+                      doc = "mean deviation of CPU use at which it is evened out, if a host stays four times this far above the others" },
+        gain = { type = "percent", default = 10, min = 1, max = 100,
+                 doc = "share of the imbalance that evening out must remove; less if max_moves is small for the fleet" },
+        cpu_limit = { type = "percent", default = 80, min = 20, max = 100,
+                      doc = "highest CPU use of a destination" },
+        memory_limit = { type = "percent", default = 85, min = 20, max = 100,
+                         doc = "highest memory use of a destination, when another host is short of memory" },
+        temperature = { type = "celsius", default = 72, min = 40, max = 110,
+                        doc = "highest CPU temperature of a destination; keep it below the limit of thermal_relief" },
+        temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
+                               doc = "a destination's CPU stays this far below its maximum temperature" },
+        max_moves = { type = "integer", default = 5, min = 1, max = 100, doc = "most moves in one plan" },
+        replica_tag = { type = "string", default = "ha",
+                        doc = "VMs with the same value of this tag stay apart; empty: none" },
     },
     needs = { "host.cpu.util" },
 }
 
--- what: "cpu" or "mem"
-local function pressed(c, host, what)
-    return (host[what].psi or 0) >= c.params.pressure
-end
-
--- Now, and for a quarter of an hour as far as that is known: what passes by itself needs no move, and after one the
--- host must show anew that it was not enough.
-local function stays_pressed(c, host, what)
-    if not pressed(c, host, what) then return false end
-    local past, limit = host:history(what .. ".psi"), c.params.pressure
+-- what: "cpu" or "mem". Pressure counts only if it has lasted, as far as the history shows.
+local function waits(c, host, what)
+    local limit = c.params.pressure
+    if (host[what].psi or 0) < limit then return false end
+    local past = host:history(what .. ".psi")
     return (past:avg("5m") or limit) >= limit and (past:avg("15m") or limit) >= limit
 end
 
-local function known(c)
-    return c.hosts:where(function(h) return h.state == "up" and h.cpu.util ~= nil end)
+local function memory_use(host)
+    return host.mem.needed and host.mem.total and 100 * host.mem.needed / host.mem.total or 0
 end
 
--- Hosts under pressure that lasts, where others could help.
-local function strained(c, what)
-    local hosts = known(c)
-    local hot = hosts:where(function(h) return stays_pressed(c, h, what) end)
-    return #hot < #hosts and hot or hot:take(0)
+-- The CPU use that the host has had throughout that time.
+local function lasting(host, time) return math.min(host.cpu.util, host:history("cpu.util"):min(time) or 100) end
+
+-- What to do: the hosts that are the reason, and the function that makes the objective.
+local task
+local function assess(c)
+    local p = c.params
+    local hosts = c.hosts:where(function(h) return h.state == "up" and h.cpu.util ~= nil end)
+    if #hosts < 2 then return nil, "fewer than two hosts with a known load" end
+    local short = hosts:where(function(h) return waits(c, h, "mem") or memory_use(h) > p.memory_high end)
+    local full = hosts:where(function(h) return h.cpu.util > p.cpu_high and lasting(h, "3m") > p.cpu_high end)
+    local waiting = hosts:where(function(h) return waits(c, h, "cpu") end)
+    local mean, deviation = hosts:mean("cpu.util"), hosts:deviation("cpu.util")
+    c:note("deviation", deviation)
+    if #short > 0 and #short < #hosts and hosts:min(memory_use) < p.memory_limit and
+        (#full == 0 or short:any(function(h) return waits(c, h, "mem") end) or short:max(memory_use) >= full:max("cpu.util")) then
+        return { relieve = "mem", hosts = short }, "short of memory: " .. short:names()
+    end
+    local most, busiest = hosts:max("cpu.util")
+    local others = (mean * #hosts - most) / (#hosts - 1)
+    local uneven = deviation >= p.threshold and hosts:max(function(h) return lasting(h, "1h") end) >= others + 4 * p.threshold
+    local spread = ("the hosts' CPU use differs by %.1f %% on average; %s is the busiest at %.0f %%"):format(deviation, busiest.name, most)
+    -- Hosts are relieved down to this level. Evening out stops at five times the threshold: 60 % by default.
+    local level = math.min(uneven and math.max(mean + p.threshold, 5 * p.threshold) or 100, math.max(p.cpu_limit, mean))
+    if #full > 0 then return { level = level, hosts = hosts, contended = true }, "short of CPU: " .. full:names() end
+    if #waiting > 0 and #waiting < #hosts and not uneven then
+        return { relieve = "cpu", hosts = waiting }, "under pressure: " .. waiting:names()
+    end
+    return uneven and { level = level, hosts = hosts } or nil, spread
 end
 
 function P.trigger(c)
-    local hosts = known(c)
-    if #hosts < 2 then return false, "fewer than two hosts with a known load" end
-    local deviation, short, hot = hosts:deviation("cpu.util"), strained(c, "mem"), strained(c, "cpu")
-    c:note("deviation", deviation)
-    if #short > 0 then return true, "short of memory: " .. short:names() end
-    if #hot > 0 then return true, "under pressure: " .. hot:names() end
-    if deviation < c.params.threshold then
-        return false, string.format("the hosts' CPU use differs by %.1f %%", deviation)
-    end
-    return true, string.format("the hosts' CPU use differs by %.1f %%", deviation)
+    local why
+    task, why = assess(c)
+    return task ~= nil, why
 end
 
--- Only hosts above the mean, or under pressure, give VMs away.
-function P.sources(c)
-    local short = strained(c, "mem")
-    if #short > 0 then return short end
-    local hosts = known(c)
-    local mean = hosts:mean("cpu.util")
-    return hosts:where(function(h) return h.cpu.util > mean or pressed(c, h, "cpu") end)
-end
+function P.sources() return task and task.hosts end
 
--- Hosts are used alike, and yet something waits on one of them: evenness has nothing to offer it.
-local function only_relieves(c)
-    return #strained(c, "mem") > 0 or known(c):deviation("cpu.util") < c.params.threshold
-end
+function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
--- The filter sees one arrival at a time; this holds the limit for all of them together.
-local function cores(c)
+-- A host loses as much of its use as the share of time in which its VMs wait, and any memory above memory_limit.
+local function relief(c, what)
     return {
-        unit = "cores",
-        load = function(vm) return vm.cpu.used end,
-        room = function(host)
-            local all, used = host.cpu.cores, host.cpu.used
-            return all and used and math.max(all * c.params.cpu_limit / 100 - used, 0)
+        unit = what == "mem" and "MiB" or "cores",
+        load = function(vm) return what == "cpu" and vm.cpu.used or what == "mem" and (vm.mem.used or vm.mem.max) or nil end,
+        relief = function(host)
+            local excess = what == "mem" and (memory_use(host) - c.params.memory_limit) * (host.mem.total or 0) / 100 or 0
+            return math.max(excess, waits(c, host, what) and (host[what].used or 0) * host[what].psi / 100 or 0)
         end,
     }
-end
-
-local function memory(c)
-    return {
-        unit = "MiB",
-        load = function(vm) return vm.mem.used or vm.mem.max end,
-        room = function(host)
-            local all, used = host.mem.total, host.mem.needed
-            return all and used and math.max(all * c.params.memory_limit / 100 - used, 0)
-        end,
-    }
-end
-
--- As much of what a host uses as the part of the time in which something waits for it.
-local function relief(c)
-    local what = #strained(c, "mem") > 0 and "mem" or "cpu"
-    local resource = what == "mem" and memory(c) or cores(c)
-    resource.relief = function(host)
-        return stays_pressed(c, host, what) and (host[what].used or 0) * host[what].psi / 100 or 0
-    end
-    return { goal = "relieve", max_moves = c.params.max_moves, resource = resource }
-end
-
--- The goal's own weights are made for some 30 hosts. Among twice as many a move changes the imbalance half as much, and
--- is worth the same.
-local function weights(c)
-    local hosts = #known(c)
-    if hosts <= 30 then return nil end
-    return { imbalance = 1000 * hosts // 30, overload = 1, soft_rule = 20000, move = 500, move_gib = 20, score = 10 }
 end
 
 function P.objective(c)
-    if only_relieves(c) then return relief(c) end
-    return { max_moves = c.params.max_moves, safety = c.params.cpu_limit, resource = cores(c), weights = weights(c) }
-end
-
--- The CPU temperature above which a host takes nothing, else thermal_relief would have to begin.
-local function warmest(c, host)
-    return math.min(c.params.temperature, (host.temp.cpu_max or math.huge) - c.params.temperature_margin)
-end
-
-function P.filter(c, vm, host)
-    local after, source = host:after(vm), vm.host
-    local cpu, celsius, most = after.cpu.util, after.temp.cpu, warmest(c, host)
-    if not cpu then return reject("UNKNOWN_LOAD", "the load of %s or %s is not known", vm.name, host.name) end
-    if pressed(c, host, "cpu") then return reject("PRESSURE", "%s is under pressure itself", host.name) end
-    if pressed(c, host, "mem") then return reject("PRESSURE", "%s is short of memory", host.name) end
-    if cpu > c.params.cpu_limit then
-        return reject("CPU_LIMIT", "%s would reach %.0f %% CPU", host.name, cpu)
+    local p, what = c.params, task and task.relieve
+    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+    local o = {
+        max_moves = p.max_moves, no_return = duration("6h"),
+        limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT" },
+                   { of = "mem.used", max = what == "mem" and p.memory_limit or p.memory_high, optional = true },
+                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
+        exclude = function(host)
+            if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= p.pressure then
+                return reject("PRESSURE", "%s is under CPU or memory pressure itself", host.name)
+            elseif not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m") then
+                return reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+            end
+        end,
+    }
+    if what then
+        o.goal, o.resource = "relieve", relief(c, what)
+        o.host_tier = function(host) return (host[what].psi or 0) + (what == "mem" and memory_use(host) or host.cpu.util) end
+    elseif task then
+        -- The cost doubles with every 2 % above the level, so the busiest host dominates. Below the level, no move pays.
+        o.host_cost = { cpu = function(percent)
+            local above = percent - task.level
+            return above <= 0 and 0 or 1000 * 2 ^ (math.min(above, 54) / 2) * math.max(above - 53, 1)
+        end }
+        o.even, o.weights = "cpu", { move = 500, move_gib = 20 }
     end
-    if celsius and celsius > most then return reject("NO_HEADROOM", "%s would reach %.0f °C", host.name, celsius) end
-    if not settled(host, "temp.cpu", most, most - 5, "10m") then
-        return reject("RECOVERING", "%s was too hot a moment ago", host.name)
-    end
-    -- The destination must not become what the source is now: the VM would come back.
-    local relieved = source and (pressed(c, source, "cpu") or pressed(c, source, "mem"))
-    if source and source.cpu.util and not relieved and cpu >= source.cpu.util then
-        return reject("NO_GAIN", "%s would be busier than %s is now", host.name, source.name)
-    end
+    return o
 end
 
-function P.score(c, vm, host)
-    local cpu = host:after(vm).cpu.util or 100
-    return 100 - cpu, "%.0f %% CPU after the move", cpu
-end
-
--- The percent of the imbalance that this plan must mend. One that has all the moves it may have is the first of several,
--- and answers for four hosts a move.
-local function due(c, plan)
-    local reach = #plan.moves >= c.params.max_moves and 4 * #plan.moves / #known(c) or 1
-    return c.params.gain * math.min(reach, 1)
-end
-
+-- A plan that uses all its moves is the first of several, and answers for four hosts per move.
 function P.accept(c, plan)
+    if not task or task.relieve or task.contended then return true end
     local before, after = plan.imbalance_before, plan.imbalance_after
-    if #strained(c, "mem") > 0 then return true end
-    if only_relieves(c) then
-        return after < c.params.threshold, string.format("imbalance would rise to %.1f %%", after)
-    end
-    if after > before * (1 - due(c, plan) / 100) then
-        return false, string.format("imbalance would only fall from %.1f to %.1f %%", before, after)
-    end
-    return true
+    local reach = #plan.moves >= c.params.max_moves and math.min(4 * #plan.moves / #task.hosts, 1) or 1
+    return after <= before * (1 - c.params.gain * reach / 100),
+           ("imbalance would only fall from %.1f to %.1f %%"):format(before, after)
 end
 
 return P

@@ -23,17 +23,44 @@ end)
 test("VMs leave the busiest host", function()
     uneven():run()
     expect.reason("the hosts' CPU use differs by")
-    expect.move("vm11"):from("h1")
+    expect.moves(1)
+    expect.move("vm1"):from("h1") -- one core is enough to bring h1 below 60 %
     expect.healthy()
+end)
+
+test("one full host among many is relieved", function()
+    given(fleet(12, 2)):with{
+        hosts = { h1 = { cpu = { used_cores = 15.7 } } },
+        vms = { vm1 = { vcpus = 12, cpu_used_cores = 11.5 }, vm2 = { vcpus = 4, cpu_used_cores = 4 } },
+    }:run()
+    expect.reason("short of CPU: h1")
+    expect.moves(1)
+    expect.move("vm2")
+end)
+
+test("a host that is nearly out of memory is relieved before its VMs wait", function()
+    local large = { memory_mib = 29000, memory_used_mib = 29000 }
+    given("three-hosts"):with{ hosts = { h1 = { memory = { used_mib = 62000 } } }, vms = { vm1 = large, vm2 = large } }:run()
+    expect.reason("short of memory: h1")
+    expect.moves(1)
+end)
+
+test("a VM is not moved beside its replica, or off its preferred host", function()
+    local db = { tags = { ha = "db" } }
+    uneven{ vms = { vm1 = db, vm3 = db, vm5 = db, vm7 = db },
+            rules = { { name = "home", type = "run-on", enforcement = "should", vms = { "vm2" }, hosts = { "h1" } } } }:run()
+    expect.moves(1)
+    expect.stays("vm1")
+    expect.stays("vm2")
 end)
 
 test("a large fleet is evened out plan by plan", function()
     local hosts, vms = {}, {}
     for h = 1, 50 do
-        hosts["h" .. h] = { cpu = { used_cores = 9 } }
-        for i = 1, 3 do vms[("more%d-%d"):format(h, i)] = { like = "vm1", host = "h" .. h, cpu_used_cores = 2.5 } end
+        hosts["h" .. h] = { cpu = { used_cores = 15 } }
+        for i = 1, 3 do vms[("more%d-%d"):format(h, i)] = { like = "vm1", host = "h" .. h, vcpus = 5, cpu_used_cores = 4.6 } end
     end
-    given(fleet(100, 1)):with{ hosts = hosts, vms = vms }:run()
+    given(fleet(100, 1)):with{ hosts = hosts, vms = vms }:unchecked():run() -- each check would run it again
     expect.moves(5)
     expect.healthy()
 end)
@@ -110,9 +137,11 @@ test("pressure of I/O moves nothing", function()
     expect.no_moves()
 end)
 
-test("no destination gets as busy as the source is", function()
-    uneven{ hosts = { h2 = { cpu = { used_cores = 9 } } } }:run()
-    expect.rejected("vm11", "h2", "NO_GAIN")
+test("a difference that has not lasted moves nothing", function()
+    local calm = {}
+    for i = 1, 60 do calm[i] = i > 50 and 64 or 20 end
+    uneven{ history = { every_s = 60, hosts = { h1 = { ["cpu.util"] = calm } } } }:run()
+    expect.no_moves()
 end)
 
 test("where no host says how busy it is, nothing is done", function()
@@ -147,7 +176,7 @@ test("no VM is sent where it is hot", function()
     uneven{ hosts = { h2 = { temperature = { cpu_celsius = 74 } }, h3 = { temperature = { cpu_max_celsius = 60 } } } }:run()
     expect.rejected("vm11", "h2", "NO_HEADROOM")
     expect.rejected("vm11", "h3", "NO_HEADROOM")
-    expect.move("vm11"):to("h4")
+    expect.move("vm1"):to("h4")
 end)
 
 test("no VM is sent to where it was hot a moment ago", function()

@@ -23,14 +23,20 @@ local P = policy {
                                doc = "a destination's CPU stays this far below its maximum" },
         n_plus = { type = "integer", default = 1, min = 0, max = 4,
                    doc = "hosts whose failure the rest must still carry" },
+        empty_spares = { type = "boolean", default = true,
+                         doc = "keep the capacity for n_plus on empty hosts; false saves the moves that empty them" },
         rest = { type = "duration", default = "1h", min = "0s", max = "24h",
                  doc = "a host that got a VM is not emptied within this time" },
         look_ahead = { type = "duration", default = "1h", min = "0s", max = "12h",
                        doc = "hosts in use carry what usually comes within this time" },
+        max_moves = { type = "integer", default = 1000, min = 1, max = 5000, doc = "most moves in one plan" },
+        replica_tag = { type = "string", default = "ha",
+                        doc = "VMs with the same value of this tag stay apart; empty: none" },
     },
     needs = { "host.cpu.util" },
 }
 
+local NO_RETURN <const> = 6 * 3600 -- seconds in which a VM does not return to the host that it left
 local RELIEVED <const> = 5 -- percent below cpu_high to which an overloaded host is brought
 
 -- ---- what VMs and hosts can be expected to use, in cores
@@ -86,6 +92,7 @@ local function survey(c, f, host, vms)
         if expected then it.recent = it.recent + expected - vm.cpu.used end
         local rests = vm.last_move ~= nil and c.now - vm.last_move < c.params.rest
         it.fixed = it.fixed or not expected or not vm.movable or rests
+        f.settled = f.settled and (vm.last_move == nil or c.now - vm.last_move >= NO_RETURN)
     end
     local hour = host:history("cpu.util"):avg("1h")
     it.hour = hour and hour * host.cpu.cores / 100 or it.recent
@@ -101,7 +108,7 @@ local function excess_of(c, it)
 end
 
 local function survey_fleet(c)
-    local f = { growth = growth_of(c), per_vcpu = per_vcpu_of(c.vms), expected = {},
+    local f = { growth = growth_of(c), per_vcpu = per_vcpu_of(c.vms), expected = {}, settled = true, bursts = 0,
                 used = {}, of = {}, overloaded = {}, cores = 0, memory = 0, excess = 0 }
     local recent, hour = 0, 0
     for _, host in ipairs(c.hosts) do
@@ -112,6 +119,7 @@ local function survey_fleet(c)
             f.used[#f.used + 1], f.of[host.name] = it, it
             f.cores, f.memory = f.cores + it.cores, f.memory + (host.mem.committed or 0)
             recent, hour = recent + it.recent, hour + it.hour
+            if (host:history("cpu.util"):max("1h") or 0) > c.params.cpu_high then f.bursts = f.bursts + 1 end
             if it.excess then f.overloaded[#f.overloaded + 1], f.excess = host, f.excess + it.excess end
         end
     end
@@ -127,21 +135,27 @@ local function hunger(host)
     return (host.power.idle or 0) / host.cpu.cores
 end
 
--- Those that cannot be emptied, then the thrifty ones, then those that it would take most moves to empty.
+-- Those that cannot be emptied, then the most efficient, then the largest, then those with the most VMs.
 local function is_kept_before(a, b)
     if a.fixed ~= b.fixed then return a.fixed end
     local x, y = hunger(a.host), hunger(b.host)
     if x ~= y then return x < y end
+    if a.cores ~= b.cores then return a.cores > b.cores end
     return a.n_vms > b.n_vms
 end
 
--- The hosts in use that are left over when enough are kept for the fleet's CPU and memory.
+-- The hosts that are left over when enough are kept for the fleet's CPU load, and whose memory the others could hold.
+-- The search chooses among them.
 local function left_over(c, f)
-    local cores, memory, over = 0, 0, {}
+    local cores, free, over = 0, -f.memory, {}
+    local function target(it) return (it.host.mem.capacity or 0) * c.params.memory_target / 100 end
+    for _, it in ipairs(f.used) do free = free + math.max(target(it), it.host.mem.committed or 0) end
+    -- Relief needs free memory: one host's share for each recent overload, and one more while VMs keep moving.
+    free = free - (f.bursts + (f.settled and 0 or 1)) * f.memory / math.max(#f.used, 1)
     table.sort(f.used, is_kept_before)
     for _, it in ipairs(f.used) do
-        if it.fixed or cores * c.params.cpu_target / 100 <= f.load or memory * c.params.memory_target / 100 < f.memory then
-            cores, memory = cores + it.cores, memory + (it.host.mem.capacity or math.huge)
+        if it.fixed or cores * c.params.cpu_target / 100 <= f.load or target(it) > free then
+            cores = cores + it.cores
         else
             over[#over + 1] = it.host
         end
@@ -168,7 +182,6 @@ local function spares_for(c, cores)
     return names
 end
 
--- Asked for every pair: looked up once an evaluation.
 local fleet
 local function look(c)
     if fleet then return fleet end
@@ -190,7 +203,7 @@ function P.trigger(c)
     end
     local idle = c.hosts:where(function(h) return h.power.can_wake and is_empty(h) and not stays_awake(h) end)
     if #f.over + #idle == 0 then return false, "no host can be spared" end
-    return true, string.format("%d of %d hosts in use can be spared, %d stand empty", #f.over, #f.used, #idle)
+    return true, string.format("%d of %d hosts in use are candidates for standby, and %d are empty", #f.over, #f.used, #idle)
 end
 
 function P.sources(c)
@@ -223,23 +236,25 @@ local function packing(c, f)
     }
 end
 
-function P.objective(c)
-    local f = look(c)
-    if #f.overloaded > 0 then return { goal = "relieve", n_plus = c.params.n_plus, resource = relief(c, f) } end
-    return { n_plus = c.params.n_plus, resource = packing(c, f), awake = c.hosts:where(stays_awake) }
-end
+function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
-function P.filter(c, vm, host)
-    local after = host:after(vm)
-    local memory, celsius = after.mem.util, after.temp.cpu
-    local warmest = math.min(c.params.temperature, (host.temp.cpu_max or math.huge) - c.params.temperature_margin)
-    if memory and memory > c.params.memory_target then
-        return reject("MEMORY_TARGET", "%s would give %.0f %% of its memory to VMs", host.name, memory)
-    end
-    if celsius and celsius > warmest then return reject("NO_HEADROOM", "%s would reach %.0f °C", host.name, celsius) end
-    if not settled(host, "temp.cpu", warmest, warmest - 5, "10m") then
-        return reject("RECOVERING", "%s was too hot a moment ago", host.name)
-    end
+function P.objective(c)
+    local f, p = look(c), c.params
+    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+    local relieves = #f.overloaded > 0
+    return {
+        goal = relieves and "relieve" or "consolidate", resource = relieves and relief(c, f) or packing(c, f),
+        n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
+        -- Further moves for the tightest packing pay only in a fleet that has been at rest.
+        make_room = f.settled and not relieves, empty_spares = f.settled and p.empty_spares,
+        awake = c.hosts:where(stays_awake), host_tier = function(host) return host.cpu.util end,
+        limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true },
+                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
+        exclude = function(host)
+            return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")
+                and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+        end,
+    }
 end
 
 -- The calmest host in use; one that is not in use last, unless the others are too full on average.
@@ -252,7 +267,9 @@ function P.score(c, vm, host)
 end
 
 function P.accept(c, plan)
-    return #look(c).overloaded > 0 or plan.hosts_freed > 0 or #plan.standby > 0, "it would empty no host"
+    local f = look(c)
+    local emptying_pays = f.settled or not c.hosts:any(function(h) return h.power.can_wake end)
+    return #f.overloaded > 0 or #plan.standby > 0 or plan.hosts_freed > 0 and emptying_pays, "no host would enter standby"
 end
 
 return P

@@ -50,3 +50,40 @@ test("what cannot move says why", function()
     expect.rejected("vm3", nil, "DEVICE")
     expect.move("vm4")
 end)
+
+test("a host that holds only a paused VM is drained too", function()
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" } },
+                               vms = { vm3 = { state = "paused" }, vm4 = { state = "stopped" } } }:run()
+    expect.reason("draining h2")
+    expect.rejected("vm3")
+end)
+
+test("the VMs are spread over the other hosts", function()
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" } } }:run()
+    expect.move("vm3"):to("h1")
+    expect.move("vm4"):to("h3")
+end)
+
+test("other VMs make room for a large one", function()
+    local function sized(mib) return { memory_mib = mib, memory_used_mib = mib } end
+    given("three-hosts"):with{
+        hosts = { h2 = { state = "draining" } },
+        vms = { vm1 = sized(12000), vm2 = sized(12000), vm3 = sized(56000), vm4 = unknown, vm5 = sized(15000), vm6 = sized(15000) },
+    }:run()
+    expect.moves(3)
+    expect.move("vm3"):from("h2")
+end)
+
+test("a should rule is broken only if the host cannot be emptied otherwise", function()
+    local function drain(h3_state)
+        given("three-hosts"):with{
+            hosts = { h2 = { state = "draining" }, h3 = { state = h3_state } },
+            rules = { { name = "gpu", type = "not-on", enforcement = "should", vms = { "vm3", "vm4" }, hosts = { "h1" } } },
+        }:run()
+    end
+    drain("up")
+    expect.move("vm3"):to("h3")
+    expect.move("vm4"):to("h3")
+    drain("cordoned")
+    expect.move("vm3"):to("h1")
+end)

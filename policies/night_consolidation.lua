@@ -7,8 +7,12 @@ local P = policy {
     name = "night_consolidation", api = 1, goal = "consolidate", class = "optimise",
     cooldown = "2h",
     description = "packs VMs onto fewer hosts at night",
-    schedule = { from = "22:00", to = "05:30", days = "mon-sun", zone = "UTC" },
+    schedule = function(p) return { from = p.from, to = p.to, days = p.days, zone = p.zone } end,
     params = {
+        from = { type = "string", default = "22:00", doc = "start of the night, in local time" },
+        to = { type = "string", default = "05:30", doc = "end of the night, in local time" },
+        days = { type = "string", default = "mon-sun", doc = "days on which a night starts, like mon-fri,sun" },
+        zone = { type = "string", default = "UTC", doc = "time zone, like Europe/Berlin or +02:00" },
         cpu_target = { type = "percent", default = 70, min = 20, max = 95,
                        doc = "CPU use of a host after packing, at most" },
         memory_target = { type = "percent", default = 90, min = 20, max = 100,
@@ -33,6 +37,8 @@ local P = policy {
                    doc = "mean deviation of CPU use that is left when load was spread" },
         max_moves = { type = "integer", default = 40, min = 1, max = 1000,
                       doc = "moves of one plan at most" },
+        replica_tag = { type = "string", default = "ha",
+                        doc = "VMs with the same value of this tag stay apart; empty: none" },
     },
     needs = { "host.cpu.util" },
 }
@@ -66,6 +72,8 @@ local function growth(c, time)
     return math.max(most / now, 1)
 end
 
+local DAY <const> = 86400
+local CATCH_UP <const> = 60 -- minutes after the window in which all hosts are still woken
 local GROWS <const> = 1.1  -- by less than this a load that is usual differs at any hour
 local RISES <const> = 1.25 -- by less than this a night's load rises and falls again
 local NIGHT <const> = 0.6  -- a week whose least is more than this part of its most has no nights
@@ -87,12 +95,18 @@ local function soon_day(c)
     return now and least < NIGHT * most and now > (least + most) / 2
 end
 
+-- Later in the day, hosts in standby may be the work of `consolidation`, and waking them would undo it.
+local function just_ended(c)
+    local now, hour, minute = c:date(c.params.zone), c.params.to:match("(%d+):(%d+)")
+    return (now.hour * 60 + now.minute - hour * 60 - minute) % 1440 <= CATCH_UP
+end
+
 -- "morning": everything wakes and spreads; "strain": some hosts wake, if any sleep, and load spreads; "night": packing; nil and why not.
 local function look(c)
     local sleeping = asleep(c)
     local ends = not c.window.open or ends_within(c, c.params.wake_before)
     local morning = ends or day_comes(c)
-    if #sleeping > 0 and morning then
+    if #sleeping > 0 and morning and (c.window.open or just_ended(c)) then
         return "morning", string.format(ends and "%d hosts are wanted by day"
                                         or "%d hosts are wanted: the day's load usually comes now", #sleeping)
     end
@@ -100,7 +114,11 @@ local function look(c)
         return "strain", string.format("%s above %d %% CPU while others sleep", strained(c):names(),
                                        c.params.wake_above)
     end
-    if not c.window.open then return nil, "outside its window" end
+    if not c.window.open then -- the morning's spreading did not know the day's load
+        local filled = strained(c):where(function(h) return h.vms:any(function(vm) return c.now - (vm.last_move or 0) < DAY end) end)
+        if #filled == 0 then return nil, "outside its window" end
+        return "strain", string.format("%s above %d %% CPU after the night's moves", filled:names(), c.params.wake_above)
+    end
     if morning then
         local uneven = up(c):deviation("cpu.util")
         if uneven and uneven > c.params.spread then
@@ -116,43 +134,29 @@ local function look(c)
     return nil, "the day's load usually comes soon"
 end
 
--- Asked for every pair: looked up once an evaluation.
-local seen, said, why_said, more
-local function look_once(c)
-    if seen == c.taken_at then return end
-    seen = c.taken_at
-    said, why_said = look(c)
-    more = said == "night" and growth(c, c.params.look_ahead) or 1
-end
+local phase, more -- what the trigger found; packed hosts must carry `more` times the present load
 
-local function phase(c)
-    look_once(c)
-    return said, why_said
-end
-
--- Packed hosts have to carry this many times what is used now.
-local function ahead(c)
-    look_once(c)
-    return more
-end
-
--- Hosts that may be emptied: not those whose owner wants them awake.
-local function spare(c)
-    return up(c):where(function(h) return h.power.standby_allowed ~= false and h.tags["standby"] ~= "never" end)
+local function stays_awake(host)
+    return host.voter or host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
 end
 
 function P.trigger(c)
-    local now, why = phase(c)
-    if now ~= "night" then return now ~= nil, why end
+    local why
+    phase, why = look(c)
+    more = phase == "night" and growth(c, c.params.look_ahead) or 1
+    if phase ~= "night" then return phase ~= nil, why end
     local used = up(c):where(function(h) return #h.vms > 0 end)
-    local idle = spare(c):where(function(h) return #h.vms == 0 and h.power.can_wake end)
+    local idle = up(c):where(function(h) return #h.vms == 0 and h.power.can_wake and not stays_awake(h) end)
+    if #idle == 0 and used:all(stays_awake) then
+        return false, "no host can be spared: each is a voter, must stay awake, or cannot be woken"
+    end
     if #used <= 1 + c.params.n_plus and #idle == 0 then return false, "no host can be spared" end
-    return true, string.format("night: %d hosts in use, %d more could sleep", #used, #idle)
+    return true, string.format("night: %d hosts in use, %d empty", #used, #idle)
 end
 
-function P.sources(c)
-    return phase(c) == "night" and spare(c) or up(c)
-end
+function P.sources(c) return up(c) end
+
+function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
 -- What a VM took at its busiest of late, where that is known: packed hosts have less to spare.
 local function busiest(vm)
@@ -161,62 +165,35 @@ local function busiest(vm)
 end
 
 function P.objective(c)
-    local now = phase(c)
-    if now == "morning" or now == "strain" then
-        local sleeping = asleep(c)
-        return {
-            goal = "balance",
-            wake = now == "morning" and sleeping or sleeping:take(math.max(#strained(c), #sleeping // 4, 1)),
-            n_plus = c.params.n_plus,
-            deadline = now == "morning" and c.window.open and c.window.ends_in or 0,
-        }
-    end
-    return {
-        max_moves = c.params.max_moves, n_plus = c.params.n_plus, safety = c.params.cpu_target,
-        deadline = c.window.ends_in or 0,
-        -- The filter sees one arrival at a time; this holds the target for all of them together.
-        resource = {
-            unit = "cores",
-            load = function(vm)
-                local used = busiest(vm)
-                return used and used * ahead(c)
-            end,
-            room = function(host)
-                local cores, used = host.cpu.cores, host.cpu.used
-                return cores and used and math.max(cores * c.params.cpu_target / 100 - used * ahead(c), 0)
-            end,
-        },
+    local p, growing = c.params, more or 1
+    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+    local cpu = phase ~= "night" and { of = "cpu", max = p.cpu_target } or {
+        unit = "cores",
+        load = function(vm) return vm.cpu.used and busiest(vm) * growing end,
+        room = function(host) return host.cpu.util and host.cpu.cores * p.cpu_target / 100 - host.cpu.used * growing end,
     }
-end
-
--- The CPU temperature above which a host takes nothing, else thermal_relief would have to begin.
-local function warmest(c, host)
-    return math.min(c.params.temperature, (host.temp.cpu_max or math.huge) - c.params.temperature_margin)
-end
-
-function P.filter(c, vm, host)
-    local after = host:after(vm)
-    local cpu, memory, celsius, most = after.cpu.util, after.mem.util, after.temp.cpu, warmest(c, host)
-    if not cpu then return reject("UNKNOWN_LOAD", "the load of %s or %s is not known", vm.name, host.name) end
-    cpu = cpu * ahead(c)
-    if cpu > c.params.cpu_target then
-        return reject("CPU_TARGET", "%s would reach %.0f %% CPU, %.0f is allowed", host.name, cpu,
-                      c.params.cpu_target)
+    cpu.code = "CPU_TARGET"
+    local o = {
+        n_plus = p.n_plus, deadline = phase ~= "strain" and c.window.ends_in or 0,
+        limits = { cpu, { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true },
+                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
+        exclude = function(host)
+            return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")
+                and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+        end,
+    }
+    if phase == "night" then
+        o.max_moves, o.safety, o.awake, o.no_return = p.max_moves, p.cpu_target, c.hosts:where(stays_awake), duration("6h")
+    else
+        local sleeping = asleep(c)
+        o.goal = "balance"
+        if phase == "strain" then -- only load above the target is worth a move
+            o.no_return, o.max_moves, o.weights = duration("6h"), p.max_moves, { move = 500, move_gib = 20 }
+            o.host_cost = { cpu = function(percent) return 100 * math.max(percent - p.cpu_target, 0) ^ 2 end }
+        end
+        o.wake = phase == "morning" and sleeping or sleeping:take(math.max(#strained(c), #sleeping // 4, 1))
     end
-    if memory and memory > c.params.memory_target then
-        return reject("MEMORY_TARGET", "%s would give %.0f %% of its memory to VMs", host.name, memory)
-    end
-    if celsius and celsius > most then return reject("NO_HEADROOM", "%s would reach %.0f °C", host.name, celsius) end
-    if not settled(host, "temp.cpu", most, most - 5, "10m") then
-        return reject("RECOVERING", "%s was too hot a moment ago", host.name)
-    end
-end
-
--- Fill what is full already; before the day, what is empty.
-function P.score(c, vm, host)
-    if phase(c) ~= "night" then return 100 - (host:after(vm).cpu.util or 100) end
-    local cpu, memory = host.cpu.util or 0, host.mem.util or 0
-    return math.max(cpu, memory), "%s holds %d VMs already", host.name, #host.vms
+    return o
 end
 
 -- ---- is it worth the energy?
@@ -267,7 +244,7 @@ local function saves(c, plan)
 end
 
 function P.accept(c, plan)
-    if phase(c) ~= "night" then return true end
+    if phase ~= "night" then return true end
     if #plan.standby == 0 then
         if plan.hosts_freed >= c.params.least_freed then return true end
         return false, string.format("it would empty %d hosts", plan.hosts_freed)

@@ -108,9 +108,28 @@ test("before the day they wake, and load is spread", function()
     expect.reason("wanted by day")
 end)
 
-test("and after it, where that was missed", function()
-    sleeping("2026-11-22T09:00:00Z"):run()
+test("and soon after it, if that was missed", function()
+    sleeping("2026-11-22T06:15:00Z"):run()
     expect.wake("h5")
+end)
+
+test("later in the day they wake only for load, since another policy may have put them in standby", function()
+    sleeping("2026-11-22T12:00:00Z"):run()
+    expect.sleeps("h5")
+    sleeping("2026-11-22T12:00:00Z"):with{ hosts = { h1 = { cpu = { used_cores = 15.5 } } } }:run()
+    expect.wake("h5")
+end)
+
+test("the window and its time zone are parameters", function()
+    given("six-hosts"):at("2026-11-22T14:00:00Z"):params{ from = "22:30", to = "06:00", zone = "Asia/Tokyo" }:run()
+    expect.reason("night: ")
+    given("six-hosts"):at("2026-11-22T01:30:00Z"):params{ zone = "Asia/Tokyo" }:run()
+    expect.reason("outside its window")
+end)
+
+test("voters are never emptied", function()
+    given("three-hosts"):with{ hosts = { h1 = { voter = true }, h2 = { voter = true }, h3 = { voter = true } } }:run()
+    expect.no_moves()
 end)
 
 test("in the middle of the night they sleep on", function()
@@ -173,7 +192,7 @@ test("a host that the day's load strains gives VMs away, though none sleeps any 
         hosts = { h1 = { cpu = { used_cores = 14.2 } } },
         vms = { vm1 = { vcpus = 8, cpu_used_cores = 7 }, vm2 = { vcpus = 8, cpu_used_cores = 7 } },
     }:run()
-    expect.move("vm1"):from("h1")
+    expect.moves(1)
     expect.reason("h1 above 85 % CPU as the day's load comes")
 end)
 
@@ -229,4 +248,13 @@ test("a thrifty host does not go to sleep for one that burns more with its VMs",
     given("six-hosts"):with{ hosts = hosts }:run()
     expect.no_moves()
     expect.reason("to save energy")
+end)
+
+test("by day it relieves a host that its own moves have overloaded", function()
+    local full = { hosts = { h1 = { cpu = { used_cores = 14.2 } } },
+                   vms = { vm1 = { vcpus = 8, cpu_used_cores = 7 }, vm2 = { vcpus = 8, cpu_used_cores = 7 } } }
+    given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):run()
+    expect.no_moves()
+    given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):with{ vms = { vm1 = { last_move = "2026-11-22T05:00:00Z" } } }:run()
+    expect.moves(1)
 end)

@@ -567,7 +567,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     _cleanup_(freep) bool *awake = NULL;
     verdicts_init(&verdicts, p);
     struct planner_result *r = run_once(p, &verdicts, &awake);
-    if (awake != NULL && is_done(r))
+    if (awake != NULL && is_done(r) && !(p->empty_spares && power_has_standby(r)))
         spare_moves(p, &verdicts, awake, &r);
     verdicts_done(&verdicts);
     int rc = p->power ? power_wake(p, &r, err) : 0;

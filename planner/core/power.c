@@ -131,6 +131,11 @@ static int count_actions(const struct planner_result *r, enum plan_action_type t
     return n;
 }
 
+bool power_has_standby(const struct planner_result *r)
+{
+    return count_actions(r, PLAN_STANDBY) > 0;
+}
+
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than)
 {
     return count_actions(r, PLAN_STANDBY) >= count_actions(than, PLAN_STANDBY) &&

@@ -25,4 +25,6 @@ int power_wake_first(const struct planner_problem *p, struct planner_result **r,
 /* As r's reason: why packing would let no host sleep. */
 void power_say_none_sleeps(const struct model *m, struct planner_result *r);
 
+bool power_has_standby(const struct planner_result *r);
+
 #endif

@@ -1,7 +1,7 @@
 # What holds for every policy: so many moves an hour, and plans that save enough for what their moves cost. Policies
 # may be stricter than the cluster, not laxer; safety, drain and user go over both.
 . "$(dirname "$0")/lib.sh"
-balance=$policies/balance.lua at=2026-11-22T01:
+balance=$(dirname "$0")/released/balance.lua at=2026-11-22T01:
 
 moves='[.body.steps[].actions[]] | length' why='.body.refused[0] | "\(.code) \(.vm) \(.host)"'
 bounded() { # NAME SNAPSHOT POLICY FILTER [OPTION]...

@@ -311,7 +311,7 @@ is stuck '.notes.verify | "\(.left) \(.moves)"' "1 1"
 is stuck '.health.errors' 0
 
 # Pairs that only the comparison with other hosts would need are not put to the policy. (With more effort the search asks them all.)
-sed 's/max_moves = c.params.max_moves,/& effort = 1,/' "$policies/night_consolidation.lua" >"$tmp/hasty.lua"
+sed 's/max_moves = c.params.max_moves,/& effort = 1,/' "$src/tests/lua/released/night_consolidation.lua" >"$tmp/hasty.lua"
 make night "$tmp/hasty.lua" "$snapshots/drain.json"
 is night '[.body.steps[].actions[].alternatives[]?.code] | any(. == "NOT_ASKED")' true
 

@@ -570,7 +570,9 @@ static void find_movable(struct lower *l)
     const struct planner_problem *p = l->p;
     l->movable = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->movable);
     for (int v = 0; v < l->m->n_vms; v++) {
-        if (p->candidate != NULL && !p->candidate[v])
+        bool exchanged =
+            p->exchange && l->m->vms[v].host != l->m->vms[v].home; /* in an earlier round */
+        if ((p->candidate != NULL && !p->candidate[v]) || exchanged)
             l->movable[v] = FIT_NOT_CANDIDATE;
         else
             l->movable[v] =

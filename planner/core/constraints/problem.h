@@ -130,6 +130,7 @@ struct planner_problem {
     const int64_t *host_tier; /* [n_hosts] relieve: higher tiers are served first; NULL = none */
     const bool *urgent;       /* [n_hosts] their VMs ignore the cooldown; NULL = none */
     msec no_return_ms;        /* no VM returns to its previous host within this time; 0 = none */
+    bool empty_spares;        /* consolidate: also empty the hosts that stay awake for n_plus */
     bool exchange;            /* drain: sources may receive VMs */
     enum planner_should should;
 

@@ -133,6 +133,9 @@ const struct planner_verdict *verdicts_ask_now(struct verdicts *v, int vm, int h
         return verdicts_ask(v, vm, host);
     struct verdict_slot *slot = slot_of(v, vm, host, &key);
     take_slot(v, slot, key);
-    slot->verdict = ask(v, vm, host);
+    const struct planner_verdict *now = ask(v, vm, host);
+    /* Once the policy's budget is used up, its earlier answer is the best that is known. */
+    if (slot->verdict == NULL || strcmp(now->code, fit_code_name(FIT_NOT_ASKED)) != 0)
+        slot->verdict = now;
     return slot->verdict;
 }

@@ -93,11 +93,6 @@ const struct figures *api_figures(const struct api *a, int host)
     return &a->views[API_SNAPSHOT].figures[host];
 }
 
-bool api_has_arrivals(const struct api *a, int host)
-{
-    return a->first_arrival[host] != MODEL_NONE;
-}
-
 milli api_heat(const struct api *a, int vm)
 {
     return a->heat[vm];

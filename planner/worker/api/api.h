@@ -38,7 +38,6 @@ void api_place(struct api *a, int vm, int host);
 
 /* The host as view API_SNAPSHOT shows it. */
 const struct figures *api_figures(const struct api *a, int host);
-bool api_has_arrivals(const struct api *a, int host);
 
 milli api_heat(const struct api *a, int vm); /* as figures_heat() */
 

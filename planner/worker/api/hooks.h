@@ -63,7 +63,7 @@ struct objective {
     int64_t *cpu_cost, *memory_cost; /* [PLANNER_CURVE_POINTS]; owned, or NULL */
     bool *urgent;                    /* [n_hosts] likewise */
     int64_t no_return_s;
-    bool make_room, exchange;
+    bool empty_spares, make_room, exchange;
 };
 
 int hook_trigger(struct hooks *k, bool *ret, char reason[FIT_TEXT_MAX], struct err *err);

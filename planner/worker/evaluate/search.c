@@ -18,6 +18,9 @@
 #define GUARD_INSTRUCTIONS 64
 /* The rest of Lua's time is left for checking the plan. */
 #define SEARCH_LUA_PCT 75
+/* Finding the cause of a refusal looks at every VM and undoes every move. */
+#define CAUSE_WORK_PER_MOVE 500
+#define CAUSES_WORK_MAX 20000000
 
 const struct pair *evaluation_refused(const struct evaluation *e, int vm, int host)
 {
@@ -91,22 +94,37 @@ static bool has_budget(struct evaluation *e)
     return !e->lua_ran_late;
 }
 
-static void ask(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
+static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
 {
-    char text[FIT_TEXT_MAX];
-    if (e->at_stale)
-        evaluation_show(e, e->at_wanted);
-    e->policy.pairs_asked++;
     sandbox_count(e->sandbox, true);
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_SCORE, ret);
     sandbox_count(e->sandbox, false);
     if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
         note_guarded(e, vm, host, ret);
+}
+
+/* A refusal says whether the plan's other moves are its cause, as long as that is cheap to find. */
+static void ask(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
+{
+    char text[FIT_TEXT_MAX];
+    struct planner_verdict alone;
+    if (e->at_stale)
+        evaluation_show(e, e->at_wanted);
+    e->policy.pairs_asked++;
+    ask_as_shown(e, vm, host, ret);
     if (!ret->reject || e->n_shown == 0)
         return;
-    e->depends_on_state = true;
-    if (!api_has_arrivals(e->api, host))
+    e->causes_work += e->model->n_vms + e->n_shown * CAUSE_WORK_PER_MOVE;
+    if (e->causes_work > CAUSES_WORK_MAX) {
+        e->depends_on_state = true;
         return;
+    }
+    evaluation_show(e, NULL);
+    e->at_stale = true;
+    ask_as_shown(e, vm, host, &alone);
+    if (alone.reject)
+        return;
+    e->depends_on_state = true;
     sandbox_text(text, sizeof text, "%.200s, with the plan's other moves", ret->message);
     memcpy(ret->message, text, sizeof text);
 }
@@ -187,6 +205,7 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .host_tier = e->host_tier,
                                   .urgent = o->urgent,
                                   .exchange = o->exchange,
+                                  .empty_spares = o->empty_spares,
                                   .no_return_ms = e->emergency ? 0 : o->no_return_s * 1000,
                                   .load_unit = o->unit[0] != '\0' ? o->unit : NULL,
                                   .weights = o->weights,
