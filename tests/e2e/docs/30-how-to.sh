@@ -62,10 +62,11 @@ chmod -R a+rX "$SIM_FOLDER"/{*.lua,week}
 follow test-policies test -s "$SIM_FOLDER/week.svg"
 
 follow automate-policies fails listed order thermal_relief
-check "another version of the policy is active" terminal 'skein policy promote --param limit=80 thermal_relief'
-follow upgrade listed order thermal_relief
+check "an outdated version of the policy is active" terminal \
+    "{ cat '$REPO/policies/thermal_relief.lua' && echo '-- outdated'; } >old.lua && skein policy promote old.lua"
+follow upgrade listed policy '^thermal_relief .* auto '
 follow rolling-updates listed order maintenance_drain
-follow notifications listed policy alert_relief
+follow notifications listed order alert_relief
 follow monitoring in_roster prometheus
 follow approval-rules fails in_roster databases
 follow audit test -s "$SIM_FOLDER/hv1.audit"

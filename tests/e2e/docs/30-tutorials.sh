@@ -43,7 +43,7 @@ check "the policy goes into shadow mode" step "skein policy shadow"
 check "it would move a VM" wait_until 20 eval 'skein policy list | has "+ .*hv2 -> "'
 check "which is shown" prints "hv2 -> " step "skein policy list"
 check "but it makes no plan" fails plan_waits
-check "the policy is promoted, with a standing order" step "skein order add"
+check "the policy is promoted, and made automatic" step "skein policy auto"
 check "hv2 is relieved without an approval" wait_until 40 eval 'skein plan list | has SUCCEEDED'
 check "the plan is listed" prints SUCCEEDED step "skein plan list"
 check "hv2 has 8 VMs" test "$(vms_on hv2)" = 8
