@@ -106,7 +106,8 @@ def case_xml(case: Case, name: str) -> str:
     if "tpm" in case.features:
         devices += "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"
     # The firmware is a halt instruction, because OVMF would rewrite the variable store while the test compares it.
-    uefi = f"<loader readonly='yes' type='pflash'>{TEMPLATES}/firmware</loader><nvram>{case.nvram}</nvram>"
+    uefi = (f"<loader readonly='yes' type='pflash'>{TEMPLATES}/firmware</loader>"
+            f"<nvram template='{TEMPLATES}/firmware'>{case.nvram}</nvram>")
     return domain_xml(name, case.uuid, devices, uefi * ("uefi" in case.features))
 
 
