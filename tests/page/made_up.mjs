@@ -49,7 +49,8 @@ async function answersOf(n, seed) {
     '/v1/freezes': { freezes: [] },
     '/v1/holds': { holds: [] },
     '/v1/orders': { orders: [{ name: 'nightly', policy: 'balance', policy_digest: 'b1', moves_per_hour: 20, person: 'olga', since: ago(1), expires_at: ago(-24) }] },
-    '/v1/policies': { policies: ['b1', 'c2'].map((digest, i) => ({ name: ['balance', 'spread'][i], state: 'ok', active: { digest, since: ago(2) }, run: null })) },
+    '/v1/policies': { policies: [['balance', 'auto'], ['spread', 'manual']].map(([name, level]) =>
+      ({ name, state: 'ok', active: { digest: 'b1', since: ago(2) }, run: null, automation: { level, person: 'olga', moves_per_hour: 20 } })) },
   }
 }
 
@@ -141,7 +142,7 @@ await run({
     await shows(page, 'main', /1 of 3 hosts finished.*hv2 has not come back.*Resume without hv2/)
     await looks(page, 'stopped roll')
     await go(page, '#/policies')
-    await shows(page, 'main', /balance.*Automatic: the standing order nightly approves up to 20 migrations.*spread.*Not automatic/)
+    await shows(page, 'main', /balance.*Automatic until revoked: up to 20 migrations.*spread.*Not automatic/)
     await go(page, '#/')
     await page.click('text=Show progress')
     await shows(page, '.steps', '40 % · 512 MiB left · about 4 s · expected downtime 60 ms, 300 ms at most')

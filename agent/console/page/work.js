@@ -66,11 +66,11 @@ function held(holds) {
     longTable(['VM', 'Until', 'Requested by'], holds.map((one) => [vmLink(one.vm, one.uuid), time(one.until), by(one)]), 'VM'))
 }
 
-/** @param {(Order & {name: string, policy: string, moves_per_hour: number, windows?: string[], expires_at: string})[]} orders */
+/** @param {(Order & {name: string, policy: string, moves_per_hour: number, windows?: string[], expires_at: string, until_revoked?: boolean})[]} orders */
 function standing(orders) {
   return orders.length > 0 && card('Standing orders', h('p', {}, 'A standing order approves the plans of one policy automatically, within limits.'),
     table(['Name', 'Policy', 'Limits', 'Until', 'Signed by'], orders.map((one) =>
-      [one.name, one.policy, [`${count(one.moves_per_hour, 'move')} per hour`, ...one.windows ?? []].join(', '), time(one.expires_at), by(one)])))
+      [one.name, one.policy, [`${count(one.moves_per_hour, 'move')} per hour`, ...one.windows ?? []].join(', '), one.until_revoked ? 'no expiry' : time(one.expires_at), by(one)])))
 }
 
 /** @param {View} view */
