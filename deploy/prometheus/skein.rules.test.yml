@@ -119,3 +119,14 @@ tests:
             exp_annotations:
               summary: policy mine is failing
               description: "Run skein policy list for the error. Fix the policy, or run: skein policy revert mine"
+  - interval: 1m
+    input_series:
+      - {series: 'skein_health_alert{code="SKEIN_ADMIN_CERTIFICATE_EXPIRES",severity="warning",about="ada",instance="hv1"}', values: '1x30'}
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: SkeinHealthWarning
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_ADMIN_CERTIFICATE_EXPIRES, about: ada}
+            exp_annotations:
+              summary: SKEIN_ADMIN_CERTIFICATE_EXPIRES ada
+              description: Skein has reported this health warning for 15 minutes. Run skein status for the details and the remedy.

@@ -474,6 +474,7 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
 struct signers {
     char keys[SIGNATURES_MAX][HASH_HEX_SIZE];
     size_t n;
+    struct subject first_to_expire;
     struct err skipped; /* why the last one not counted was not; code ERR_OK: all were */
 };
 
@@ -502,6 +503,8 @@ static int check_signature(json_t *entry, const json_t *body, const struct ancho
         return 0;
     if ((rc = signature_check(chain.crts[0], ROSTER_SCHEMA, body, signature, err)) < 0)
         return err_wrap(err, "signer %s", subject.name);
+    if (signers->n == 0 || subject.not_after < signers->first_to_expire.not_after)
+        signers->first_to_expire = subject;
     add_signer(signers, subject.key);
     return 0;
 }
@@ -579,6 +582,7 @@ int roster_verify(const char *bytes, size_t len, const struct anchor *people,
         (rc = check_threshold(roster, &signers, err)) < 0 ||
         (previous != NULL && (rc = check_threshold(previous, &signers, err)) < 0))
         return rc;
+    roster->signer = signers.first_to_expire;
     *ret = TAKE_PTR(roster);
     return 0;
 }

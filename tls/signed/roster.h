@@ -60,6 +60,7 @@ struct roster {
     char machines_root[HASH_HEX_SIZE], people_root[HASH_HEX_SIZE]; /* documents; "": absent */
     struct passkey *passkeys;                                      /* owned; sorted by id */
     size_t n_passkeys;
+    struct subject signer; /* set by roster_verify: the signer whose certificate expires first */
 };
 
 /* Are these the documents that it names, if it names any? */

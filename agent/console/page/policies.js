@@ -70,7 +70,7 @@ function automation({ name, active, automation: level }) {
 /** @param {Policy} policy */
 function update({ name, automation: level, shipped_differs: differs }) {
   return differs && h('p', { class: 'small' }, 'The shipped version differs from the active version. To activate it: ',
-    h('code', {}, level?.level === 'manual' ? `skein policy promote ${quoted(`${name}.lua`)}` : `skein policy auto --upgrade ${quoted(name)}`))
+    h('code', {}, level?.level === 'manual' || level?.expires_at ? `skein policy promote ${quoted(`${name}.lua`)}` : `skein policy auto --upgrade ${quoted(name)}`))
 }
 
 /** @param {Policy} policy */

@@ -188,11 +188,12 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why);
 
 /* ---- api/automation.c ---- */
 
-/* Adds findings about standing orders that expire, have expired or cover nothing. */
+/* Adds findings about standing orders that expire, have expired or cover nothing, and about the
+ * certificate of the admin who signed the roster. */
 void api_check_automation(const struct api_context *c, json_t *health);
 /* Adds "problem" to each standing order of GET /v1/orders. */
 void api_mark_orders(const struct api_context *c, json_t *orders);
-/* Adds "automation" and "shipped_differs" to a policy of GET /v1/policies. */
+/* Adds "automation", "shipped_differs" and "configured_params" to a policy's JSON. */
 void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy);
 /* Can all agents verify a standing order with "until_revoked"? */
 int api_check_until_revoked(const struct api_context *c, struct err *err);

@@ -5,6 +5,8 @@
 #include "planner/core/model/shipped.h"
 #include "proto/canon.h"
 
+#define CERTIFICATE_NOTICE_MS (30 * (msec)86400000)
+
 static size_t list_orders(const struct api_context *c, struct automation **ret)
 {
     return automation_list(c->state, c->step->now.wall, ret);
@@ -57,8 +59,29 @@ static json_t *finding_of(const struct automation *a)
     return health_finding(check, a->policy, api_text(text));
 }
 
+/* The cluster stores no list of user certificates, but the roster includes those of its signers. An
+ * admin needs a valid certificate to renew any other, so this is the expiry that matters most. */
+static void check_admin_certificate(const struct api_context *c, json_t *health)
+{
+    const struct trust *trust = c->step->conf->trust;
+    struct trust_signer s;
+    char at[TIME_TEXT_SIZE];
+    if (trust->signer == NULL || !trust->signer(trust, &s))
+        return;
+    msec left = sat_sub(s.not_after, c->step->now.wall);
+    if (left > MIN(CERTIFICATE_NOTICE_MS, sat_sub(s.not_after, s.not_before) / 3))
+        return;
+    time_format(s.not_after, at);
+    json_array_append_new(
+        health,
+        health_finding(CHECK_ADMIN_CERTIFICATE_EXPIRES, s.person,
+                       json_sprintf("the certificate with which %s signed the roster %s at %s",
+                                    s.person, left > 0 ? "expires" : "expired", at)));
+}
+
 void api_check_automation(const struct api_context *c, json_t *health)
 {
+    check_admin_certificate(c, health);
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
     size_t n = api_leads(c) ? list_orders(c, &list) : 0;
@@ -114,4 +137,11 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
         shipped_differs(r->name, (const char *)r->active->source.data, r->active->source.len);
     json_object_set_new(policy, "automation", level_json(automation_of(list, n, r->name)));
     json_object_set_new(policy, "shipped_differs", json_boolean(differs));
+    const json_t *configured = c->step->conf->policy_params;
+    for (size_t i = 0; i < json_array_size(configured); i++) {
+        const json_t *one = json_array_get(configured, i);
+        if (json_equal(json_object_get(one, "name"), json_object_get(policy, "name")))
+            json_object_set_new(policy, "configured_params",
+                                json_deep_copy(json_object_get(one, "params")));
+    }
 }

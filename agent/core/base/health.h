@@ -26,6 +26,10 @@
     X(CERTIFICATE_ENDS, "warning", "a certificate expires soon or has expired",                    \
       "on @, run skein cert rotate (without an issuer: skein cert issue; for a root CA: skein "    \
       "cert rotate-root)")                                                                         \
+    X(ADMIN_CERTIFICATE_EXPIRES, "warning", "an admin's certificate expires soon or has expired",  \
+      "renew it with skein cert issue --person @ --public-key, then run skein roster set "         \
+      "--resign "                                                                                  \
+      "and skein cert publish")                                                                    \
     X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \
       "on @, check time synchronisation: timedatectl")                                             \
     X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \

@@ -39,6 +39,12 @@ struct trust_roots {
     unsigned speaks; /* likewise; 0 also where it is not known */
 };
 
+/* The certificate that expires first among those that signed the roster. */
+struct trust_signer {
+    const char *person; /* borrowed */
+    msec not_before, not_after;
+};
+
 struct trust {
     void *arg;
     /* Signature, certificate, roster, cluster and times as of wall. */
@@ -59,6 +65,8 @@ struct trust {
     const struct trust_roots *(*roots)(const struct trust *trust);
     /* Which approvals plans need, as admins signed it; NULL, also as an answer: no rules. */
     const struct gate_rules *(*gates)(const struct trust *trust);
+    /* Of this host's own roster; may be NULL. False if the signer is no longer an admin. */
+    bool (*signer)(const struct trust *trust, struct trust_signer *ret);
 };
 
 static inline const struct gate_rules *trust_gates(const struct trust *trust)

@@ -14,6 +14,7 @@ static const char help[] =
     "       skein roster set --directory DIR [--threshold N] [--gates FILE] [--remove NAME]\n"
     "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
     "[SIGNER]\n"
+    "       skein roster set --directory DIR --resign [SIGNER]\n"
     "       skein roster sign --directory DIR [SIGNER]\n\n"
     "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
     "rules). To add a user, run skein cert issue --person.\n\n"
@@ -29,6 +30,7 @@ static const char help[] =
     "  --remove-passkey ID     remove a passkey, given its ID or an ID prefix\n"
     "  --one-person yes|no     allow or forbid users to approve their own plans; approval rules\n"
     "                          that require several approvers still apply\n"
+    "  --resign                change nothing, and sign again with a renewed certificate\n"
     "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n"
     "  --key FILE              sign with this admin key instead\n"
     "  --cert FILE             the key's certificate (default: the key's name with .pem)\n"
@@ -44,6 +46,7 @@ static const char help[] =
 struct options {
     const char *directory, *threshold, *gates, *remove, *passkey, *remove_passkey, *admin, *key,
         *certificate, *passphrase_file, *one_person;
+    bool resign;
 };
 
 static int parse(struct cli *cli, int argc, char **argv, struct options *o)
@@ -59,6 +62,7 @@ static int parse(struct cli *cli, int argc, char **argv, struct options *o)
                                          {"cert", '\0', NULL, &o->certificate},
                                          {"passphrase-file", '\0', NULL, &o->passphrase_file},
                                          {"one-person", '\0', NULL, &o->one_person},
+                                         {"resign", '\0', &o->resign, NULL},
                                          {0}};
     int rc = cli_parse(cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO)
@@ -214,7 +218,7 @@ static int run_verb(int argc, char **argv)
     int rc = parse(&cli, argc, argv, &o);
     if (rc != CLI_GO)
         return rc;
-    bool changes = o.threshold != NULL || o.gates != NULL || o.remove != NULL ||
+    bool changes = o.resign || o.threshold != NULL || o.gates != NULL || o.remove != NULL ||
                    o.passkey != NULL || o.remove_passkey != NULL || o.one_person != NULL;
     if (changes != (verb->run == run_set))
         return cli_usage(&cli, "%s",

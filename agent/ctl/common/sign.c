@@ -8,10 +8,12 @@
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
+#include "tls/pki/handles.h"
 #include "tls/signed/envelope.h"
 
 #define LIFETIME_S 3600
 #define LIFETIME_MAX_S (7 * 86400) /* what the voters accept */
+#define EXPIRY_NOTICE_MS (30 * (msec)86400000)
 
 struct signer {
     struct identity *identity;
@@ -82,6 +84,26 @@ static int check_files(const struct sign_args *args, const char *certificate, st
     return 0;
 }
 
+/* The cluster does not know when a user's certificate expires, so the user is told here. */
+static void warn_of_expiry(const struct signer *s)
+{
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    struct subject subject;
+    struct err err;
+    char at[TIME_TEXT_SIZE];
+    if (chain_read(identity_certificate(s->identity), &chain, &err) < 0 ||
+        subject_read(chain.crts[0], s->cluster.name, &subject, &err) < 0)
+        return;
+    msec left = subject.not_after - args_now();
+    if (left <= 0 || left > MIN(EXPIRY_NOTICE_MS, (subject.not_after - subject.not_before) / 3))
+        return;
+    time_format(subject.not_after, at);
+    fprintf(stderr,
+            "warning: your certificate expires at %s; an admin can renew it with skein cert issue "
+            "--person %s --public-key\n",
+            at, s->name);
+}
+
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err)
 {
@@ -98,6 +120,7 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
         (rc = ask_cluster(cli, &s->cluster, err)) < 0 ||
         (rc = identity_name(s->identity, s->cluster.name, s->name, err)) < 0)
         return rc;
+    warn_of_expiry(s);
     s->reason = args->reason;
     s->lifetime = (msec)seconds * 1000;
     *ret = TAKE_PTR(s);

@@ -24,11 +24,15 @@ void policy_print_automation(const json_t *policy)
                until != NULL ? until : "revoked",
                (long long)number_at(policy, "automation.moves_per_hour"),
                text_or(policy, "automation.person", "?"));
-    if (json_is_true(json_object_get(policy, "shipped_differs")))
-        printf("\n%s: the shipped version differs from the active version; to activate it, run: "
-               "skein policy %s %s%s\n",
-               name, text_at(policy, "automation.order") != NULL ? "auto --upgrade" : "promote",
-               name, text_at(policy, "automation.order") != NULL ? "" : ".lua");
+    if (!json_is_true(json_object_get(policy, "shipped_differs")))
+        return;
+    printf("\n%s: the shipped version differs from the active version; to activate it, run: ",
+           name);
+    if (text_at(policy, "automation.order") != NULL && until == NULL)
+        printf("skein policy auto --upgrade %s\n", name);
+    else
+        printf("skein policy promote %s.lua%s\n", name,
+               json_at(policy, "active.params") != NULL ? ", with your --param options" : "");
 }
 
 /* A rolling update is listed as an order too, but names no version. */

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_spelling.h"
+#include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
@@ -164,6 +165,7 @@ int cmd_policy_list(int argc, char **argv)
         return rc;
     if (cli_get(&cli, "/v1/policies", &doc, &err) < 0)
         return cli_failed(&err);
+    policy_values_add(&cli, json_object_get(doc, "policies"));
     if (cli.format == CLI_JSON) {
         cli_print_json(doc);
         return 0;
@@ -177,6 +179,7 @@ int cmd_policy_list(int argc, char **argv)
     {
         print_params(p, "active");
         print_params(p, "shadow");
+        policy_values_print(p);
         policy_print_automation(p);
         print_shadow(p);
         print_notes(p);

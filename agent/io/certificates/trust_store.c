@@ -200,6 +200,15 @@ static const struct gate_rules *own_gates(const struct trust *trust)
     return ((const struct trust_store *)trust->arg)->own->roster->gates;
 }
 
+static bool own_signer(const struct trust *trust, struct trust_signer *ret)
+{
+    const struct roster *roster = ((const struct trust_store *)trust->arg)->own->roster;
+    const struct subject *s = &roster->signer;
+    const struct roster_person *person = roster_by_name(roster, s->name);
+    *ret = (struct trust_signer){s->name, s->not_before, s->not_after};
+    return person != NULL && (person->roles & ROLE_ADMIN) != 0;
+}
+
 /* ---- this host's files ---- */
 
 static char *path_of(const struct trust_store *store, const char *name)
@@ -321,7 +330,8 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
                                   .follow = follow,
                                   .drop = drop,
                                   .roots = own_roots,
-                                  .gates = own_gates};
+                                  .gates = own_gates,
+                                  .signer = own_signer};
     int rc = cluster_load(cluster, &store->cluster, err);
     if (rc >= 0)
         rc = trust_reload(store, wall, err);

@@ -40,14 +40,16 @@ check "one command carries the level over" skein policy auto thermal_relief --ke
 check "which ends the finding" findings ""
 check "one command activates the shipped version" skein policy auto --upgrade thermal_relief --key "$ADA/ada.key"
 check "with the same parameters" policy thermal_relief '.automation.level == "auto" and (.shipped_differs | not) and .active.params == {limit: 70}'
+check "the list shows all parameter values" policy thermal_relief '.values | .limit == 70 and .inlet_limit == 32'
 check "and the same limits" eval 'skein order list -o json | jq -e "[.orders[].max_actions] == [9]"'
 
 openssl x509 -in "$ADA/ada.pem" -pubkey -noout >"$SIM_FOLDER/ada.pub"
 check "the admin's certificate is renewed" issue --public-key "$SIM_FOLDER/ada.pub" --out "$RENEWED"
+check "and signs the roster again" eval 'skein roster set --directory "$PKI" --resign --key "$ADA/ada.key" --cert "$RENEWED/ada.pem" && publish'
 sim ctl heat hv2 99 >/dev/null
 check "a hot host is relieved without approval, which is announced" wait_until 90 notified SKEIN_PLAN_AUTOMATIC "from hv2 to"
 sim ctl heat hv2 auto >/dev/null
-check "the new certificate is revoked" eval 'skein cert revoke --directory "$PKI" "$RENEWED/ada.pem" && publish'
+check "the new certificate is revoked" eval 'skein roster set --directory "$PKI" --resign && skein cert revoke --directory "$PKI" "$RENEWED/ada.pem" && publish'
 check "which suspends the level" wait_until 20 notified SKEIN_ORDER_INEFFECTIVE "a certificate of ada was revoked"
 check "an approver makes the policy manual" skein policy manual thermal_relief $(as approver)
 check "which ends the finding" findings ""

@@ -302,9 +302,20 @@ static void test_roots_change(void **state)
     world_done(&next);
 }
 
+static void the_signer_of_the_roster_is_known(void **state)
+{
+    const struct court *t = *state;
+    const struct trust *own = trust_of(t->store);
+    struct trust_signer s;
+    assert_true(own->signer(own, &s));
+    assert_string_equal(s.person, "ada");
+    assert_int_equal(s.not_after, NOW + 365 * (msec)86400000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_signer_of_the_roster_is_known, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_agreed_roots_judge, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_what_does_not_follow, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_revocations_only_grow, set_up, tear_down),
