@@ -255,7 +255,7 @@ int cmd_order(int argc, char **argv)
 {
     static const struct command commands[] = {
         {"list", "List the active standing orders", cmd_order_list},
-        {"add", "Approve a policy's plans automatically, within limits", cmd_order_add},
+        {"add", "Approve a policy's plans automatically, for a limited time", cmd_order_add},
         {"remove", "Remove a standing order", cmd_order_remove},
     };
     return commands_run("skein order", commands, ARRAY_SIZE(commands), NULL, argc, argv);
