@@ -18,7 +18,7 @@ set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 3000)
 
 # Each script gets the program and this folder.
 foreach(script determinism thermal cli guide waiting guards backtest whatif schedule bounds promised answers
-               survey)
+               survey week)
     add_test(NAME lua.${script}
              COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:skein>
                      ${CMAKE_SOURCE_DIR})
@@ -42,4 +42,4 @@ foreach(file ${released_tests})
 endforeach()
 set_tests_properties(${lua_tests} PROPERTIES LABELS lua)
 set_tests_properties(lua.hostile PROPERTIES LABELS "lua;lengthy")
-set_tests_properties(lua.backtest lua.promised PROPERTIES LABELS "lua;slow")
+set_tests_properties(lua.backtest lua.promised lua.week PROPERTIES LABELS "lua;slow")
