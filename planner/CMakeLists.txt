@@ -18,9 +18,9 @@ endforeach()
 file(GLOB_RECURSE core_sources CONFIGURE_DEPENDS core/*.c)
 add_library(skein_planner_core STATIC ${core_sources} ${generated})
 target_link_libraries(skein_planner_core PUBLIC skein_proto PRIVATE PkgConfig::yajl)
-# A walk is the same on every processor only if none fuses a multiplication with a sum.
-set_source_files_properties(core/search/random.c core/search/relax.c core/search/search.c
-    core/search/walk.c PROPERTIES COMPILE_OPTIONS -ffp-contract=off)
+# A search is the same on every processor only if none fuses a multiplication with a sum.
+set_source_files_properties(core/search/random.c core/search/anneal.c core/room.c core/donors.c
+    PROPERTIES COMPILE_OPTIONS -ffp-contract=off)
 
 file(GLOB check_sources CONFIGURE_DEPENDS check/*.c)
 add_library(skein_planner_check STATIC ${check_sources})

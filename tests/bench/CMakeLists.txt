@@ -1,8 +1,15 @@
+# The annealing that the ROADEF benchmark runs. Without fused operations it is the same on every CPU.
+file(GLOB thorough_sources CONFIGURE_DEPENDS thorough/*.c)
+add_library(skein_bench_thorough STATIC ${thorough_sources})
+target_link_libraries(skein_bench_thorough PUBLIC skein_planner_core)
+target_compile_options(skein_bench_thorough PRIVATE -ffp-contract=off)
+target_link_libraries(test_planner_core_search PRIVATE skein_bench_thorough)
+
 # Benchmarks, one program a file, in build/bench: they measure, others judge.
 foreach(name roadef ganeti scale watcher policy_pairs)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.c)
         add_executable(bench_${name} ${name}.c)
-        target_link_libraries(bench_${name} PRIVATE skein_planner skein_planner_worker)
+        target_link_libraries(bench_${name} PRIVATE skein_bench_thorough skein_planner skein_planner_worker)
         set_target_properties(bench_${name} PROPERTIES
             OUTPUT_NAME ${name} RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
     endif()

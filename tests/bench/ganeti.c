@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "planner/core/search/search.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/search.h"
 
 /* One point of hbal's score. */
 #define POINT ((int64_t)1000000000000)

@@ -12,9 +12,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "planner/core/search/search.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/search.h"
 
 struct input {
     char *text, *at;

@@ -8,10 +8,10 @@
 #include <cmocka.h>
 
 #include "planner/core/search/random.h"
-#include "planner/core/search/relax.h"
-#include "planner/core/search/search.h"
-#include "planner/core/search/walk.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/relax.h"
+#include "tests/bench/thorough/search.h"
+#include "tests/bench/thorough/walk.h"
 
 #define HOSTS 9
 #define VMS 60

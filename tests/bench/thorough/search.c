@@ -1,10 +1,10 @@
-#include "planner/core/search/search.h"
+#include "tests/bench/thorough/search.h"
 
 #include <string.h>
 
 #include "planner/core/search/descend.h"
-#include "planner/core/search/walk.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/walk.h"
 
 #define WALKS 2
 /* A walk settles within so many evaluations for each VM. More of them go to more rounds, each of so

@@ -1,6 +1,6 @@
 /* bag.h - some of the numbers below n, to put in, take out and draw from in constant time. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_BAG_H
-#define SKEIN_PLANNER_CORE_SEARCH_BAG_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_BAG_H
+#define SKEIN_TESTS_BENCH_THOROUGH_BAG_H
 
 #include "proto/base/util.h"
 

@@ -1,4 +1,4 @@
-#include "planner/core/search/ground.h"
+#include "tests/bench/thorough/ground.h"
 
 #include <stdlib.h>
 

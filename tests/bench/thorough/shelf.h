@@ -1,6 +1,6 @@
 /* shelf.h - some VMs in the order of their ranks, so that those of like size stand together. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_SHELF_H
-#define SKEIN_PLANNER_CORE_SEARCH_SHELF_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_SHELF_H
+#define SKEIN_TESTS_BENCH_THOROUGH_SHELF_H
 
 #include <stddef.h>
 

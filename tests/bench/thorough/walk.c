@@ -1,12 +1,12 @@
-#include "planner/core/search/walk.h"
+#include "tests/bench/thorough/walk.h"
 
 #include <string.h>
 
-#include "planner/core/search/bag.h"
 #include "planner/core/search/random.h"
-#include "planner/core/search/relax.h"
-#include "planner/core/search/shelf.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/bag.h"
+#include "tests/bench/thorough/relax.h"
+#include "tests/bench/thorough/shelf.h"
 
 /* Shares in percent, by trial on published instances. Of tries: those that begin at a host beyond a
  * bound; of the rest, at a VM that is away; of these, far away. */

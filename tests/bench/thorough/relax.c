@@ -1,10 +1,10 @@
-#include "planner/core/search/relax.h"
+#include "tests/bench/thorough/relax.h"
 
 #include <math.h>
 #include <string.h>
 
-#include "planner/core/search/bag.h"
 #include "proto/base/util.h"
+#include "tests/bench/thorough/bag.h"
 
 /* Eight bounds at a time: one instruction with AVX2, two without, and the same result. Vectors are
  * passed by address, since the two disagree on how to pass them by value. */

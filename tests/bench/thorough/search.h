@@ -1,13 +1,13 @@
-/* search.h - from any assignment of an instance to a cheaper one: the one entry that plans and
- * benchmarks share. Pure: the same seed and effort give the same result, however many threads run
+/* search.h - from any assignment of an instance to a cheaper one: the entry of the
+ * benchmarks. Pure: the same seed and effort give the same result, however many threads run
  * the walks.
  *
  * Sparing: few moves, each worth it (descend.h). Thorough: several annealing walks (walk.h), whose
  * number does not depend on the machine, in rounds. The first rounds try two styles from the start;
  * the later ones take the style that served best, and the last go on from the best assignment. Few
  * VMs get many short rounds, many get three. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_SEARCH_H
-#define SKEIN_PLANNER_CORE_SEARCH_SEARCH_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_SEARCH_H
+#define SKEIN_TESTS_BENCH_THOROUGH_SEARCH_H
 
 #include "planner/core/search/state.h"
 

@@ -12,8 +12,8 @@
  *
  * Numbers are floating point and used to judge only; what is made is counted exactly by the state.
  * They are added in a fixed order, so that every machine judges alike. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_RELAX_H
-#define SKEIN_PLANNER_CORE_SEARCH_RELAX_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_RELAX_H
+#define SKEIN_TESTS_BENCH_THOROUGH_RELAX_H
 
 #include "planner/core/search/state.h"
 

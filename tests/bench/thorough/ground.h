@@ -1,6 +1,6 @@
 /* ground.h - what all walks of a search read of an instance. Pure; internal to the search. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_GROUND_H
-#define SKEIN_PLANNER_CORE_SEARCH_GROUND_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_GROUND_H
+#define SKEIN_TESTS_BENCH_THOROUGH_GROUND_H
 
 #include "planner/core/search/instance.h"
 

@@ -1,4 +1,4 @@
-#include "planner/core/search/shelf.h"
+#include "tests/bench/thorough/shelf.h"
 
 #include <string.h>
 

@@ -9,11 +9,11 @@
  * bring back. So ways have a temperature of their own, far below that of the load, and being away
  * costs a toll: the moves that bring most for their way are made first, and are exchanged all
  * along. In the end everything costs what it does. */
-#ifndef SKEIN_PLANNER_CORE_SEARCH_WALK_H
-#define SKEIN_PLANNER_CORE_SEARCH_WALK_H
+#ifndef SKEIN_TESTS_BENCH_THOROUGH_WALK_H
+#define SKEIN_TESTS_BENCH_THOROUGH_WALK_H
 
-#include "planner/core/search/ground.h"
-#include "planner/core/search/relax.h"
+#include "tests/bench/thorough/ground.h"
+#include "tests/bench/thorough/relax.h"
 
 struct walk;
 
