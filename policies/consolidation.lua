@@ -214,7 +214,10 @@ end
 local function relief(c, f)
     return {
         unit = "cores",
-        load = function(vm) return vm.cpu.used and vm.cpu.used * wanting(c, vm.host) end,
+        load = function(vm) -- a nearly idle VM is not worth a move
+            local cores = vm.cpu.used and vm.cpu.used * wanting(c, vm.host)
+            return cores and (cores < (vm.host.cpu.cores or 0) / 1000 and 0 or cores)
+        end,
         relief = function(host) return f.of[host.name].excess end,
         room = function(host)
             local it = f.of[host.name]

@@ -434,7 +434,7 @@ static void night_add(const struct replay *r, msec at, bool week, struct nights 
 /* Let the policy's window end later. */
 static void widen_window(struct life *life)
 {
-    static const char was[] = "to = \"05:30\"", is[] = "to = \"" WEEK_WINDOW "\"";
+    static const char was[] = "default = \"05:30\"", is[] = "default = \"" WEEK_WINDOW "\"";
     char *at = strstr(life->policy, was);
     REQUIRE(at != NULL && sizeof was == sizeof is);
     memcpy(at, is, sizeof is - 1);
