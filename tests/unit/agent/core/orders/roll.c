@@ -2,6 +2,7 @@
  * hosts that shut down. */
 #include "tests/unit/agent/core/orders/admin_fixture.h"
 
+#include "agent/core/notices/wanted.h"
 #include "agent/core/permits/roll_check.h"
 #include "agent/core/permits/verify.h"
 
@@ -97,6 +98,13 @@ static void hosts_take_turns_and_end_as_they_were(void **state _unused_)
     assert_string_equal(admin_host(admin(&f), "hv2")->vote->person, "olga");
     assert_int_equal(state_roll(f.st)->state, ROLL_STATE(DONE));
     assert_int_equal(state_orders(f.st, &orders), 0);
+
+    const Skein__Roll *roll = state_roll(f.st);
+    _cleanup_(freep) char *key = xasprintf("SKEIN_ROLL_FINISHED %s", roll->id);
+    _cleanup_json_ json_t *wanted = wanted_now(NULL, f.st, (msec)roll->changed_ms, NULL, 0);
+    const json_t *message = json_object_get(json_object_get(wanted, key), "message");
+    assert_non_null(message);
+    assert_non_null(strstr(json_string_value(message), "2 of 2 hosts were updated"));
 }
 
 static void nothing_begins_while_it_is_held_up(void **state _unused_)
