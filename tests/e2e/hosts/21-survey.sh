@@ -114,7 +114,7 @@ check "agents have a snapshot" wait_until 30 agents_see
 lasting() {
     jq -S '{limits, hosts: .hosts | map(
                 del(.observed_at, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
-                del(.incarnation, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
+                del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
                 del(.cpu.features, .cpu.usable_models, .offers)),
             vms: .vms | map(del(.cpu_used_cores, .memory_used_mib) | del(.cpu_without, .dirty_mib_s) | del(.needs[]? | select(startswith("link"))))}' "$1"
 }
