@@ -95,7 +95,7 @@ static void mistakes_are_named(void **state)
         {"power = { driver = \"comand\"; };", "did you mean \"command\"?"},
         {"power = { driver = \"command\"; command = \"power\"; };", "path of a program"},
         {"power = { driver = \"suspend\"; command = \"sleep\"; };", "path of a program"},
-        {"power = { mac = \"52:54\"; };", "power.mac: \"52:54\" is no hardware address"},
+        {"power = { mac = \"52:54\"; };", "power.mac: \"52:54\" is not a MAC address"},
         {"power = { broadcast = \"all\"; };", "not an IPv4 address"},
         {"power = { standby = \"no\"; };", "power.standby: \"no\" is not a valid value"},
         {"migration = { address = ", "syntax error"},
