@@ -161,7 +161,7 @@ static void propose(void *arg, const uint8_t *entry, size_t len)
     struct agent *a = arg;
     struct err err = {0};
     if (a->council != NULL && voter_groups_propose(a->council, entry, len, NULL, NULL, &err) < 0)
-        log_debug("an entry is not proposed: %s", err.msg);
+        log_debug("cannot propose a Raft log entry: %s", err.msg);
 }
 
 void agent_record(struct agent *a, const char *event, const json_t *fields)

@@ -115,7 +115,7 @@ static void do_yield(void *arg, const char *host)
     struct agent *a = arg;
     struct err err = {0};
     if (a->council != NULL && voter_groups_transfer(a->council, host, &err) < 0)
-        log_debug("planning is not handed over to %s: %s", host, err.msg);
+        log_debug("cannot transfer leadership to %s: %s", host, err.msg);
 }
 
 static void do_voters(void *arg, const struct effect *e)

@@ -102,7 +102,7 @@ static void raft_received(struct agent *a, const char *host, const ProtobufCBina
     struct err err = {0};
     if (a->council != NULL &&
         voter_groups_receive(a->council, host, bytes->data, bytes->len, &err) < 0)
-        log_debug("raft message of %s refused: %s", host, err.msg);
+        log_debug("rejected a Raft message from %s: %s", host, err.msg);
 }
 
 /* Asked before what is said is understood: these may be large, and only who plans says them. Raft's
@@ -124,7 +124,8 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
     if (codec_frame(bytes, len, &frame, &err) < 0)
         drop_frame(a, host, err.msg);
     else if (!may_say(a, host, frame->kind_case))
-        drop_frame(a, host, "the frame's type is inconsistent, or only the leader may send it");
+        drop_frame(a, host,
+                   "the frame has an inconsistent type, or a type that only the leader may send");
     else if (frame->kind_case == SKEIN__FRAME__KIND_RAFT)
         raft_received(a, host, &frame->raft);
     else if (frame->kind_case == SKEIN__FRAME__KIND_SNAPSHOT)

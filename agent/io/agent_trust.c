@@ -158,8 +158,9 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
         return rc;
     if (json_unpack(doc, "{s:s, s:s, s:s, s:s !}", "machines", &roots.machines, "people",
                     &roots.people, "crl", &roots.crl, "roster", &roots.roster) < 0)
-        return err_set(err, ERR_INVALID,
-                       "expected only the string fields machines, people, crl and roster");
+        return err_set(
+            err, ERR_INVALID,
+            "the request must contain only the string fields machines, people, crl and roster");
     return agent_roots_offer(a->roots, &roots, err);
 }
 

@@ -128,7 +128,8 @@ int mesh_send_soon(struct mesh *mesh, const char *host, const uint8_t *bytes, si
         return transport_send(mesh->transport, host, bytes, len, err);
     waiting_expire(mesh);
     if (mesh->n_waiting >= WAITING_MAX || mesh->waiting_bytes + len > WAITING_BYTES_MAX)
-        return err_set(err, ERR_CAPACITY, "%zu frames are already waiting for connections",
+        return err_set(err, ERR_CAPACITY,
+                       "%zu frames are already queued until their connections are established",
                        mesh->n_waiting);
     ARRAY_RESERVE(mesh->waiting, mesh->cap_waiting, mesh->n_waiting + 1);
     mesh->waiting[mesh->n_waiting++] = (struct waiting){

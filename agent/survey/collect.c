@@ -57,15 +57,16 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
     Skein__HostSummary *s = detail->summary;
     const char *name = f->targets[i].name;
     if (s == NULL || detail->capability == NULL || (name == NULL && s->host == NULL))
-        return err_set(err, ERR_INVALID, "the host does not report its name");
+        return err_set(err, ERR_INVALID, "the host did not report its name");
     if (name != NULL)
         name_it(&s->host, name);
     const struct view_host *same = same_machine(f->view, detail->capability->hypervisor_uuid);
     if (same != NULL)
         return err_set(
             err, ERR_EXISTS,
-            "it is the same machine as %s, or has the same host UUID; in that case set host_uuid "
-            "in its libvirtd.conf, because libvirt does not migrate between such hosts",
+            "this host has the same host UUID as another host, so Skein treats it as the same "
+            "machine as %s. If they are separate machines, set a unique host_uuid in "
+            "libvirtd.conf; otherwise libvirt refuses to migrate between them",
             same->name);
     if (view_find(f->view, s->host) != NULL)
         return err_set(err, ERR_EXISTS, "another host is also named %s", s->host);

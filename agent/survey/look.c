@@ -113,8 +113,8 @@ int look_prepare(struct err *err)
     if (module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &module, err) == 0)
         return 0;
     return err_set(err, ERR_UNSUPPORTED,
-                   "cannot load the libvirt module: install libvirt's client library (libvirt0) "
-                   "and the package skein");
+                   "cannot load the libvirt module: install the packages libvirt0 (libvirt's "
+                   "client library) and skein");
 }
 
 int look_begin(const struct target *target, msec patience, struct look *ret, struct err *err)

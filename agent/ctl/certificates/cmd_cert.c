@@ -208,7 +208,9 @@ static int run_issuer(struct authority *a, const struct options *o, struct err *
     int rc = o->days != NULL ? args_number("--days", o->days, PKI_ROOT_DAYS, &days, err) : 0;
     if (rc < 0 || (rc = authority_make_issuer(a, o->host, days, o->out, args_now(), err)) < 0)
         return rc;
-    printf("issuer of host %s: %s/issuer.pem and .key\n", o->host, o->out);
+    printf(
+        "the certificate and key for the issuer of host %s are in %s/issuer.pem and issuer.key\n",
+        o->host, o->out);
     return 0;
 }
 

@@ -268,12 +268,11 @@ static int check_retire(const struct cli *cli, const struct args *args, const st
     if (s.old.len == 0)
         return 0;
     text_tidy(s.old.data);
-    return err_set(
-        err, ERR_CONFLICT,
-        "the old root CAs are still needed by: %.300s; renew the hosts (skein cert rotate) and "
-        "standing orders (skein policy auto, skein order add), let the plans finish, or use "
-        "--without NAME",
-        s.old.data);
+    return err_set(err, ERR_CONFLICT,
+                   "the old root CAs are still needed by: %.300s. Renew the hosts (skein cert "
+                   "rotate) and standing orders (skein policy auto, skein order add), let the "
+                   "plans finish, or use --without NAME",
+                   s.old.data);
 }
 
 /* ---- the steps ---- */
@@ -341,8 +340,8 @@ static int replace(const struct cli *cli, const struct args *args, struct author
     if ((rc = tell_people(a, err)) < 0 || (rc = publish(cli, a, &number, err)) < 0 ||
         (rc = follow(cli, args, number, true, err)) < 0)
         return rc;
-    printf("all hosts have renewed their certificates; when all users have theirs, remove the old "
-           "root CAs with --retire\n");
+    printf("all hosts have renewed their certificates\nafter all users have received their new "
+           "certificates, remove the old root CAs with --retire\n");
     return 0;
 }
 

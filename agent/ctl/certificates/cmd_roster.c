@@ -92,7 +92,8 @@ static int say_done(const struct authority *a)
         printf("%s/roster.next.json needs more signatures: %s; try: skein roster sign\n",
                a->directory, a->lacks);
     else
-        printf("%s/roster.json is the new version; distribute it with skein cert publish\n",
+        printf("%s/roster.json is the new version of the roster; distribute it with skein cert "
+               "publish\n",
                a->directory);
     return 0;
 }

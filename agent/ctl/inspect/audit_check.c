@@ -14,8 +14,8 @@
 #define SCHEMAS "skein.audit" /* what all of them begin with */
 
 #define NO_ROOT                                                                                    \
-    "%s was not signed under any of the given root CAs; if a root CA was replaced, pass --roots "  \
-    "a file that contains both the old and the new one"
+    "%s was not signed under any of the given root CAs. If a root CA was replaced, use --roots "   \
+    "with a file that contains both the old and the new root CA"
 
 /* A checkpoint known from somewhere: what a host signed of its log. */
 struct known {
@@ -175,7 +175,7 @@ static int check_revoked(const struct check *k, const json_t *doc, const struct 
             return 0;
     return err_set(err, ERR_DENIED,
                    "checkpoint: the certificate of %s has been revoked, and no other host confirms "
-                   "that the checkpoint was signed before the revocation; pass an externally "
+                   "that the checkpoint was signed before the revocation. Pass an externally "
                    "stored checkpoint with --anchors FILE",
                    c->host);
 }
@@ -655,9 +655,8 @@ static int check_absent(struct check *k, struct err *err)
         return 0;
     if (k->args->all)
         return err_set(err, ERR_NOT_FOUND,
-                       "--all requires the logs of these hosts, which also have records: %s",
-                       names.data);
-    note(k, xasprintf("logs were not given for these hosts, although they have records: %s",
+                       "--all requires the audit logs of these additional hosts: %s", names.data);
+    note(k, xasprintf("the logs of these hosts were not given, although they have records: %s",
                       names.data));
     return 0;
 }

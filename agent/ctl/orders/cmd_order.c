@@ -157,11 +157,11 @@ static int check_covers(const struct cli *cli, const struct policy_version *v, s
     if (rc < 0 || (active != NULL && strcmp(active, v->digest) == 0))
         return rc;
     if (active != NULL && strcmp(text_or(record, "shadow.digest", ""), v->digest) != 0)
-        return err_set(err, ERR_CONFLICT,
-                       "the order would cover nothing: it is for version %.12s of %s, but version "
-                       "%.12s is active; promote the version first, or use --policy-file %s "
-                       "without --param",
-                       v->digest, v->name, active, v->name);
+        return err_set(
+            err, ERR_CONFLICT,
+            "the order would cover nothing: it is for version %.12s of %s, but version %.12s is "
+            "active. Promote the order's version first, or use --policy-file %s without --param",
+            v->digest, v->name, active, v->name);
     fprintf(stderr, "warning: the order covers nothing until you promote version %.12s of %s\n",
             v->digest, v->name);
     return 0;

@@ -156,7 +156,8 @@ static int tags_of(const char *option, const char *text, json_t **ret, struct er
         _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)(equals - tag), tag));
         _cleanup_(freep) char *value = text_trim(xstrdup(equals + 1));
         if (json_object_get(tags, key) != NULL)
-            return err_set(err, ERR_INVALID, "%s names the tag \"%s\" twice; a tag has one value",
+            return err_set(err, ERR_INVALID,
+                           "%s specifies the tag \"%s\" twice; a tag can have only one value",
                            option, key);
         json_object_set_new(tags, key, json_string(value));
     }

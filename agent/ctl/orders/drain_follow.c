@@ -175,8 +175,8 @@ static int stays(const struct seen *s, struct err *err)
         }
     }
     return err_set(err, ERR_CONFLICT,
-                   "%zu VM%s cannot move for now: %.400s; the drain continues, and migrates them "
-                   "when possible; try: skein drain --dry-run",
+                   "%zu VM%s cannot move for now: %.400s. The drain continues, and migrates the "
+                   "remaining VMs when possible; try: skein drain --dry-run",
                    s->bound, s->bound == 1 ? "" : "s", names.data != NULL ? names.data : "?");
 }
 

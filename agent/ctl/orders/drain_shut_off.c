@@ -195,7 +195,7 @@ int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *t
     if (left.len == 0)
         return 0;
     return err_set(err, ERR_CONFLICT,
-                   "these shut-off VMs have not moved: %.400s; do not retire their host yet; see: "
+                   "these shut-off VMs have not moved: %.400s. Do not retire their host yet; see: "
                    "skein drain --dry-run --include-shut-off HOST",
                    left.data);
 }

@@ -208,7 +208,7 @@ static int form_part(const struct bundle *b, const json_t *report, struct err *e
         return -(int)err->code;
     fprintf(f, "# Post-mortem: plan %s, %s\n\n%s\n\n", text_or(report, "id", "?"),
             text_or(report, "state", "?"), text_or(report, "state_reason", ""));
-    fprintf(f, "- Why: %s\n- Class %s, policy %s, by %s\n\n## What happened when\n\n",
+    fprintf(f, "- Reason: %s\n- Class: %s\n- Policy: %s\n- Author: %s\n\n## Timeline\n\n",
             text_or(report, "why", "?"), text_or(report, "class", "?"),
             text_or(report, "policy", "none"), text_or(report, "author", "?"));
     form_moments(f, report);

@@ -102,13 +102,16 @@ int month_command(const struct cli *cli, const struct month_args *a)
         return cli_usage(cli, "specify either a plan or a month, not both");
     const char *word = a->month != NULL ? a->month : cli->n_operands ? cli->operands[0] : "this";
     if (!month_read(word, args_now(), &month))
-        return cli_usage(
-            cli, "--month: \"%.32s\" is not a month; use the form 2026-11, or last, or this", word);
+        return cli_usage(cli,
+                         "--month: \"%.32s\" is not a month; use the form 2026-11, or the word "
+                         "\"last\" or \"this\"",
+                         word);
     if (a->rows != NULL &&
         (cli->format != CLI_CSV || (strcmp(a->rows, "moves") != 0 && strcmp(a->rows, "days") != 0)))
-        return cli_usage(cli, "--rows must be moves or days, and requires -o csv");
+        return cli_usage(cli, "--rows must be \"moves\" or \"days\", and requires -o csv");
     if (a->mail != NULL && cli->format != CLI_TABLE)
-        return cli_usage(cli, "--mail cannot be used with -o; it always sends HTML and CSV");
+        return cli_usage(
+            cli, "--mail cannot be used with -o, because the email always contains HTML and CSV");
     if (a->mail != NULL && !month_mail_may_go_to(a->mail))
         return cli_usage(cli, "--mail requires comma-separated addresses such as ops@example.org");
     return show(cli, a, &month);

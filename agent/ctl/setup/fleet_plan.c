@@ -28,10 +28,11 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
     const char *own = fleet_text(h->facts, "name");
     if (json_is_object(member) &&
         strcmp(fleet_text(member, "cluster"), f->authority.cluster.uuid) != 0)
-        return err_set(err, ERR_CONFLICT,
-                       "%s belongs to another cluster, %s: specify that cluster's identity "
-                       "directory with --directory, or remove the host from it with --undo",
-                       h->to->name, fleet_text(member, "name"));
+        return err_set(
+            err, ERR_CONFLICT,
+            "%s belongs to another cluster, %s. Specify that cluster's identity directory with "
+            "--directory, or remove the host from that cluster with --undo",
+            h->to->name, fleet_text(member, "name"));
     h->member = json_is_object(member) &&
                 json_integer_value(json_object_get(member, "until")) > args_now() + LASTS_MS;
     h->name = json_is_object(member) ? xstrdup(fleet_text(member, "host"))

@@ -106,7 +106,7 @@ static int programme_read(const struct cli *cli, const struct tune_args *a, stru
                             .hosts = cli->operands + 1,
                             .n_hosts = (size_t)cli->n_operands - 1};
     if (p->goal == NULL)
-        return cli_usage(cli, "--best must be time, pause, bytes or guest");
+        return cli_usage(cli, "--best must be one of: time, pause, bytes, guest");
     if (cli_number(cli, "--rounds", a->rounds, ROUNDS_MAX, &p->rounds) != 0 ||
         cli_number(cli, "--bandwidth", a->bandwidth, WAY_BANDWIDTH_MAX, &p->bandwidth_mib_s) != 0 ||
         cli_number(cli, "--downtime", a->downtime, MIGRATION_PAUSE_MAX_MS, &p->downtime_ms) != 0)

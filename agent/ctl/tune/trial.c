@@ -65,7 +65,8 @@ int trial_check_plan(const json_t *doc, const char *id, const char *uuid, const 
     const json_t *action = json_array_get(actions, 0);
     if (!json_is_object(body) || plan_body_digest(body, digest, err) < 0 ||
         !is(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
-        return err_set(err, ERR_CONFLICT, "plan %s does not match its stated digest", id);
+        return err_set(err, ERR_CONFLICT, "the content of plan %s does not match its stated digest",
+                       id);
     if (json_array_size(steps) != 1 || json_array_size(actions) != 1 ||
         !is(action, "type", "migrate") || !is(action, "uuid", uuid) || !is(action, "to", to))
         return err_set(err, ERR_CONFLICT,
@@ -119,8 +120,8 @@ static void get_approval(struct trip *trip)
         trip->told = true;
         say("waiting: ", text_or(trip->doc, "gate.message", "for an approval"));
         say(trip->outward
-                ? "to approve the migration and the return, an approver runs: skein plan approve "
-                  "--rollback "
+                ? "to approve the migration and the return migration, an approver runs: skein plan "
+                  "approve --rollback "
                 : "to approve the return migration, an approver runs: skein plan approve ",
             trip->id);
     }

@@ -95,8 +95,8 @@ static int judge(const struct checkpoint *c, const Skein__CosignAsk *ask, const 
         return rc;
     if (c->size < seen->size)
         return err_set(err, ERR_CONFLICT,
-                       "the audit log of %s has shrunk to %llu records from %llu", c->host,
-                       (unsigned long long)c->size, (unsigned long long)seen->size);
+                       "the audit log of %s has shrunk to %llu records; it previously had %llu",
+                       c->host, (unsigned long long)c->size, (unsigned long long)seen->size);
     if (ask->from_size != seen->size)
         return err_set(err, ERR_STALE, "expected a consistency proof that starts at %llu records",
                        (unsigned long long)seen->size);
@@ -186,7 +186,7 @@ void witness_ask(struct notary *n, struct moment now, const char *from, const Sk
              strcmp(c.host, from) != 0)
         err_set(&err, ERR_DENIED, "the checkpoint belongs to another host (%s)", c.host);
     else if (err.code == ERR_OK && (seen = seen_of(&n->witness, from)) == NULL)
-        err_set(&err, ERR_LIMIT, "this voter already witnesses the maximum of %d audit logs",
+        err_set(&err, ERR_LIMIT, "this voter already cosigns the maximum of %d audit logs",
                 HOSTS_MAX);
     else if (err.code == ERR_OK && judge(&c, ask, seen, &err) == 0) {
         remember(n, now, seen, &c, ask);

@@ -94,14 +94,14 @@ static int check_roots(const struct court *c, const struct court *previous, msec
     _cleanup_(roster_freep) struct roster *checked = NULL;
     if (!names_own_roots(c))
         return err_set(err, ERR_DENIED,
-                       "root CA update: the root CAs are not the ones that the roster names");
+                       "root CA update: the root CAs differ from those listed in the roster");
     if (strcmp(c->people_pem, previous->people_pem) == 0 &&
         strcmp(c->machines_pem, previous->machines_pem) == 0)
         return 0;
     if (c->roster->machines_root[0] == '\0')
         return err_set(err, ERR_DENIED,
-                       "root CA update: the root CAs differ from the current ones, and the roster "
-                       "does not name them");
+                       "root CA update: the root CAs differ from the current ones, and are not "
+                       "listed in the roster");
     if (strcmp(previous->text, c->text) == 0) /* what was cut short is made whole */
         return 0;
     return roster_verify(c->text, strlen(c->text), previous->people, &c->cluster, previous->roster,
@@ -228,9 +228,9 @@ static int check_successor(const struct court *c, const struct court *own, msec 
 {
     _cleanup_(roster_freep) struct roster *checked = NULL;
     if (!names_own_roots(c))
-        return err_set(
-            err, ERR_CONFLICT,
-            "the roster names other root CAs; install the matching machines.pem and people.pem");
+        return err_set(err, ERR_CONFLICT,
+                       "the roster lists different root CAs; install the matching machines.pem and "
+                       "people.pem");
     return roster_verify(c->text, strlen(c->text), c->people, &c->cluster, own->roster, wall,
                          &checked, err);
 }

@@ -391,7 +391,7 @@ static int check_proposal(const struct consensus *c, size_t len, struct err *err
     if (!c->told.leader || !is_ready_leader(c))
         return not_leader(c, err);
     if (c->proposals >= CONSENSUS_PROPOSALS_MAX)
-        return err_set(err, ERR_LIMIT, "too many proposals are waiting (%zu)", c->proposals);
+        return err_set(err, ERR_LIMIT, "too many Raft proposals are waiting (%zu)", c->proposals);
     return 0;
 }
 

@@ -299,9 +299,10 @@ static int other_voters(const struct raft_backend *b, struct err *err)
     _cleanup_(buf_done) struct buf names = {0};
     for (size_t i = 0; i < b->conf.n_voters; i++)
         buf_addf(&names, "%s%s", i > 0 ? ", " : "", b->conf.voters[i]);
-    return err_set(err, ERR_CONFLICT,
-                   "the stored Raft log belongs to different voters than the configured ones (%s)",
-                   names.data);
+    return err_set(
+        err, ERR_CONFLICT,
+        "the stored Raft log was written for different voters than those in the configuration (%s)",
+        names.data);
 }
 
 static int check_entry(const struct raft_backend *b, const struct store_raft_entry *e,

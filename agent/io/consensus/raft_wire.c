@@ -231,17 +231,17 @@ static int check_entry(const struct raft_wire *w, const Skein__RaftEntry *e, uin
                        uint64_t at_most, struct err *err)
 {
     if (e->term < at_least || e->term > at_most || e->term < 1)
-        return bad(err, "an entry's term is out of order");
+        return bad(err, "a log entry's term is out of order");
     if (e->data.len < 1 || e->data.len > CONSENSUS_ENTRY_MAX)
-        return bad(err, "an entry has an invalid size");
+        return bad(err, "a log entry has an invalid size");
     if (e->type == RAFT_CHANGE)
         return e->data.len == w->encoded.len &&
                        memcmp(e->data.data, w->encoded.base, w->encoded.len) == 0
                    ? 0
-                   : bad(err, "an entry names a different voter set");
+                   : bad(err, "a log entry specifies a different voter set");
     return e->type == RAFT_COMMAND || e->type == RAFT_BARRIER
                ? 0
-               : bad(err, "an entry has an unknown type");
+               : bad(err, "a log entry has an unknown type");
 }
 
 static int check_append(const struct raft_wire *w, const Skein__RaftAppend *a, size_t *ret_bytes,
@@ -359,9 +359,9 @@ static int decode_install(const struct raft_wire *w, const Skein__RaftInstall *a
 {
     if (!is_counted(a->term) || !is_counted(a->last_index) || !is_counted(a->last_term) ||
         a->last_term > a->term)
-        return bad(err, "a snapshot has an invalid term or index");
+        return bad(err, "a Raft snapshot has an invalid term or index");
     if (a->data.len > CONSENSUS_SNAPSHOT_MAX)
-        return bad(err, "a snapshot is too large");
+        return bad(err, "a Raft snapshot is too large");
     ret->type = RAFT_INSTALL_SNAPSHOT;
     struct raft_install_snapshot *s = &ret->install_snapshot;
     *s = (struct raft_install_snapshot){

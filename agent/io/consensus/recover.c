@@ -26,14 +26,15 @@ struct recover {
 
 static const char warning[] =
     "\n"
-    "Use this command only if the quorum is lost because most voters will never return.\n"
-    " - Entries that only the lost voters stored are lost. Run the recovery on the remaining host\n"
-    "   with the highest term and, within that term, the highest entry.\n"
-    " - This host's log becomes the cluster's state, including entries that were never committed.\n"
+    "Use this command only if the cluster has lost quorum and most voters will never return.\n"
+    " - Run the recovery on the surviving host with the highest term. If several hosts have that\n"
+    "   term, choose the one with the highest entry number.\n"
+    " - This host's Raft log becomes the cluster's state, including uncommitted entries.\n"
+    "   Entries that exist only on the failed voters are discarded.\n"
     " - Never start a lost voter with its old state: remove its state directory first.\n"
-    "   With the old configuration, the lost voters would elect their own leader (split brain).\n"
-    " - Set raft.voters to the new voters on every agent before you start the agent again.\n"
-    "   First copy this log to the other new voters (--out on this host, --from on the others).\n";
+    "   Otherwise, the old voters could elect a second leader (split brain).\n"
+    " - Copy this host's log to the other new voters: use --out here, and --from on those hosts.\n"
+    " - Then list the new voters in raft.voters on every host, and start the agents.\n";
 
 /* ---- the new voters ---- */
 
@@ -238,7 +239,8 @@ static int apply(struct recover *r, FILE *to, struct err *err)
     write_log(r, b, term);
     if ((rc = store_submit_wait(r->consensus, b, err)) < 0)
         return rc;
-    fprintf(to, "recovery is done and recorded in this host's audit log: term %llu, entry %llu\n",
+    fprintf(to,
+            "the recovery is done and recorded in this host's audit log (term %llu, entry %llu)\n",
             (unsigned long long)term, (unsigned long long)last_index(&r->log));
     if (r->conf->out != NULL)
         fprintf(to, "copy this file to the other new voters: %s\n", r->conf->out);
@@ -252,7 +254,8 @@ static void describe(const struct recover *r, FILE *to)
             r->conf->from != NULL ? r->conf->from : "in this host's state directory");
     fprintf(to, "term       %llu\nentry      %llu\n", (unsigned long long)r->log.term,
             (unsigned long long)last_index(&r->log));
-    fprintf(to, "voters     %s\nnew voters %s (raft.voters)\n", r->before, after);
+    fprintf(to, "voters     %s\nnew voters %s (read from raft.voters in the configuration)\n",
+            r->before, after);
 }
 
 static int check_reason(const struct recover_conf *conf, struct err *err)
@@ -286,8 +289,8 @@ static int work(struct recover *r, FILE *to, struct err *err)
     }
     if (r->conf->from == NULL && is_new)
         return err_set(err, ERR_CONFLICT,
-                       "the log already belongs to the voters in raft.voters; first change "
-                       "raft.voters to list the new voters");
+                       "the Raft log already belongs to the voters in raft.voters; list the new "
+                       "voters in raft.voters before you run the recovery");
     if (r->conf->from != NULL && !is_new)
         return err_set(err, ERR_CONFLICT,
                        "%s belongs to different voters than those in raft.voters", r->conf->from);

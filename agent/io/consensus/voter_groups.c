@@ -141,7 +141,7 @@ void voter_groups_vouch(struct voter_groups *c)
     voter_history_newest(c->lineage, &newest);
     group_digest(&newest, digest);
     if (c->cb.vouch(c->cb.arg, digest, &document, &len, &err) < 0) {
-        log_err(&err, "cannot sign the voucher for voter group %llu",
+        log_err(&err, "cannot sign the attestation for voter group %llu",
                 (unsigned long long)newest.number);
         return;
     }
@@ -475,7 +475,7 @@ static int hear_ended(struct voter_groups *c, const char *from, const uint8_t *b
     Skein__RaftMessage *m = skein__raft_message__unpack(NULL, len, bytes);
     int rc = m != NULL && m->kind_case == SKEIN__RAFT_MESSAGE__KIND_ENDED
                  ? voter_history_unpack(m->ended.data, m->ended.len, &said, err)
-                 : err_set(err, ERR_INVALID, "raft message belongs to no voter group");
+                 : err_set(err, ERR_INVALID, "raft message does not belong to a known voter group");
     if (m != NULL)
         skein__raft_message__free_unpacked(m, NULL);
     if (rc < 0)
@@ -522,7 +522,7 @@ static void answered(void *arg, uint64_t index, const struct err *err)
     struct err ended;
     if (err == NULL && q->c->reached && index > q->c->next.index) {
         err_set(&ended, ERR_NOT_LEADER,
-                "the voter group was replaced before the entry took effect");
+                "the voter group was replaced before the log entry took effect");
         err = &ended;
     }
     q->cb(q->arg, index, err);

@@ -206,14 +206,14 @@ void needs_advise(const Skein__HostCapability *here, const char *to,
 {
     const char *ours = here->libvirt, *theirs = there->libvirt;
     if (ours != NULL && theirs != NULL && strverscmp(theirs, ours) < 0)
-        finding_advise(f, "LIBVIRT_OLDER", NULL, "libvirt of %s is %s, this host's is %s", to,
-                       theirs, ours);
+        finding_advise(f, "LIBVIRT_OLDER", NULL, "%s has an older libvirt (%s) than this host (%s)",
+                       to, theirs, ours);
     for (size_t i = 0; i < here->n_offers; i++)
         if (strncmp(here->offers[i], "label:", 6) == 0 && here->offers[i][6] != '\0')
             for (size_t k = 0; k < there->n_offers; k++)
                 if (strcmp(there->offers[k], "label:") == 0)
                     finding_advise(
-                        f, "SECURITY_MODEL", "set security_driver in its qemu.conf",
+                        f, "SECURITY_MODEL", "set security_driver in the destination's qemu.conf",
                         "this host confines its VMs with %s, but %s has no security driver",
                         here->offers[i] + 6, to);
 }

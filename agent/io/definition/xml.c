@@ -239,7 +239,7 @@ static int read_identity(Skein__VmDetail *vm, node_t root, struct err *err)
     if (vm->uuid == NULL || !uuid_is_valid(vm->uuid))
         return err_set(err, ERR_INVALID, "domain: no valid <uuid>");
     if (vm->name == NULL)
-        return err_set(err, ERR_INVALID, "domain %s: its name cannot be used", vm->uuid);
+        return err_set(err, ERR_INVALID, "domain %s: its name is missing or invalid", vm->uuid);
     return 0;
 }
 

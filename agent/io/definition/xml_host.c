@@ -239,7 +239,7 @@ int pool_xml_parse(const char *text, struct pool_xml *ret, struct err *err)
     node_t root = xmlDocGetRootElement(doc);
     char *name = xml_clean_content(xml_child(root, "name"));
     if (name == NULL)
-        return err_set(err, ERR_INVALID, "storage pool: its name cannot be used");
+        return err_set(err, ERR_INVALID, "storage pool: its name is missing or invalid");
     ret->name = name;
     ret->type = or_empty(xml_clean_attr(root, "type"));
     ret->path = clean_path(xml_child(xml_child(root, "target"), "path"));

@@ -31,7 +31,7 @@ int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
     node_t root = xmlDocGetRootElement(doc);
     struct host_net net = {.name = xml_clean_content(xml_child(root, "name"))};
     if (net.name == NULL)
-        return err_set(err, ERR_INVALID, "network: its name cannot be used");
+        return err_set(err, ERR_INVALID, "network: its name is missing or invalid");
     net.mtu = mtu_of(root);
     net.virtualport = or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
     foreach (group, root, "portgroup")

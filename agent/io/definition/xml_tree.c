@@ -6,13 +6,14 @@ int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret
 {
     size_t len = strlen(text);
     if (len > LIBVIRT_XML_MAX)
-        return err_set(err, ERR_LIMIT, "%s: %zu bytes of XML are too many", what, len);
+        return err_set(err, ERR_LIMIT, "%s: the XML document is too large (%zu bytes)", what, len);
     int options = XML_PARSE_NONET | XML_PARSE_NOERROR | XML_PARSE_NOWARNING | XML_PARSE_NOCDATA;
     _cleanup_(xmlFreeDocp) xmlDoc *doc = xmlReadMemory(text, (int)len, NULL, NULL, options);
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "%s: not well-formed XML", what);
     if (doc->intSubset != NULL)
-        return err_set(err, ERR_INVALID, "%s: a document type is not expected", what);
+        return err_set(err, ERR_INVALID,
+                       "%s: the XML must not contain a document type declaration (DOCTYPE)", what);
     const xmlNode *top = xmlDocGetRootElement(doc);
     if (top == NULL || strcmp((const char *)top->name, root) != 0)
         return err_set(err, ERR_INVALID, "%s: <%s> expected", what, root);

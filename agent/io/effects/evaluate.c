@@ -98,8 +98,8 @@ static int find_moves(const struct model *model, const struct evaluation *e,
     }
     return *ret_n > 0 ? 0
                       : err_set(err, ERR_NOT_FOUND,
-                                "there is nothing to migrate: each VM is unknown or already on its "
-                                "destination");
+                                "there is nothing to migrate: every requested VM is either unknown "
+                                "or already on its destination");
 }
 
 static int read_how(const char *text, struct migration_choice *ret, struct err *err)

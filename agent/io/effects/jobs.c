@@ -250,8 +250,8 @@ static void call(struct hypervisor *hv, struct task *t)
     }
     t->result = (struct hv_result){.job = t->job.id, .kind = t->job.kind};
     err_set(&t->result.err, ERR_UNAVAILABLE,
-            "%s was not started: the call was queued %lld s too long (slow disk, hung calls or "
-            "host suspend)",
+            "%s was not started: the queued call missed its start deadline by %lld s (possible "
+            "causes: a slow disk, hung calls or a host suspend)",
             kind_name(t->job.kind), (long long)late / 1000 + 1);
 }
 
@@ -423,7 +423,8 @@ static bool expire_queries(struct jobs *jobs, enum lane_id id, msec now)
         next = t->next;
         if (t->deadline > now)
             continue;
-        err_set(&err, ERR_TIMEOUT, "%s waited %lld ms behind hung calls to the %s",
+        err_set(&err, ERR_TIMEOUT,
+                "%s timed out after it waited %lld ms behind hung calls to the %s",
                 kind_name(t->job.kind), (long long)timeout_of(jobs, id), whom);
         tasks_remove(&lane->queued, t);
         pool_deliver_error(jobs->pool, t, &err);

@@ -139,7 +139,7 @@ static void end(struct bmc *b, int status, msec now)
     if (good && b->failures > 0)
         log_info("the BMC is responding again");
     else if (partly && b->failures == 0)
-        log_info("some BMC sensors are not responding; run ipmi-sensors to see which");
+        log_info("some BMC sensors are not responding; run ipmi-sensors to identify them");
     else if (!good && b->failures == 0)
         log_failure(b);
     if (good || (partly && (b->last == NULL || b->partly || now - b->answered > FRESH / 2))) {

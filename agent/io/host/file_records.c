@@ -81,7 +81,8 @@ int file_record_init(const char *path, const char *uuid, const char *vm, enum fi
     struct stamp s = stamp_of(path);
     if (s.error != 0)
         return err_set(err, s.error == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot record %s: %s",
-                       path, s.error == EINVAL ? "it is not a regular file" : strerror(s.error));
+                       path,
+                       s.error == EINVAL ? "the path is not a regular file" : strerror(s.error));
     *ret = (struct file_record){.kind = kind, .in_progress = true, .since = clock_wall()};
     snprintf(ret->path, sizeof ret->path, "%s", path);
     snprintf(ret->uuid, sizeof ret->uuid, "%s", uuid);

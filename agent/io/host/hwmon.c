@@ -44,7 +44,7 @@ void sensor_list_done(struct sensor_list *list)
 
 static void on_parse_error(const char *what, int line)
 {
-    log_debug("sensors' own configuration, line %d: %s", line, what);
+    log_debug("error in the lm-sensors configuration, line %d: %s", line, what);
 }
 
 static void on_parse_error_file(const char *what, const char *file, int line)

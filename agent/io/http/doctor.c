@@ -228,7 +228,7 @@ static void check_range(unsigned first, unsigned last, unsigned inflow, struct h
     if (listener_find(first, last, "qemu", &other))
         finding_advise(f, "PORT_TAKEN", NULL,
                        "%s listens on port %u, which is in the migration port range, so the "
-                       "migration firewall rules apply to it",
+                       "migration firewall rules also apply to that port",
                        other.program, other.port);
 }
 

@@ -78,7 +78,8 @@ static int change(const struct firewall *f, const char *sources, msec time, stru
 {
     _cleanup_(freep) char *script = firewall_script(f->ports, sources, time);
     if (script == NULL)
-        return err_set(err, ERR_INVALID, "the firewall: \"%s\" has no address", sources);
+        return err_set(err, ERR_INVALID,
+                       "cannot update the firewall: \"%s\" contains no IP address", sources);
     return tell(script, err);
 }
 

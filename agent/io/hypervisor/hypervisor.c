@@ -100,7 +100,7 @@ static int check_idle(struct hypervisor *hv, struct err *err)
         return rc;
     for (size_t i = 0; i < detail->n_vms && rc == 0; i++)
         if (!detail->vms[i]->has_state || detail->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED)
-            rc = err_set(err, ERR_CONFLICT, "VM %s is active here", detail->vms[i]->name);
+            rc = err_set(err, ERR_CONFLICT, "VM %s is active on this host", detail->vms[i]->name);
     skein__host_detail__free_unpacked(detail, NULL);
     return rc;
 }
@@ -253,12 +253,12 @@ void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
     bool of_host = job->kind == HV_EXAMINE && uuid[0] == '\0';
     if (!is_about_host(job->kind) && !of_host && !uuid_is_valid(uuid)) {
-        err_set(&ret->err, ERR_INVALID, "\"%s\" is not a VM's UUID", uuid);
+        err_set(&ret->err, ERR_INVALID, "\"%s\" is not a valid VM UUID", uuid);
         return;
     }
     int rc = is_beyond(hv, job->kind)
                  ? err_set(&ret->err, ERR_UNSUPPORTED,
-                           "only their manager can operate on the VMs of this host")
+                           "the VMs of this host can only be controlled through their manager")
                  : call(hv, job, ret);
     REQUIRE(rc == 0 || ret->err.code != ERR_OK);
 }

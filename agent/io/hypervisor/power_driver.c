@@ -113,7 +113,7 @@ static int run(char *const *argv, struct err *err)
     int rc = spawn(argv, said[1], &pid, err);
     close(said[1]);
     if (rc == 0 && !wait_for(pid, &status))
-        rc = err_set(err, ERR_TIMEOUT, "%s %s did not end within %d s", argv[0], argv[1],
+        rc = err_set(err, ERR_TIMEOUT, "%s %s did not finish within %d s", argv[0], argv[1],
                      COMMAND_PATIENCE / 1000);
     read_said(said[0], text, sizeof text);
     close(said[0]);

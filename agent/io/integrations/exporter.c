@@ -135,8 +135,8 @@ static void ended(struct target *t, const struct err *err)
         taken(t);
     } else {
         msec pause = MIN((msec)PAUSE_MS << (t->tries - 1), (msec)PAUSE_MAX_MS);
-        log_debug("report of plan %s: %s, again in %lld s", t->sent.plan, err->msg,
-                  (long long)pause / 1000);
+        log_debug("cannot send the report of plan %s: %s; retrying in %lld s", t->sent.plan,
+                  err->msg, (long long)pause / 1000);
         t->retry_at = clock_wall() + pause;
     }
 }

@@ -86,7 +86,7 @@ static int failed(const char *url, CURLcode rc, bool sent, struct err *err)
     bool tls = rc == CURLE_PEER_FAILED_VERIFICATION || rc == CURLE_SSL_CACERT_BADFILE ||
                rc == CURLE_SSL_CERTPROBLEM;
     const char *why = rc == CURLE_WRITE_ERROR          ? "the response is too large"
-                      : rc == CURLE_OPERATION_TIMEDOUT ? "no response in time"
+                      : rc == CURLE_OPERATION_TIMEDOUT ? "the request timed out"
                                                        : curl_easy_strerror(rc);
     return err_set(err,
                    sent  ? ERR_UNKNOWN

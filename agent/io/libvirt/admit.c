@@ -93,7 +93,7 @@ static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
 {
     struct host_memory memory;
     if (!vm->has_memory_mib)
-        return err_set(err, ERR_INVALID, "how much memory VM \"%s\" needs is not known", vm->name);
+        return err_set(err, ERR_INVALID, "the memory size of VM \"%s\" is unknown", vm->name);
     if (vm->has_hugepages_kib && vm->hugepages_kib > 0) {
         uint64_t free_mib = 0;
         for (size_t i = 0; i < cap->n_hugepages; i++)
@@ -102,7 +102,8 @@ static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
         return free_mib >= vm->memory_mib
                    ? 0
                    : err_set(err, ERR_CAPACITY,
-                             "VM \"%s\" needs %llu MiB in pages of %u KiB, %llu MiB are free",
+                             "VM \"%s\" needs %llu MiB in pages of %u KiB, but only %llu MiB are "
+                             "free on the destination",
                              vm->name, (unsigned long long)vm->memory_mib, vm->hugepages_kib,
                              (unsigned long long)free_mib);
     }
@@ -111,7 +112,8 @@ static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
     return memory.available_mib >= memory_resident_mib(vm)
                ? 0
                : err_set(err, ERR_CAPACITY,
-                         "VM \"%s\" uses %llu MiB of memory, but only %llu MiB are available",
+                         "VM \"%s\" uses %llu MiB of memory, but only %llu MiB are available on "
+                         "the destination",
                          vm->name, (unsigned long long)memory_resident_mib(vm),
                          (unsigned long long)memory.available_mib);
 }
@@ -130,7 +132,7 @@ static int admit_identity(virConnectPtr conn, const struct hv_move *move, const 
     char uuid[VIR_UUID_STRING_BUFLEN];
     if (other != NULL && virDomainGetUUIDString(other, uuid) == 0 && strcmp(uuid, move->uuid) != 0)
         return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_NAME_TAKEN,
-                             "another VM here is called \"%s\" (%s)", name, uuid);
+                             "the destination has another VM named \"%s\" (%s)", name, uuid);
     return 0;
 }
 

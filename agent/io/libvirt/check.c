@@ -126,11 +126,10 @@ static int check_disks(const struct domain_xml *d, const struct host_pools *pool
                                  target, d->vm->name, disk_source(disk, name), disk->device->why,
                                  DEVICE_NAME_REMEDY);
         if (!host_disk_locked(d, disk) && !move->unlocked)
-            return err_set_cause(
-                err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
-                "NO_DISK_LOCK: no lock guards disk %s of VM \"%s\" (%s) against a second running "
-                "copy: %s",
-                target, d->vm->name, disk_source(disk, name), lock_remedy(disk));
+            return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
+                                 "NO_DISK_LOCK: no lock guards disk %s of VM \"%s\" (%s), so a "
+                                 "second copy of the VM could write to the disk: %s",
+                                 target, d->vm->name, disk_source(disk, name), lock_remedy(disk));
     }
     return 0;
 }
@@ -164,7 +163,7 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
     }
     if (ret->n < named)
         return err_set(err, ERR_INVALID,
-                       "the list \"%s\" must contain only local disks of VM \"%s\"",
+                       "the disk list \"%s\" must contain only local disks of VM \"%s\"",
                        move->how.disks, move->vm);
     return ret->n > 0 ? 0
                       : err_set(err, ERR_INVALID,
@@ -263,10 +262,11 @@ static void examine_state(virDomainPtr dom, struct hv_findings *f)
     if (seen.state != SKEIN__VM_STATE__VM_RUNNING && seen.state != SKEIN__VM_STATE__VM_STOPPED &&
         !hv_paused_by_user(&seen))
         finding_add(f, "VM_NOT_RUNNING", "fix the cause and resume the VM, or shut it down",
-                    "the VM is paused, but not by a user (%s)", seen.reason);
+                    "the VM is paused, and no user requested the pause (%s)", seen.reason);
     if (virDomainListAllCheckpoints(dom, NULL, 0) > 0)
         finding_advise(f, "CHECKPOINTS", NULL,
-                       "the VM's checkpoints migrate with it, but a pool move would lose them");
+                       "the VM has checkpoints, which are kept by a migration but lost if a disk "
+                       "moves to another pool");
 }
 
 static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
@@ -285,9 +285,10 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
                     "migrate --copy-storage)",
                     "disk %s (%s) is on this host only", target, disk_source(disk, name));
     else if (!host_disk_locked(d, disk) && !move->unlocked)
-        finding_add(f, "NO_DISK_LOCK", lock_remedy(disk),
-                    "no lock guards disk %s (%s) against a second running copy", target,
-                    disk_source(disk, name));
+        finding_add(
+            f, "NO_DISK_LOCK", lock_remedy(disk),
+            "no lock guards disk %s (%s), so a second copy of the VM could write to the disk",
+            target, disk_source(disk, name));
     if (host_disk_unnamed(disk))
         finding_add(f, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
                     "disk %s (%s) is on a shared device that has no unique identifier: %s", target,
@@ -308,8 +309,8 @@ static void examine_later(const struct subject *subject, struct hv_findings *f)
     for (size_t i = 0; i < vm->n_devices; i++)
         if (!vm->devices[i]->migratable)
             finding_advise(f, "DEVICE", "detach it (virsh detach-device --config)",
-                           "the VM can be migrated offline, but not while it is running, because "
-                           "it has a host device (%s)",
+                           "the VM has a host device (%s), so it can be migrated offline, but not "
+                           "while it is running",
                            vm->devices[i]->type);
 }
 
@@ -364,12 +365,12 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (libvirt_compare(lv, dom, &subject, move, ret, &refused) < 0) {
         bool distrust = refused.code == ERR_TLS || refused.code == ERR_DENIED ||
                         strcmp(refused.cause, CAUSE_PERMISSION) == 0;
-        _cleanup_(freep) char *remedy =
-            xasprintf("let port " LIBVIRT_TLS_PORT
-                      " through the firewalls; if nothing listens on the destination, run: %s",
-                      libvirt_daemons(libvirt_find_kind(""))->listen);
+        _cleanup_(freep) char *remedy = xasprintf(
+            "let port " LIBVIRT_TLS_PORT
+            " through the firewalls; if libvirt is not listening on the destination, run: %s",
+            libvirt_daemons(libvirt_find_kind(""))->listen);
         finding_add(ret, distrust ? "PEER_CERTIFICATE" : "OUT_OF_REACH",
-                    distrust ? "run skein doctor on both hosts: it checks their certificates and "
+                    distrust ? "run skein doctor on both hosts to check their certificates and "
                                "tls_allowed_dn_list"
                              : remedy,
                     "%s", refused.msg);

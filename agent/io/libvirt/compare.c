@@ -41,8 +41,8 @@ static void find_paths(const struct vm_needs *n, struct hv_findings *f)
         const struct need_disk *d = &n->disks[i];
         if (!d->block || d->path == NULL || !probe_multipath("/sys", d->path, &m) || m.up >= 2)
             continue;
-        finding_advise(f, "MULTIPATH", NULL, "disk %s (%s) has %u of %u paths left", d->target,
-                       d->path, m.up, m.all);
+        finding_advise(f, "MULTIPATH", NULL, "multipath disk %s (%s) has %u of %u paths left",
+                       d->target, d->path, m.up, m.all);
     }
 }
 

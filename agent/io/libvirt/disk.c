@@ -174,7 +174,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     look(dom, s, move->how.disks, &seen);
     if (!s->active || seen.place != HV_DISK_OLD)
         return err_set(err, ERR_CONFLICT, "cannot copy disk %s: %s", move->how.disks,
-                       s->active ? "a block job is running on it" : "the VM is not running");
+                       s->active ? "a block job is running on the disk" : "the VM is not running");
     if (s->xml.path != NULL && is_below(s->xml.path, s->pool->xml.path))
         return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
@@ -243,7 +243,7 @@ static int tidy(virConnectPtr conn, const struct disk_state *s, const struct hv_
         return 0;
     if (pivoted && host_shares_device(path))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s: it is on shared storage, and other hosts may use it", path);
+                       "%s: the file is on shared storage, and other hosts may use it", path);
     int rc = file_record_init(path, move->uuid, move->vm,
                               pivoted ? FILE_KIND_OLD_DISK : FILE_KIND_DISK_COPY, &record, err);
     if (rc == -(int)ERR_NOT_FOUND) {
@@ -282,7 +282,8 @@ static int call_disk(virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
     return ret->place != HV_DISK_NEW || is_defined_so(dom, &s, target)
                ? 0
                : err_set(err, ERR_CONFLICT,
-                         "the persistent definition still names the old file of disk %s", target);
+                         "the persistent definition still refers to the old file of disk %s",
+                         target);
 }
 
 int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,

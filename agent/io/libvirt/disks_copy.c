@@ -133,7 +133,7 @@ static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, str
         r->obsolete_since = clock_wall();
         r->in_progress = false;
         if (leftovers_remove(conn, &pools, r, &kept) < 0)
-            log_info("VM %s: a file is kept: %s", r->vm, kept.msg);
+            log_info("VM %s: an obsolete disk file was not deleted: %s", r->vm, kept.msg);
     }
     leftovers_unlock();
     return 0;
@@ -147,7 +147,7 @@ void disks_left(virConnectPtr conn, const struct hv_move *move)
     if (move->how.storage != MIGRATE_STORAGE_NONE &&
         !inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) &&
         retire(conn, move->uuid, FILE_KIND_OLD_DISK, &err) < 0)
-        log_warn("VM %s: its old disk files are kept: %s", move->vm, err.msg);
+        log_warn("VM %s: the old disk files were not deleted: %s", move->vm, err.msg);
 }
 
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
@@ -356,7 +356,10 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
     for (size_t i = 0; i < vm->n_disks; i++)
         complete = complete && vm->disks[i]->target != NULL && vm->disks[i]->format != NULL;
     if (!complete)
-        return err_set(err, ERR_INVALID, "the description of VM %s is incomplete", move->uuid);
+        return err_set(
+            err, ERR_INVALID,
+            "the description of VM %s lacks its name, its UUID, or a disk's target or format",
+            move->uuid);
     if (disk_check_source(&check, err) < 0 || disk_check_backing(&check, cap, err) < 0 ||
         leftovers_lock(err) < 0)
         return -(int)err->code;

@@ -210,7 +210,7 @@ int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, c
     for (unsigned long long left = f.size; left > 0;) {
         size_t n = fread(chunk, 1, (size_t)MIN(left, (unsigned long long)CHUNK_BYTES), f.local);
         if (n == 0)
-            return err_set(err, ERR_IO, "cannot read %s to its end", path);
+            return err_set(err, ERR_IO, "cannot read the whole file %s", path);
         if (libvirt_is_cancelled(lv, uuid))
             return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", path);
         for (size_t sent = 0; sent < n;) {

@@ -269,11 +269,11 @@ static int try_remove(virConnectPtr conn, const struct host_pools *pools,
         return err_set(err, ERR_UNSUPPORTED, "%s: %s", path, keep);
     }
     if (pool == NULL)
-        return err_set(err, ERR_UNSUPPORTED, "%s: it is not in a storage pool", path);
+        return err_set(err, ERR_UNSUPPORTED, "%s: the file is not in a storage pool", path);
     if (leftovers_find_user(conn, pools, path, NULL, &user, err) < 0)
         return -(int)err->code;
     if (user != NULL)
-        return err_set(err, ERR_CONFLICT, "%s: it is in use by %s", path, user);
+        return err_set(err, ERR_CONFLICT, "%s: the file is in use by %s", path, user);
     return leftovers_delete_volume(conn, pool, path, err);
 }
 
@@ -284,9 +284,10 @@ int leftovers_remove(virConnectPtr conn, const struct host_pools *pools, struct 
     enum file_state state = file_record_state(record, NULL);
     int rc = 0;
     if (state == FILE_UNKNOWN)
-        rc = err_set(err, ERR_UNAVAILABLE, "%s: its file system does not respond", record->path);
+        rc = err_set(err, ERR_UNAVAILABLE, "%s: the file system does not respond", record->path);
     else if (state == FILE_MODIFIED)
-        rc = err_set(err, ERR_CONFLICT, "%s: it was modified after the migration", record->path);
+        rc = err_set(err, ERR_CONFLICT, "%s: the file was modified after the migration",
+                     record->path);
     else if (state == FILE_INTACT)
         rc = try_remove(conn, pools, record, err);
     if (rc == 0 && state == FILE_INTACT)
@@ -374,14 +375,14 @@ static const char *why_kept(const struct observation *o, const struct file_recor
     if (r->keep[0] != '\0')
         return r->keep;
     if (r->kind == FILE_KIND_NVRAM || r->kind == FILE_KIND_SAVED_STATE)
-        return "it is out of date, and is replaced if the VM returns";
+        return "the file is out of date, and will be replaced if the VM migrates back";
     if (r->kind == FILE_KIND_REUSED)
-        return "it existed before the migration, and may hold an incomplete copy";
+        return "the file existed before the migration, and may hold an incomplete copy";
     if (!r->obsolete)
-        return "this host cannot prove that the VM has a newer copy";
+        return "this host cannot confirm that a newer copy of the file exists";
     return leftovers_pool_of(o->pools, r->path) == NULL
-               ? "it is not in a storage pool"
-               : "it is in use, or libvirt could not delete it";
+               ? "the file is not in a storage pool"
+               : "the file is in use, or libvirt could not delete it";
 }
 
 static void report_leftover(const struct observation *o, const struct file_record *r)

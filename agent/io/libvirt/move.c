@@ -498,9 +498,10 @@ int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
     if (rc < 0 || libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.state != SKEIN__VM_STATE__VM_STOPPED)
-        return err_set(err, ERR_CONFLICT,
-                       "VM %s is active on this host (%s), so its definition is not removed", uuid,
-                       seen.reason);
+        return err_set(
+            err, ERR_CONFLICT,
+            "cannot remove the definition of VM %s, because the VM is active on this host (%s)",
+            uuid, seen.reason);
     /* The variables' file and the TPM's state may be the ones that the VM now uses elsewhere. A
      * saved image or snapshots make libvirt refuse, rightly. Checkpoints have been transferred. */
     if (virDomainUndefineFlags(dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM | VIR_DOMAIN_UNDEFINE_KEEP_TPM |
@@ -521,8 +522,10 @@ static int check_halted(virDomainPtr dom, const char *uuid, struct err *err)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_PAUSED ||
         strcmp(seen.reason, HV_REASON_MIGRATING) != 0)
-        return err_set(err, ERR_CONFLICT, "VM %s was not left paused by a migration (%s%s)", uuid,
-                       seen.reason, seen.job ? ", with a job" : "");
+        return err_set(
+            err, ERR_CONFLICT,
+            "VM %s is not in the paused state that an interrupted migration leaves (%s%s)", uuid,
+            seen.reason, seen.job ? ", with a job" : "");
     return 0;
 }
 

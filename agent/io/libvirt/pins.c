@@ -48,10 +48,10 @@ void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
     for (int i = 0; i < n; i++) {
         if (shared < 0 && has_its_own(list[i], cpus_there, &other) &&
             (shared = first_shared(&mine, &other)) >= 0)
-            finding_advise(f, "PINNING",
-                           "choose another host, or pin the VM to other CPUs (virsh vcpupin)",
-                           "CPU %d of %s is dedicated to %s, and this VM is pinned to the same CPU",
-                           shared, to, virDomainGetName(list[i]));
+            finding_advise(
+                f, "PINNING", "choose another host, or pin the VM to other CPUs (virsh vcpupin)",
+                "CPU %d of host %s is dedicated to VM %s, and this VM is pinned to the same CPU",
+                shared, to, virDomainGetName(list[i]));
         virDomainFree(list[i]);
     }
     free(list);

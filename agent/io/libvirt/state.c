@@ -378,8 +378,8 @@ void state_find_stale_definition(virDomainPtr dom, const char *to, virConnectPtr
         return;
     if (strcmp(virDomainGetName(old), virDomainGetName(dom)) != 0)
         finding_add(f, "STALE_DEFINITION", NULL,
-                    "%s has an old definition with the same UUID and the name \"%s\"", to,
-                    virDomainGetName(old));
+                    "%s has an old definition with the same UUID as this VM, under the name \"%s\"",
+                    to, virDomainGetName(old));
     else if (virDomainSnapshotNum(old, 0) > 0 || virDomainListAllCheckpoints(old, NULL, 0) > 0 ||
              state_has_managed_save(old, false))
         finding_add(f, "STALE_DEFINITION", NULL,

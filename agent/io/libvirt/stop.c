@@ -10,9 +10,9 @@ static int running_domain(virConnectPtr conn, const char *uuid, virDomainPtr *re
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
         return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
-                       seen.job           ? "a job is running on it"
+                       seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
-                                          : "it does not run");
+                                          : "the VM is not running");
     *ret = TAKE_PTR(dom);
     return 0;
 }

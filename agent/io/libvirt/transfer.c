@@ -86,8 +86,8 @@ int transfer_check_none_pending(const struct libvirt *lv, const struct hv_move *
     _cleanup_(freep) char *path = record_path(lv, move->uuid);
     return err_set(
         err, ERR_INCOMPATIBLE,
-        "an earlier migration of VM \"%s\" did not finish transferring its state; "
-        "redefine the snapshots and checkpoints in %s that you need, and delete that file",
+        "an earlier migration of VM \"%s\" did not finish transferring the VM's state. Redefine "
+        "the snapshots and checkpoints that you need from the file %s, and then delete that file",
         move->vm, path);
 }
 
@@ -254,7 +254,7 @@ static int check_nvram_unused(const struct transfer *t, const char *path, struct
         virDomainGetUUIDString(list[i], uuid);
         if (rc == 0 && used != NULL && strcmp(used, path) == 0 && strcmp(uuid, t->move->uuid) != 0)
             rc = err_set_cause(err, ERR_INCOMPATIBLE, "NVRAM_IN_USE",
-                               "VM \"%s\" on %s also keeps its UEFI variables in %s",
+                               "VM \"%s\" on %s already uses the same UEFI variables file, %s",
                                virDomainGetName(list[i]), t->move->to, path);
         virDomainFree(list[i]);
     }
@@ -268,11 +268,10 @@ static int check_no_old_nvram(const struct transfer *t, const char *path, struct
     int exists = host_file_exists(t->peer.conn, path, err);
     if (exists <= 0)
         return exists;
-    return err_set_cause(
-        err, ERR_INCOMPATIBLE, "STALE_STATE",
-        "the VM has no UEFI variables yet, but %s has an old %s; delete that file, "
-        "or copy it to this host if it belongs to the VM",
-        t->move->to, path);
+    return err_set_cause(err, ERR_INCOMPATIBLE, "STALE_STATE",
+                         "the VM has no UEFI variables yet, but %s has an old variables file, %s; "
+                         "delete that file, or copy it to this host if it belongs to the VM",
+                         t->move->to, path);
 }
 
 /* A live migration carries the variables too, but QEMU needs a file of the right size to start,
@@ -312,7 +311,8 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
         host_file_upload(t->lv, t->move->uuid, t->peer.conn, path, false, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(dom) != 0 || file_record_state(&image, NULL) != FILE_INTACT)
-        return err_set(err, ERR_CONFLICT, "the VM was started while its saved state was copied");
+        return err_set(err, ERR_CONFLICT,
+                       "the VM was started while its managed save image was being copied");
     return 0;
 }
 
@@ -433,8 +433,9 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
         return 0;
     }
     unsigned flags = flag_of(t, "save_running") ? VIR_DOMAIN_SAVE_RUNNING : VIR_DOMAIN_SAVE_PAUSED;
-    return virDomainManagedSave(dom, flags) < 0 ? libvirt_error(err, "cannot save the VM again")
-                                                : 0;
+    return virDomainManagedSave(dom, flags) < 0
+               ? libvirt_error(err, "cannot recreate the VM's managed save image")
+               : 0;
 }
 
 static int deliver(struct transfer *t, struct err *err)
@@ -501,11 +502,12 @@ static int finish(struct transfer *t, const char *path, struct err *err)
         return -(int)err->code;
     t->record = json_loadb(text, len, 0, NULL);
     if (!json_is_object(t->record))
-        return err_set(err, ERR_INVALID, "the record is damaged");
+        return err_set(err, ERR_INVALID, "the state transfer record is damaged");
     if (t->move->arrived ? deliver(t, err) < 0 || clean_source(t, call.conn, err) < 0
                          : revert(t, call.conn, err) < 0)
         return -(int)err->code;
-    return unlink(path) < 0 ? err_set(err, ERR_IO, "cannot delete the record: %s", strerror(errno))
+    return unlink(path) < 0 ? err_set(err, ERR_IO, "cannot delete the state transfer record: %s",
+                                      strerror(errno))
                             : 0;
 }
 
@@ -516,6 +518,6 @@ int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct e
         return 0;
     _cleanup_(freep) char *path = record_path(t.lv, move->uuid);
     if (libvirt_check_name("host", move->to, "", err) < 0 || finish(&t, path, err) < 0)
-        return err_wrap(err, "its state is kept in %s", path);
+        return err_wrap(err, "the VM's state is kept in %s", path);
     return 0;
 }

@@ -69,7 +69,7 @@ static int call_verb(struct manager_driver *m, const struct manager_call *call,
         break;
     }
     return err_set(&ret->err, ERR_UNSUPPORTED,
-                   "this manager's driver cannot perform the requested operation");
+                   "the driver for this manager does not support the requested operation");
 }
 
 int manager_driver_call(struct manager_driver *m, const struct manager_call *call,

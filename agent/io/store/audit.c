@@ -118,7 +118,8 @@ int store_db_audit_proof(struct store_db *db, enum store_proof kind, uint64_t fr
                          struct merkle_proof *ret, struct err *err)
 {
     if (size > db->audit.size)
-        return err_set(err, ERR_INVALID, "the audit log has %llu records, not %llu",
+        return err_set(err, ERR_INVALID,
+                       "the audit log has %llu records, but a proof for %llu was requested",
                        (unsigned long long)db->audit.size, (unsigned long long)size);
     return kind == STORE_PROOF_INCLUSION ? merkle_inclusion(node_get, db, from, size, ret, err)
                                          : merkle_consistency(node_get, db, from, size, ret, err);
@@ -197,7 +198,8 @@ static int walk(struct walk *w, struct audit_verdict *ret, struct err *err)
         merkle_root(&w->tree, ret->root);
     }
     if (rc != SQLITE_DONE)
-        return err_set(err, ERR_IO, "%s: read the audit log: %s", w->path, sqlite3_errmsg(w->db));
+        return err_set(err, ERR_IO, "%s: cannot read the audit log: %s", w->path,
+                       sqlite3_errmsg(w->db));
     if (w->n_expect == 0)
         return 0;
     err_set(err, ERR_CONFLICT, "is missing: %llu records are what %s",

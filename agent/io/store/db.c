@@ -68,12 +68,12 @@ int store_db_error(struct store_db *db, const char *what, struct err *err)
     case SQLITE_CORRUPT:
         return err_set(err, ERR_IO, "%s: %s: the database is corrupt", db->path, what);
     case SQLITE_NOTADB:
-        return err_set(err, ERR_IO, "%s: %s: this is not a database", db->path, what);
+        return err_set(err, ERR_IO, "%s: %s: the file is not a database", db->path, what);
     case SQLITE_BUSY:
-        return err_set(
-            err, ERR_CONFLICT,
-            "%s: %s: another process has locked the database; find it with fuser, and stop it",
-            db->path, what);
+        return err_set(err, ERR_CONFLICT,
+                       "%s: %s: another process has locked the database; find that process with "
+                       "fuser, and stop it",
+                       db->path, what);
     case SQLITE_NOMEM:
         return err_set(err, ERR_NO_MEMORY, "%s: %s: out of memory", db->path, what);
     default:
@@ -119,10 +119,9 @@ static int wait_for_other(void *arg, int looks)
     if (waited >= (atomic_load(&db->closing) ? MIN(db->patience, BUSY_LAST) : db->patience))
         return 0;
     if (waited >= BUSY_TOLD && !db->busy_told) {
-        log_warn(
-            "%s: another process, perhaps a backup, has locked the database (see fuser); the agent "
-            "waits for up to %lld s, and starts no action meanwhile",
-            db->path, (long long)db->patience / 1000);
+        log_warn("%s: another process, perhaps a backup, has locked the database (see fuser). The "
+                 "agent waits for up to %lld s, and starts no action until the lock is released",
+                 db->path, (long long)db->patience / 1000);
         db->busy_told = true;
     }
     poll(NULL, 0, BUSY_LOOK);
@@ -226,13 +225,14 @@ static int migrate(struct store_db *db, struct err *err)
         return not_of_this_kind(db, application, err);
     int newest = schema->first + schema->n_steps - 1;
     if (version > newest)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "%s: written by a newer skein (schema %d, this version supports %d)",
-                       db->path, version, newest);
+        return err_set(
+            err, ERR_UNSUPPORTED,
+            "%s: the database was written by a newer skein (schema %d, this version supports %d)",
+            db->path, version, newest);
     if (version != 0 && version < schema->first)
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s: written by a skein from before the first release (schema %d, this one "
-                       "reads %d and later)",
+                       "%s: the database was written by skein before the first release (schema %d, "
+                       "this version supports %d and later)",
                        db->path, version, schema->first);
     for (int step = version == 0 ? 0 : version - schema->first + 1; step < schema->n_steps; step++)
         if ((rv = take_step(db, step, err)) < 0)

@@ -114,7 +114,8 @@ static int request(const struct kube_api *api, const char *method, const char *p
         return refusal(api, answer.status, json, err);
     if (!json_is_object(json))
         return err_set(err, ERR_UNKNOWN,
-                       "the response from %s is not that of a Kubernetes API server", api->url);
+                       "the response from %s does not look like a Kubernetes API response",
+                       api->url);
     if (ret != NULL)
         *ret = TAKE_PTR(json);
     return 0;
@@ -177,7 +178,7 @@ int kube_list(const struct kube_api *api, const struct kube_list *list, struct e
         json_auto_t *page = NULL;
         _cleanup_(freep) char *path = page_path(list, next);
         if (clock_mono() > list->deadline_mono)
-            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API is too slow to list %s",
+            return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API took too long to list %s",
                            list->path);
         int rc = request(api, "GET", path, list->metadata ? METADATA_ONLY : NULL, NULL, &page, err);
         if (rc == -(int)ERR_NOT_FOUND)

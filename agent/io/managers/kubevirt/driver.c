@@ -214,8 +214,8 @@ static int check_hostname(const struct kubevirt *k, const json_t *node, struct e
 static int too_old(struct err *err)
 {
     return err_set(err, ERR_INCOMPATIBLE,
-                   "this version of KubeVirt cannot migrate to a chosen node: that "
-                   "(addedNodeSelector) requires KubeVirt 1.6 or later");
+                   "this version of KubeVirt cannot migrate to a chosen node: addedNodeSelector "
+                   "requires KubeVirt 1.6 or later");
 }
 
 /* With the codes of prepare(). */

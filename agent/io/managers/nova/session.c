@@ -119,8 +119,8 @@ static int authenticate(struct nova_session *s, struct err *err)
         !has_scheme(pass.endpoint, "https:"))
         return err_set(
             err, ERR_INVALID,
-            "Keystone's catalog lists Nova at %.200s, so the token would be sent unencrypted; "
-            "choose another interface, or set manager.url to that URL to accept this",
+            "Keystone's catalog lists Nova at %.200s, so the token would be sent unencrypted. "
+            "Choose another interface, or set manager.url to that URL to allow unencrypted access",
             pass.endpoint);
     pass.ca = TAKE_PTR(c.ca);
     memcpy(pass.user, grant.user, sizeof pass.user);

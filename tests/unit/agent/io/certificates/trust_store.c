@@ -247,7 +247,7 @@ static void test_roots_change(void **state)
     assert_err(adopt(t, both_m, both_p, t->crl, silent, &changed, &err), &err, ERR_DENIED,
                "differ from the current ones");
     assert_err(adopt(t, both_m, t->people, t->crl, over, &changed, &err), &err, ERR_DENIED,
-               "not the ones that the roster names");
+               "differ from those listed in the roster");
     assert_true(adopt(t, both_m, both_p, t->crl, coup, &changed, &err) < 0);
     assert_string_equal(own->roots(own)->machines, t->machines);
     assert_ok(adopt(t, both_m, both_p, t->crl, over, &changed, &err), &err);

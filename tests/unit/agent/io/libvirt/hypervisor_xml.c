@@ -279,8 +279,7 @@ static void bad_domains_are_refused(void **state)
         {"<network/>", "<domain> expected"},
         {"<!DOCTYPE d [<!ENTITY a 'b'>]><domain><name>&a;</name></domain>", "document type"},
         {"<domain><name>x</name><uuid>zz</uuid></domain>", "no valid <uuid>"},
-        {"<domain><name/><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid></domain>",
-         "its name"},
+        {"<domain><name/><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid></domain>", "its name"},
         {"<domain><name>x</name><uuid>0f3c2b1a-1111-4222-8333-444455556666</uuid>"
          "<memory unit='parsec'>1</memory></domain>",
          "no valid <memory>"},
@@ -311,7 +310,7 @@ static void huge_xml_is_refused(void **state)
     assert_err(domain_xml_parse(deep.data, &d, &err), &err, ERR_INVALID, "not well-formed");
     while (wide.len <= LIBVIRT_XML_MAX)
         buf_adds(&wide, "<domain><domain><domain><domain><domain><domain>");
-    assert_err(domain_xml_parse(wide.data, &d, &err), &err, ERR_LIMIT, "too many");
+    assert_err(domain_xml_parse(wide.data, &d, &err), &err, ERR_LIMIT, "too large");
     buf_done(&deep);
     buf_done(&wide);
 }
