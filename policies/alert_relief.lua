@@ -49,6 +49,9 @@ function P.objective(c)
         resource = { unit = "VM", load = one, relief = one }, no_return = duration("6h"),
         move_cost = function(vm) return 1e6 / (1 + (vm.cpu.used or 0)) end,
         host_cost = { cpu = function(percent) return percent * percent / 20 end },
+        limits = { { of = "cpu", max = 90, code = "CPU_LIMIT", optional = true },
+                   { of = "temp", max = function(h) return h.temp.cpu_max and h.temp.cpu_max - 8 end,
+                     code = "NO_HEADROOM", optional = true } },
         exclude = function(host)
             local alert = alert_of(c, host)
             return alert and reject("ALERT_FIRES", "alert %s fires for %s", alert.name, host.name)

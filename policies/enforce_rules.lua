@@ -14,4 +14,21 @@ function P.trigger() return true, "placement rules" end
 
 function P.objective(c) return { max_moves = c.params.max_moves, no_return = duration("6h") } end
 
+local function is_strained(vm, host)
+    local after = host:after(vm)
+    return (after.cpu.util or 0) > 90 or (after.temp.headroom or math.huge) < 8
+        or math.max(host.cpu.psi or 0, host.mem.psi or 0) >= 10
+end
+
+-- A hot, overloaded or pressured host is the last choice, and only a must rule justifies it.
+function P.score(_, vm, host)
+    return is_strained(vm, host) and 0 or 100 - (host:after(vm).cpu.util or 50) / 10
+end
+
+function P.accept(_, plan)
+    local move = plan.moves:where(function(m) return is_strained(m.vm, m.to) end):first()
+    if not move or plan.violations_after < plan.violations_before then return true end
+    return false, ("a should rule is not worth moving %s to %s, which is hot or overloaded"):format(move.vm.name, move.to.name)
+end
+
 return P

@@ -52,3 +52,18 @@ test("a should rule does not undo a recent move, but a must rule does", function
     away("must", "2026-11-22T12:00:00Z"):run()
     expect.move("vm3"):to("h1")
 end)
+
+test("a hot, overloaded or pressured host is used only for a must rule that leaves no choice", function()
+    for _, strained in ipairs{ { temperature = { cpu_celsius = 92, cpu_max_celsius = 90 } }, { cpu = { used_cores = 15.5 } }, { pressure = { memory = 45 } } } do
+        local function apart(enforcement, h3)
+            return given("three-hosts"):with{ hosts = { h2 = strained, h3 = h3 }, rules = {
+                { name = "apart", type = "anti-affinity", enforcement = enforcement, vms = { "vm1", "vm2" } } } }
+        end
+        apart("must", { cpu = { used_cores = 10 } }):with{ vms = { vm2 = { blockers = { "device" } } } }:run()
+        expect.move("vm1"):to("h3")
+        apart("must", { state = "cordoned" }):run()
+        expect.moves(1)
+        apart("should", { state = "cordoned" }):run()
+        expect.no_moves()
+    end
+end)

@@ -59,7 +59,14 @@ function P.objective(c)
     return {
         n_plus = c.params.n_plus, goal = makes_room and "secure" or nil, host_cost = { cpu = square, mem = square },
         no_return = duration("6h"),
-        move_cost = function(vm) return crowded(c, vm.host):sort_by("name"):first() == vm and 100 or 0 end,
+        limits = { { of = "cpu", max = 90, code = "CPU_LIMIT", optional = true },
+                   { of = "temp", max = function(h) return h.temp.cpu_max and h.temp.cpu_max - 8 end,
+                     code = "NO_HEADROOM", optional = true } },
+        exclude = function(h)
+            if math.max(h.cpu.psi or 0, h.mem.psi or 0) < 10 then return nil end
+            return reject("PRESSURE", "%s is under CPU or memory pressure", h.name)
+        end,
+        move_cost = function(vm) return vm.host and crowded(c, vm.host):sort_by("name"):first() == vm and 100 or 0 end,
     }
 end
 

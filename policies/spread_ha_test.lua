@@ -100,3 +100,10 @@ test("nor does it cost the room for a lost host", function()
     fleet:params{ n_plus = 0 }:run()
     expect.move("vm2"):to("h3")
 end)
+
+test("a hot, overloaded or pressured host takes no replica", function()
+    for _, strained in ipairs{ { temperature = { cpu_celsius = 92, cpu_max_celsius = 90 } }, { cpu = { used_cores = 15.5 } }, { pressure = { memory = 45 } } } do
+        tagged{ "a", "a" }:with{ hosts = { h2 = strained, h3 = { cpu = { used_cores = 10 } } } }:run()
+        expect.move("vm2"):to("h3")
+    end
+end)

@@ -29,12 +29,13 @@ local P = policy {
         spill = { type = "percent", default = 10, min = 0, max = 100,
                   doc = "share of the heat added to a rack that reaches each neighbour" },
         max_moves = { type = "integer", default = 0, min = 0, max = 1000,
-                      doc = "maximum number of moves in one plan; 0 allows four per hot host" },
+                      doc = "maximum number of moves in one plan; 0 allows four per hot host, and all VMs of a critical host" },
         replica_tag = { type = "string", default = "ha", doc = "VMs with the same value of this tag are kept apart" },
     },
 }
 
 local WOKEN_CELSIUS <const> = 45 -- assumed for a host in standby, which reports no temperature
+local CPU_LIMIT <const>, PRESSURE_LIMIT <const> = 90, 10 -- percent, of a destination
 
 local function limit_of(c, host)
     return math.min(c.params.limit, (host.temp.cpu_max or math.huge) - c.params.below_max)
@@ -109,9 +110,11 @@ end
 
 function P.objective(c)
     local _, typical = c.hosts:where{ state = "up" }:min("heat")
+    local urgent = c.hosts:where(is_critical)
+    local moves = 4 * #(sources or c.hosts) + (urgent:sum(function(h) return #h.vms end) or 0)
     return {
-        max_moves = c.params.max_moves > 0 and c.params.max_moves or 4 * #(sources or c.hosts),
-        urgent = c.hosts:where(is_critical), no_return = duration("6h"),
+        max_moves = c.params.max_moves > 0 and c.params.max_moves or moves,
+        urgent = urgent, make_room = #urgent > 0, no_return = duration("6h"),
         host_tier = function(h) return urgency(c, h) end,
         order = function(vm) return 10000 - urgency(c, vm.host) end,
         move_cost = function(vm) return 20 * (typical and vm:seconds_to(typical) or 0) end, -- 50 s weigh one move
@@ -121,7 +124,8 @@ function P.objective(c)
             relief = function(h) return math.max(h.temp.cpu + rise(c, h) - limit_of(c, h) + c.params.relief_margin, 0) end,
         },
         limits = { heat_limit(c, function(h) return limit_of(c, h) end, true),
-                   heat_limit(c, function(h) return h.temp.cpu_max or limit_of(c, h) end, false) },
+                   heat_limit(c, function(h) return h.temp.cpu_max or limit_of(c, h) end, false),
+                   { of = "cpu", max = CPU_LIMIT, code = "CPU_LIMIT", optional = true, comfort = true } },
         exclude = function(h)
             if destination_celsius(c, h) then return nil end
             return reject("UNKNOWN_TEMPERATURE", "the temperature of %s is not known", h.name)
@@ -140,6 +144,9 @@ end
 local function discomfort(c, vm, host)
     local p, limit = c.params, limit_of(c, host)
     if hot_inlet(c, host) then return reject("HOT_INLET", hot_inlet(c, host)) end
+    if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= PRESSURE_LIMIT then
+        return reject("PRESSURE", "%s is under CPU or memory pressure", host.name)
+    end
     if not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for) then
         return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
                       host.name, p.recover_below)
@@ -154,11 +161,13 @@ end
 
 -- A critical host may warm a destination beyond comfort, but only until it is safely below its own maximum.
 function P.filter(c, vm, host)
-    if not is_critical(vm.host) then return discomfort(c, vm, host) end
+    local urgent = is_critical(vm.host)
     local after, comfort = host:after(vm).temp.cpu, limit_of(c, host) - c.params.margin
-    if after and after > comfort and vm.host.temp.headroom >= c.params.margin then
-        return reject("NO_HEADROOM", "%s would reach %.1f °C, and %.1f °C is allowed", host.name, after, comfort)
+    if after and after > comfort and not (urgent and vm.host.temp.headroom < c.params.margin) then
+        return reject("NO_HEADROOM", "%s would reach %.1f °C; more than %.1f °C is allowed only while %s is near its maximum",
+                      host.name, after, comfort, vm.host.name)
     end
+    if not urgent then return discomfort(c, vm, host) end
 end
 
 -- The coolest destination is the best. One beside a hot neighbour comes later, and a poor one comes last.

@@ -266,3 +266,20 @@ test("replicas stay apart", function()
          vms = { vm1 = { tags = { ha = "db" } }, vm5 = { tags = { ha = "db" } } } }:run()
     expect.move("vm1"):to("h2")
 end)
+
+test("an overloaded or pressured host takes nothing, however cool it is", function()
+    for code, h3 in pairs{ CPU_LIMIT = { cpu = { used_cores = 15 } }, PRESSURE = { pressure = { memory = 45 } } } do
+        hot{ hosts = { h2 = { temperature = { cpu_celsius = 48 } }, h3 = h3 } }:run()
+        expect.move("vm1"):to("h2")
+        expect.rejected("vm1", "h3", code)
+    end
+end)
+
+test("a critical host gets more than four moves", function()
+    local vms = { vm1 = unknown, vm2 = unknown }
+    for i = 1, 16 do
+        vms["small" .. i] = { like = "vm3", host = "h1", vcpus = 1, memory_mib = 1024, cpu_used_cores = 0.55 }
+    end
+    critical{ vms = vms }:run()
+    expect.moves(7)
+end)

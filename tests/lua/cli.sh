@@ -223,6 +223,7 @@ says 2 "two policies" policy diff --snapshot "$hot" "$thermal"
 says 0 "hv2  thermal_relief 85.7   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
 says 0 "thermal_relief -           other VMs move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
 says 0 "thermal_relief hv3" policy explain --snapshot "$hot" "$thermal" web2
+says 0 "thermal_relief hv3" policy explain --snapshot "$hot" thermal_relief web2
 # eval, explain and diff ask alike.
 says 0 "web1 needs 12.1 °C, and the limit leaves 10.0" policy explain --snapshot "$hot" --param limit=60 "$thermal" web1 hv2
 says 0 "hv2  thermal_relief 85.7" policy explain --snapshot "$hot" --policy "$thermal" --at 2026-11-22T15:00:00Z web1 hv2

@@ -2,6 +2,7 @@
  * cluster with its active policies, or of a snapshot with one. */
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/explain_vm.h"
 #include "agent/ctl/policy/policy_held.h"
@@ -72,7 +73,7 @@ static int add_file(struct explain_vm *x, const char *path, struct err *err)
 {
     char *source = NULL;
     size_t len;
-    int rc = file_read_text(path, POLICY_MAX, &source, &len, err);
+    int rc = policy_source_read(path, &source, &len, err);
     if (rc == 0)
         explain_vm_add(x, xstrdup(path), source, len);
     return rc;

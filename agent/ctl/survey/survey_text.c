@@ -229,8 +229,8 @@ static void say_balance(const json_t *advice, json_t *to)
     else if (fullest(json_object_get(advice, "hosts"), "used_cores", "cores").host == NULL)
         say(to, xstrdup("No host reports its CPU use."));
     else
-        say(to,
-            xstrdup("The policy balance would move nothing: no move improves the load enough."));
+        say(to, xasprintf("The policy balance would move nothing: %s.",
+                          text_or(advice, "balance.reason", "?")));
 }
 
 char *survey_no_standby(const json_t *advice)
