@@ -70,7 +70,7 @@ bounded enough hot-host "$tmp/leave.lua" "$big | .limits.min_gain = 2.5"
 is enough "$moves" 1
 bounded little hot-host "$tmp/leave.lua" "$big | .limits.min_gain = 3"
 is little "$moves" 0
-is little '.body.refused[] | select(.vm == "web1") | .code' NO_GAIN
+is little '.body.refused[] | select(.vm == "web1") | .code' "NO_GAIN"
 is little '.body.reason | test("its moves would save 2.7 times what they cost, 3.0 is asked for")' true
 cat >"$tmp/ease.lua" <<'END'
 local P = policy { name = "ease", api = 1, goal = "relieve" }
