@@ -44,10 +44,15 @@ static struct {
     struct sensors *sensors;
 } d;
 
-static const char *const kinds[] = {"observe",   "look",     "look-remote", "precheck", "examine",
-                                    "admit",     "baseline", "migrate",     "progress", "tune",
-                                    "postcopy",  "abort",    "tidy",        "resume",   "discard",
-                                    "autostart", "shutdown", "suspend"};
+static const char *const kinds[] = {
+    [HV_OBSERVE] = "observe",     [HV_LOOK] = "look",         [HV_LOOK_REMOTE] = "look-remote",
+    [HV_PRECHECK] = "precheck",   [HV_EXAMINE] = "examine",   [HV_ADMIT] = "admit",
+    [HV_BASELINE] = "baseline",   [HV_MIGRATE] = "migrate",   [HV_PROGRESS] = "progress",
+    [HV_TUNE] = "tune",           [HV_POSTCOPY] = "postcopy", [HV_ABORT] = "abort",
+    [HV_TIDY] = "tidy",           [HV_RESUME] = "resume",     [HV_DISCARD] = "discard",
+    [HV_AUTOSTART] = "autostart", [HV_TRANSFER] = "transfer", [HV_SHUTDOWN] = "shutdown",
+    [HV_SUSPEND] = "suspend",
+};
 
 static uint64_t now_ms(void)
 {
@@ -264,7 +269,7 @@ static void replace(char **at, const char *value)
 static void set_need(Skein__VmDetail *vm, const char *key, const char *value)
 {
     if (strcmp(key, "memory_mib") == 0)
-        vm->memory_mib = strtoull(value, NULL, 10);
+        vm->memory_mib = vm->memory_used_mib = strtoull(value, NULL, 10);
     else if (strcmp(key, "machine") == 0)
         replace(&vm->machine, value);
     else if (strcmp(key, "cpu_model") == 0)

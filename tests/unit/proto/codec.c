@@ -96,9 +96,9 @@ static void unknown_fields_are_tolerated(void **state)
     struct err err = {0};
     uint8_t bytes[128];
     size_t n = summary_bytes("hv1", 3, bytes);
-    bytes[1] = (uint8_t)(bytes[1] + 3); /* a field 100 within the summary */
-    bytes[n++] = 0xa0;
-    bytes[n++] = 0x06;
+    bytes[1] = (uint8_t)(bytes[1] + 3); /* a field 2000 within the summary */
+    bytes[n++] = 0x80;
+    bytes[n++] = 0x7d;
     bytes[n++] = 7;
     Skein__Frame *got = NULL;
     assert_ok(codec_frame(bytes, n, &got, &err), &err);
