@@ -194,7 +194,8 @@ static size_t memory_for(size_t len)
 
 static int malformed(const char *what, struct err *err)
 {
-    return err_set(err, ERR_INVALID, "%s: malformed, or it would take too much memory", what);
+    return err_set(err, ERR_INVALID,
+                   "%s: the data is malformed, or needs too much memory to decode", what);
 }
 
 int codec_unpack(const ProtobufCMessageDescriptor *descriptor, const char *what,

@@ -43,7 +43,7 @@ static int read_text(const json_t *o, const char *key, char **ret, struct err *e
     if (v == NULL)
         return 0;
     if (text == NULL || text[0] == '\0' || strlen(text) > GATES_TEXT_MAX)
-        return err_set(err, ERR_INVALID, "\"%s\" is not a text of 1 to %d bytes", key,
+        return err_set(err, ERR_INVALID, "\"%s\" must be a string of 1 to %d bytes", key,
                        GATES_TEXT_MAX);
     for (const char *c = text; *c != '\0'; c++)
         if ((unsigned char)*c < 0x20 || *c == 0x7f)
@@ -73,13 +73,13 @@ static int read_list(const json_t *o, const char *key, size_t max, char ***ret, 
     if (list == NULL)
         return 0;
     if (n < 1 || n > max) /* an empty one would match everything, or nothing: say what you mean */
-        return err_set(err, ERR_INVALID, "\"%s\" is not a list of 1 to %zu", key, max);
+        return err_set(err, ERR_INVALID, "\"%s\" must be a list of 1 to %zu names", key, max);
     char **texts = xcalloc(n + 1, sizeof *texts);
     *ret = texts;
     for (size_t i = 0; i < n; i++) {
         const char *text = json_string_value(json_array_get(list, i));
         if (text == NULL || text[0] == '\0' || strlen(text) > GATES_TEXT_MAX)
-            return err_set(err, ERR_INVALID, "\"%s\"[%zu] is not a name", key, i);
+            return err_set(err, ERR_INVALID, "\"%s\"[%zu] is not a valid name", key, i);
         texts[i] = xstrdup(text);
     }
     return 0;
@@ -100,7 +100,7 @@ static int read_tags(const json_t *o, const char *member, struct gate_tag **ret,
     json_object_foreach(tags, key, value)
     {
         if (!json_is_string(value))
-            return err_set(err, ERR_INVALID, "\"%s\".\"%.40s\" is not a text", member, key);
+            return err_set(err, ERR_INVALID, "\"%s\".\"%.40s\" must be a string", member, key);
         (*ret)[(*ret_n)++] = (struct gate_tag){xstrdup(key), xstrdup(json_string_value(value))};
     }
     return 0;
@@ -152,10 +152,10 @@ static int read_approvals(const json_t *o, struct gate_rule *r, struct err *err)
     while (r->people != NULL && r->people[n] != NULL)
         n++;
     if (n > 0 && n < r->approvers)
-        return err_set(err, ERR_INVALID, "\"approvers\" is %u, but \"people\" names %zu",
+        return err_set(err, ERR_INVALID, "\"approvers\" is %u, but \"people\" lists only %zu",
                        r->approvers, n);
     if (orders != NULL && !json_is_boolean(orders))
-        return err_set(err, ERR_INVALID, "\"orders\" is neither true nor false");
+        return err_set(err, ERR_INVALID, "\"orders\" must be true or false");
     bool asks = json_object_get(o, "approvers") != NULL || n > 0 || r->ticket != NULL;
     r->orders = orders != NULL ? json_is_true(orders) : !asks;
     return 0;
@@ -219,7 +219,7 @@ static int read_rule(const json_t *o, struct gate_rule *r, struct err *err)
     r->min_actions = (unsigned)min_actions;
     const json_t *asked = json_object_get(o, "asked");
     if (asked != NULL && !json_is_boolean(asked))
-        return err_set(err, ERR_INVALID, "\"asked\" is neither true nor false");
+        return err_set(err, ERR_INVALID, "\"asked\" must be true or false");
     r->asked = json_is_true(asked);
     return 0;
 }
@@ -237,7 +237,8 @@ int gate_rules_read(const json_t *list, struct gate_rules **ret, struct err *err
     _cleanup_(gate_rules_freep) struct gate_rules *rules = xcalloc(1, sizeof *rules);
     size_t n = json_array_size(list);
     if (list != NULL && (!json_is_array(list) || n > GATES_MAX))
-        return err_set(err, ERR_INVALID, "gates: not a list of at most %d rules", GATES_MAX);
+        return err_set(err, ERR_INVALID, "gates: expected a list of at most %d approval rules",
+                       GATES_MAX);
     rules->rules = xcalloc(n, sizeof *rules->rules);
     for (size_t i = 0; i < n; i++) {
         const json_t *o = json_array_get(list, i);
@@ -249,7 +250,7 @@ int gate_rules_read(const json_t *list, struct gate_rules **ret, struct err *err
             rules->one_person || (rules->rules[i].asked && json_object_size(o) == 2 &&
                                   strcmp(name, GATES_ONE_PERSON) == 0);
         if (name_is_taken(rules))
-            return err_set(err, ERR_INVALID, "gates: there are two rules %s", name);
+            return err_set(err, ERR_INVALID, "gates: two approval rules are named %s", name);
     }
     *ret = TAKE_PTR(rules);
     return 0;

@@ -67,7 +67,7 @@ static int check_digests(struct checker *c, const json_t *plan, const struct che
         if (strcmp(text(plan, "schema"), "skein.plan/1") != 0)
             find(c, "", FIT_SCHEMA, "the plan's schema is not skein.plan/1");
         if (strcmp(text(plan, "digest"), digest) != 0)
-            find(c, "", FIT_DIGEST, "the plan's digest is not its body's");
+            find(c, "", FIT_DIGEST, "the plan's digest does not match the plan's body");
         const char *id = text(plan, "id");
         if (strlen(id) < 8 || strncmp(id, digest, strlen(id)) != 0)
             find(c, "", FIT_DIGEST, "the plan's id is not the prefix of its digest");
@@ -122,19 +122,19 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
     if (strcmp(paused ? "running" : text(vm->json, "state"), offline ? "stopped" : "running") != 0)
         return offline ? "the VM is not shut off" : "the VM is not running";
     if (!offline && (vm->memory < 0 || vm->vcpus < 0))
-        return "the VM's memory or vCPUs are not known";
+        return "the VM's memory size or vCPU count is not known";
     if (state == NULL || strcmp(state, "standby") == 0 || strcmp(state, "offline") == 0 ||
         strcmp(state, "unknown") == 0)
         return "the VM's host is not available";
     if (text(vm->json, "manager")[0] != '\0')
-        return "another manager runs the VM";
+        return "another manager controls the VM";
     if (world_is_blocked(vm))
-        return "the VM has a blocker";
+        return "the VM has a migration blocker";
     if (!offline && has_fixed_device(vm->json))
         return "the VM has a device that cannot be migrated";
     if (in_flight(c, v))
         return "the VM is already being migrated";
-    return held(c, vm->json) ? "the VM is held" : NULL;
+    return held(c, vm->json) ? "the VM is held on its host (skein hold)" : NULL;
 }
 
 /* ---- one action ---- */
@@ -149,7 +149,7 @@ static void check_placement_rules(struct checker *c, const char *id, int v, int 
         if (!member || !r->must)
             continue;
         if (strcmp(r->type, "keep") == 0 && c->w.vms[v].counts)
-            find(c, id, FIT_RULE, "rule %s keeps the VM where it is", r->name);
+            find(c, id, FIT_RULE, "rule %s keeps the VM on its current host", r->name);
         if ((strcmp(r->type, "run-on") == 0 && !r->hosts[to]) ||
             (strcmp(r->type, "not-on") == 0 && r->hosts[to]))
             find(c, id, FIT_RULE, "rule %s forbids the VM on %s", r->name, c->w.hosts[to].name);
@@ -170,12 +170,13 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
         return;
     }
     if (from < 0 || to < 0 || from == to) {
-        find(c, id, FIT_PLACE, "from and to must be two hosts of the snapshot");
+        find(c, id, FIT_PLACE, "\"from\" and \"to\" must be two different hosts in the snapshot");
         return;
     }
     struct w_vm *vm = &c->w.vms[v];
     if (vm->at != from)
-        find(c, id, FIT_PLACE, "%s is not on %s then", name, c->w.hosts[from].name);
+        find(c, id, FIT_PLACE, "%s is not on %s at this step of the plan", name,
+             c->w.hosts[from].name);
     if (vm->at < 0)
         return;
     vm->accepted = json_object_get(parameters, "accept_loss");
@@ -203,7 +204,7 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
     int v = world_vm(&c->w, name, uuid), to = world_host(&c->w, text(a, "to"));
     if (v < 0 || to < 0) {
-        find(c, id, FIT_PLACE, "no such VM or host: %s, %s", name, text(a, "to"));
+        find(c, id, FIT_PLACE, "VM %s or host %s is not in the snapshot", name, text(a, "to"));
         return;
     }
     struct w_vm *vm = &c->w.vms[v];
@@ -215,8 +216,8 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     if (c->standby[to])
         find(c, id, FIT_ORDER, "%s is in standby", c->w.hosts[to].name);
     if (vm->memory < 0 || vm->vcpus < 0)
-        find(c, id, FIT_MOVABLE, "%s: its memory or vCPUs are not known", name);
-    const char *problem = vm->home < 0 ? "its previous host is not known"
+        find(c, id, FIT_MOVABLE, "the memory size or vCPU count of %s is not known", name);
+    const char *problem = vm->home < 0 ? "the VM's previous host is not known"
                                        : world_incompatible(&c->w, v, vm->home, to, false);
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
@@ -235,18 +236,19 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
     int v = world_vm(&c->w, name, uuid);
     int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
     if (v < 0 || from < 0 || from != to || c->w.vms[v].at != from) {
-        find(c, id, FIT_PLACE, "no such VM there: %s on %s", name, text(a, "from"));
+        find(c, id, FIT_PLACE, "the action does not match a VM %s on host %s", name,
+             text(a, "from"));
         return;
     }
     const char *state = c->w.hosts[from].state, *own = text(c->w.vms[v].json, "drain_fallback");
     const char *ordered = own[0] != '\0' ? own : text(c->w.hosts[from].json, "drain_fallback");
     if (strcmp(text(c->w.vms[v].json, "state"), "running") != 0 || in_flight(c, v))
-        find(c, id, FIT_MOVABLE, "%s does not run, or is being moved", name);
+        find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (text(c->w.vms[v].json, "manager")[0] != '\0' ||
         text(c->w.vms[v].json, "carrier")[0] != '\0')
         find(c, id, FIT_MOVABLE, "%s belongs to another manager", name);
     if (c->to[v] >= 0)
-        find(c, id, FIT_PLACE, "%s moves in the same step", name);
+        find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
     if (strcmp(text(c->body, "class"), "drain") != 0 || state == NULL ||
         strcmp(state, "draining") != 0 || strcmp(ordered, type) != 0)
         find(c, id, FIT_ORDER, "no drain of %s allows this VM to be stopped",
@@ -262,7 +264,8 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
     bool found = false;
     size_t i;
     if (v < 0 || at < 0 || at != world_host(&c->w, text(a, "to")) || c->w.vms[v].at != at) {
-        find(c, id, FIT_PLACE, "no such VM there: %s on %s", name, text(a, "from"));
+        find(c, id, FIT_PLACE, "the action does not match a VM %s on host %s", name,
+             text(a, "from"));
         return;
     }
     json_array_foreach(json_object_get(c->w.hosts[at].json, "storage"), i, pool)
@@ -273,9 +276,9 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
         find(c, id, FIT_COMPATIBILITY, "%s has no pool \"%s\"", text(a, "from"),
              text(parameters, "pool"));
     if (strcmp(text(c->w.vms[v].json, "state"), "running") != 0 || in_flight(c, v))
-        find(c, id, FIT_MOVABLE, "%s does not run, or is being moved", name);
+        find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (c->to[v] >= 0)
-        find(c, id, FIT_PLACE, "%s moves in the same step", name);
+        find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
     if (strcmp(text(c->body, "class"), "user") != 0)
         find(c, id, FIT_ORDER, "no user requested a pool move for %s", name);
 }
@@ -416,8 +419,8 @@ static void check_disk(struct checker *c, int h)
         if (i >= 0)
             host->copied_in[i] += mib;
         if (i < 0 || !json_is_number(room) || host->copied_in[i] > json_number_value(room))
-            find(c, "", FIT_CAPACITY, "%s has no room for the disk of %s", host->name,
-                 c->w.vms[v].name != NULL ? c->w.vms[v].name : c->w.vms[v].uuid);
+            find(c, "", FIT_CAPACITY, "%s does not have enough free storage for the disk of %s",
+                 host->name, c->w.vms[v].name != NULL ? c->w.vms[v].name : c->w.vms[v].uuid);
     }
 }
 
@@ -524,11 +527,13 @@ static void check_rules_during(struct checker *c)
         bool both_ends = strcmp(r->type, "anti-affinity") == 0 || strcmp(r->type, "exclusive") == 0;
         if (both_ends && world_violations(&c->w, r, c->to) > r->before &&
             !world_evens_out(&c->w, r, c->to))
-            find(c, "", FIT_RULE, "rule %s is broken while the moves run", r->name);
+            find(c, "", FIT_RULE, "rule %s is broken while the step's migrations are running",
+                 r->name);
         bool in_any_order = strcmp(r->type, "spread") == 0 ||
                             (strcmp(r->type, "at-most") == 0 && !world_moves_as_one(r));
         if (in_any_order && world_violations_between(&c->w, r, c->to) > r->before)
-            find(c, "", FIT_RULE, "rule %s is broken between the moves", r->name);
+            find(c, "", FIT_RULE,
+                 "rule %s is broken if only some of the step's migrations have finished", r->name);
     }
 }
 
@@ -570,7 +575,7 @@ static void check_step(struct checker *c, const json_t *step)
     const json_t *a;
     const json_t *actions = json_object_get(step, "actions");
     if (json_array_size(actions) == 0)
-        find(c, "", FIT_ORDER, "a step without actions");
+        find(c, "", FIT_ORDER, "the plan has a step without actions");
     json_array_foreach(actions, i, a) check_action(c, a);
     check_capacity(c);
     check_limits(c);
@@ -581,8 +586,8 @@ static void check_step(struct checker *c, const json_t *step)
     end_step(c);
     check_rules_after(c, touched);
     if (c->asks_n_plus && !world_survives(&c->w, c->w.n_plus, c->n_plus_with_rules))
-        find(c, "", FIT_N_PLUS, "after the step, the loss of %" PRId64 " hosts is too much",
-             c->w.n_plus);
+        find(c, "", FIT_N_PLUS,
+             "after the step, the cluster would not have its N+%" PRId64 " reserve", c->w.n_plus);
 }
 
 static void check_ids(struct checker *c, const json_t *steps)
@@ -624,7 +629,7 @@ static void check_steps(struct checker *c, const struct check_options *options)
     c->asks_n_plus =
         c->n_plus_with_rules || (c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, false));
     if (!json_is_array(steps))
-        find(c, "", FIT_SCHEMA, "the body has no list of steps");
+        find(c, "", FIT_SCHEMA, "the plan's body has no list of steps");
     check_ids(c, steps);
     json_array_foreach(steps, i, step)
     {

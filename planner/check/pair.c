@@ -211,12 +211,13 @@ static const char *storage_problem(const json_t *vm, const json_t *host, const j
     {
         const char *name = storage_name(v);
         if (name == NULL)
-            return "a storage has no name";
+            return "a storage pool of the VM has no name";
         if (is_local(from, name))
             local = true;
         else if (find_same(host, from, name) == NULL ||
                  json_is_false(json_object_get(find_same(host, from, name), "shared")))
-            return "a storage that the VM needs is not there, or not shared";
+            return "a storage pool that the VM needs is missing on the destination, or is not "
+                   "shared";
     }
     if (!local)
         return NULL;
@@ -410,7 +411,7 @@ static const char *libvirt_problem(const json_t *vm, const json_t *host, const j
     if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
         return "the hosts use different lock managers";
     if (text(vm, "name") != NULL && lists(json_object_get(host, "saved_images"), text(vm, "name")))
-        return "the host has an old managed save image of the VM";
+        return "the destination has an old managed save image of the VM";
     return NULL;
 }
 
@@ -420,11 +421,11 @@ static const char *version_problem(const json_t *host, const json_t *from)
     const char *arch = text(from, "arch"), *arch_there = text(host, "arch");
     unsigned am, an, bm, bn;
     if (arch != NULL && (arch_there == NULL || strcmp(arch, arch_there) != 0))
-        return "the architecture differs or is not known";
+        return "the hosts' CPU architectures differ or are not known";
     if (a == NULL)
         return NULL;
     if (b == NULL || sscanf(a, "%u.%u", &am, &an) != 2 || sscanf(b, "%u.%u", &bm, &bn) != 2)
-        return "a QEMU version is not known";
+        return "the QEMU version of one of the hosts is not known";
     return bm < am || (bm == am && bn < an) ? "QEMU is older on the destination" : NULL;
 }
 
@@ -456,11 +457,11 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
     const struct w_host *host = &w->hosts[h];
     const json_t *o = vm->json, *there = host->json, *from = w->hosts[source].json;
     if (host->state == NULL || strcmp(host->state, "up") != 0)
-        return "the host is not up";
+        return "the destination host is not up";
     if (!host->plausible)
-        return "the host's data are implausible";
+        return "the destination host reports implausible capacity or usage";
     if (host->memory < 0 || host->vcpus < 0)
-        return "the host's memory or cores are not known";
+        return "the destination's memory size or core count is not known";
     if (h == source) /* it runs there */
         return NULL;
     if (crosses_managers(o, there, from))
@@ -478,14 +479,14 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
     const char *state = text(o, "state");
     bool stopped = state != NULL && strcmp(state, "stopped") == 0;
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
-        return "a network is missing";
+        return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
     if (machine != NULL && !lists(json_object_get(there, "machines"), machine))
-        return "the machine type is missing";
+        return "the destination does not support the VM's machine type";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";
     if (!needs_met(vm, there))
-        return "the host lacks something else that the VM needs";
+        return "the destination lacks a file, device or other resource that the VM needs";
     if (stopped) /* it takes no memory of any kind */
         return NULL;
     const json_t *memory = json_object_get(there, "memory");
@@ -493,8 +494,10 @@ const char *world_incompatible(const struct world *w, int v, int source, int h, 
         number(memory, "used_mib") >= 0 &&
         MIN(number(o, "memory_used_mib"), (double)vm->memory) >
             number(memory, "total_mib") - number(memory, "used_mib"))
-        return "the memory that the VM uses is not physically available there";
+        return "the destination has less free physical memory than the VM uses";
     if (!numa_fits(o, there))
-        return "no NUMA nodes hold the VM";
-    return pages_known(vm, there) ? NULL : "huge pages of that size are missing or not known";
+        return "the VM does not fit into the destination's NUMA nodes";
+    return pages_known(vm, there)
+               ? NULL
+               : "the destination has no known huge pages of the size that the VM needs";
 }

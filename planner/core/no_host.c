@@ -129,7 +129,8 @@ static bool explain_conflict(struct solve *x, int vm, int least)
         return false;
     list_rules(x->l->m, rules, n, names, sizeof names);
     struct planner_refusal *r = solve_refuse(x, vm, MODEL_NONE, fit_code_name(FIT_RULES_CONFLICT));
-    fit_refuse(&r->why, FIT_RULES_CONFLICT, "rule%s %s cannot be kept%s, whatever moves: %s stays",
+    fit_refuse(&r->why, FIT_RULES_CONFLICT,
+               "rule%s %s cannot be kept%s by any migration, so %s stays on its host",
                n == 1 ? "" : "s", names, n == 1 ? "" : " together", vm_label(&x->l->m->vms[vm]));
     r->n_rules = MIN(n, PLANNER_CONFLICT_MAX);
     memcpy(r->rules, rules, (size_t)r->n_rules * sizeof *rules);
@@ -146,12 +147,13 @@ static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
     struct planner_refusal *r = solve_refuse(x, vm, MODEL_NONE, fit_code_name(FIT_NO_HOST));
     r->passes = some_host_may_do(x, vm);
     if (nearest == MODEL_NONE) {
-        fit_refuse(&r->why, FIT_NO_HOST, "no host is offered to %s", name);
+        fit_refuse(&r->why, FIT_NO_HOST, "no destination host is available for %s", name);
         return;
     }
     struct fit_refusal why;
     if (lower_explain(x->l, x->s, vm, nearest, code, &why) == FIT_OK) {
-        fit_refuse(&r->why, FIT_NO_HOST, "no host takes %s with those it must stay with", name);
+        fit_refuse(&r->why, FIT_NO_HOST,
+                   "no host can take %s together with the VMs that it must stay with", name);
         return;
     }
     lower_advise(x->l, x->s, vm, nearest, &why);
@@ -159,11 +161,11 @@ static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
     r->why = why;
     r->why.code = FIT_NO_HOST;
     if (n_hosts == 1)
-        snprintf(r->why.message, sizeof r->why.message, "the one other host would not do: %.180s",
-                 why.message);
+        snprintf(r->why.message, sizeof r->why.message,
+                 "the only other host is not suitable: %.180s", why.message);
     else
         snprintf(r->why.message, sizeof r->why.message,
-                 "none of %d hosts would do; nearest: %.180s", n_hosts, why.message);
+                 "none of %d hosts is suitable; closest match: %.180s", n_hosts, why.message);
 }
 
 void solve_explain_vm(struct solve *x, int vm)
@@ -220,18 +222,20 @@ void solve_say_none_leaves(struct solve *x)
         }
     }
     if (unselected == 0)
-        snprintf(x->reason, sizeof x->reason, "nothing runs there that could be moved");
+        snprintf(x->reason, sizeof x->reason, "no VM on the source hosts can be migrated");
     else if (unselected < there)
         snprintf(x->reason, sizeof x->reason,
-                 "the policy selected %d of the %d VMs there, and what it selected cannot move",
+                 "the policy selected %d of the %d VMs on the source hosts, but the selected VMs "
+                 "cannot be migrated",
                  there - unselected, there);
     else if (kept == 0)
-        snprintf(x->reason, sizeof x->reason, "the policy selected none of the %d VMs there",
-                 there);
+        snprintf(x->reason, sizeof x->reason,
+                 "the policy selected none of the %d VMs on the source hosts", there);
     else
         snprintf(x->reason, sizeof x->reason,
-                 "the policy selected none of the %d VMs there, of which %d could not move", there,
-                 kept);
+                 "the policy selected none of the %d VMs on the source hosts; %d of these VMs "
+                 "cannot be migrated in any case",
+                 there, kept);
 }
 
 /* Of the hosts that packing was asked to empty, the one with the fewest VMs; or MODEL_NONE. */

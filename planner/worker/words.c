@@ -186,10 +186,11 @@ static int check_state(struct scan *s, const struct token *t)
     const char *near = nearest_word(word, states);
     if (near != NULL)
         return no_such(s, t, "there is no state", word, near);
-    json_array_append_new(s->warnings,
-                          json_sprintf("%s:%d: no host and no VM is ever in a state '%s'; those of "
-                                       "hosts are:%s; of VMs:%s",
-                                       s->file, t->line, word, of_hosts, of_vms));
+    json_array_append_new(
+        s->warnings,
+        json_sprintf(
+            "%s:%d: '%s' is not a host state or a VM state; host states are:%s; VM states are:%s",
+            s->file, t->line, word, of_hosts, of_vms));
     return 0;
 }
 
@@ -304,7 +305,7 @@ static int check_series(struct scan *s, const struct token *t)
     _cleanup_(freep) char *word = word_of(t);
     const char *near = nearest_word(word, api_vm_series),
                *of_host = nearest_word(word, api_host_series);
-    return no_such(s, t, "no history is kept of", word, near != NULL ? near : of_host);
+    return no_such(s, t, "there is no history for the metric", word, near != NULL ? near : of_host);
 }
 
 /* The method of which t is the first argument, and the whole of it; else something that is none. */

@@ -93,9 +93,11 @@ int pattern_read(const char *text, regex_t *ret, struct err *err)
 {
     _cleanup_(freep) char *whole = xasprintf("^(%s)$", text);
     if (!is_small(whole))
-        return err_set(err, ERR_INVALID, "takes too much: fewer repetitions, and no \\1");
+        return err_set(err, ERR_INVALID,
+                       "the regular expression is too complex; use fewer repetitions and no "
+                       "backreferences such as \\1");
     if (regcomp(ret, whole, REG_EXTENDED | REG_NOSUB) != 0)
-        return err_set(err, ERR_INVALID, "not a regular expression");
+        return err_set(err, ERR_INVALID, "not a valid regular expression");
     return 0;
 }
 

@@ -8,7 +8,7 @@
 
 static _Noreturn void out_of_memory(size_t size)
 {
-    fprintf(stderr, "skein: out of memory (%zu bytes wanted)\n", size);
+    fprintf(stderr, "skein: out of memory (cannot allocate %zu bytes)\n", size);
     abort();
 }
 

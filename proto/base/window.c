@@ -28,7 +28,10 @@ static int parse_days(const char **text, uint8_t *ret, struct err *err)
         if (first >= 0 && p[3] == '-')
             last = day_of(p += 4);
         if (first < 0 || last < 0)
-            return err_set(err, ERR_INVALID, "window \"%.40s\": days are mon, tue ... sun", *text);
+            return err_set(
+                err, ERR_INVALID,
+                "window \"%.40s\": invalid day; expected mon, tue, wed, thu, fri, sat or sun",
+                *text);
         for (int d = first;; d = (d + 1) % 7) { /* sat-mon passes the week's end */
             *ret = (uint8_t)(*ret | 1u << d);
             if (d == last)
@@ -53,12 +56,13 @@ int window_parse(const char *text, struct window *ret, struct err *err)
         if (parse_days(&p, &w.days, err) < 0)
             return -(int)err->code;
         if (*p++ != ' ')
-            return err_set(err, ERR_INVALID, "window \"%.40s\": a time like 22:00-06:00 is missing",
-                           text);
+            return err_set(err, ERR_INVALID,
+                           "window \"%.40s\": a time range such as 22:00-06:00 is missing", text);
     }
     if (sscanf(p, "%2u:%2u-%2u:%2u%n", &h1, &m1, &h2, &m2, &n) != 4 || p[n] != '\0' || h1 > 23 ||
         m1 > 59 || h2 > 24 || m2 > 59 || (h2 == 24 && m2 > 0))
-        return err_set(err, ERR_INVALID, "window \"%.40s\": wants times like mon-fri 22:00-06:00",
+        return err_set(err, ERR_INVALID,
+                       "window \"%.40s\": expected days and times such as mon-fri 22:00-06:00",
                        text);
     w.from = (uint16_t)(60 * h1 + m1);
     w.to = (uint16_t)((60 * h2 + m2) % DAY_MINUTES);

@@ -57,18 +57,18 @@ many() { # N TEXT
 }
 bomb() { # TEXT of a hook
     printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) local a\n%s\nend\n' "$1" >"$tmp/a.lua"
-    says 1 "a.lua: over the time limit of 500 ms while it was compiled" policy check "$tmp/a.lua"
+    says 1 "a.lua: over the time limit of 500 ms during compilation" policy check "$tmp/a.lua"
 }
 bomb "return a$(many 150000 ' or a')"
 bomb "if a then $(many 70000 'elseif a then ')end"
 names=$(many 199 'b,')
 bomb "$(many 150 "local function f() local ${names%,} ")return { $(many 450000 x,) } $(many 150 ' end')"
 printf 'return %s' "$(many 250 '(')" >"$tmp/a.lua"
-says 1 "a.lua: nested more deeply than Lua can read" policy check "$tmp/a.lua"
+says 1 "a.lua: the code is nested more deeply than Lua can read" policy check "$tmp/a.lua"
 
 # What Lua has and policies have not: what there is instead.
 printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) return os.date("%%H") == "02" end\nfunction P.score() return 1 end' >"$tmp/a.lua"
-says 1 "a.lua:2: 'os' is not offered to policies; the time is c.now and c.utc" policy check "$tmp/a.lua"
+says 1 "a.lua:2: 'os' is not offered to policies; use c.now or c.utc" policy check "$tmp/a.lua"
 
 # A list of many names is for people: none is cut in the middle.
 printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) return false, c.hosts:names() end\nfunction P.score() return 1 end' >"$tmp/a.lua"
@@ -134,14 +134,14 @@ done <<'END'
 function P.filter(vm, host) end|1|a.lua:3: hook 'filter' is given (c, vm, host)
 function P.filter(c, vm, host) if vm.tag.x then return end end|1|a.lua:3: a vm has no field 'tag'; did you mean 'tags'?
 function P.filter(c, vm, host) return "no" end|1|'filter' returned a string
-function P.score(c, vm, host) return host.power.draw end|1|a.lua:3: a power has no field 'draw'; there is: watts,
+function P.score(c, vm, host) return host.power.draw end|1|a.lua:3: a power has no field 'draw'; its fields are: watts,
 function P.sources(c) return c.hosts:where{ stat = "up" } end|1|a.lua:3: a host has no field 'stat'
 function P.filter(c, vm, host) return reject("no") end|1|a.lua:3: reject: the code must be like
 function P.filter(c, vm, host) return host.name:split() end|1|a.lua:3: attempt to call a nil value (method 'split')
 function P.filter(c, vm, host) return host.vms.where{ name = "a" } end|1|a.lua:3: where takes a table of fields or a function: hosts:where{
 function P.permit(c, move) return { approvers = "dba" } end|1|a.lua:3: 'permit' returned a table
-function P.permit(c, move) return move.host.name == "a" end|1|a move has no field 'host'; there is: vm, from, to
-function P.accept(c, plan) return plan.cost < 3 end|1|a plan has no field 'cost'; there is: moves
+function P.permit(c, move) return move.host.name == "a" end|1|a move has no field 'host'; its fields are: vm, from, to
+function P.accept(c, plan) return plan.cost < 3 end|1|a plan has no field 'cost'; its fields are: moves
 function P.objective(c) return { safety = 2000 } end|1|safety must be a number from 0 to 1000
 function P.objective(c) return { order = function(x) return x.dirty end } end|1|a vm has no field 'dirty'
 function P.objective(c) return { max_moves = 0 } end|0|max_moves = 0 means no limit
@@ -333,7 +333,7 @@ is stops '[.body.refused[] | select(.vm == "web2" and .host == null) | .relax.fa
 "$skein" plan verify --snapshot "$tmp/drained.snapshot" "$tmp/stops.json" >/dev/null || fail "stops: not verified"
 jq '.body.class = "optimise"' "$tmp/stops.json" >"$tmp/stops2.json"
 "$skein" plan verify --snapshot "$tmp/drained.snapshot" "$tmp/stops2.json" >"$tmp/verdict" 2>&1 && fail "stops: no drain, but verified"
-grep -q "no drain of hv1 orders" "$tmp/verdict" || fail "stops: $(cat "$tmp/verdict")"
+grep -q "no drain of hv1 allows" "$tmp/verdict" || fail "stops: $(cat "$tmp/verdict")"
 edit hot-host waits "$drained | .hosts[].drain_fallback = \"wait\" | $web2.blockers = [\"a transient disk\"]"
 make waits "$tmp/w.lua" "$tmp/waits.snapshot"
 is waits '[.body.steps[].actions[] | select(.type != "migrate")] | length' 0

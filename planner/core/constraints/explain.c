@@ -38,7 +38,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "milli_cores", lack, NULL, "unload %s by %" PRId64 " milli-cores",
                          name, lack);
     case LOWER_LOAD:
-        c = fit_refuse(ret, FIT_LOAD, "%s brings %.1f %s, %s has room for %.1f", who,
+        c = fit_refuse(ret, FIT_LOAD, "%s adds %.1f %s, but %s has room for only %.1f", who,
                        (double)need / 1000, unit, name, (double)MAX(room, 0) / 1000);
         return fit_relax(ret, c, "load", lack, NULL, "make room for %.1f %s on %s",
                          (double)lack / 1000, unit, name);
@@ -69,9 +69,9 @@ static enum fit_code explain_rule(const struct lower *l, int rule, int vm, int h
                                   struct fit_refusal *ret)
 {
     const struct model_rule *r = &l->m->rules[rule];
-    enum fit_code c =
-        fit_refuse(ret, code_of_type[r->type], "rule %s (%s) would be broken by %s on %s", r->name,
-                   rule_type_name(r->type), vm_label(&l->m->vms[vm]), l->m->hosts[host].name);
+    enum fit_code c = fit_refuse(
+        ret, code_of_type[r->type], "rule %s (%s) would be broken by placing %s on %s", r->name,
+        rule_type_name(r->type), vm_label(&l->m->vms[vm]), l->m->hosts[host].name);
     return fit_relax(ret, c, "rule", QUANTITY_UNKNOWN, r->name, "relax %s", r->name);
 }
 
@@ -87,7 +87,7 @@ static enum fit_code explain_load(const struct lower *l, int vm, int host, struc
         return fit_refuse(ret, FIT_UNKNOWN_LOAD, "the load of %s is not known",
                           vm_label(&l->m->vms[vm]));
     if (p->host_room[host] == QUANTITY_UNKNOWN)
-        return fit_refuse(ret, FIT_UNKNOWN_LOAD, "how much %s can still take is not known",
+        return fit_refuse(ret, FIT_UNKNOWN_LOAD, "the remaining load capacity of %s is not known",
                           l->m->hosts[host].name);
     return FIT_OK;
 }
@@ -132,9 +132,11 @@ static enum fit_code explain_closed(const struct lower *l, int host, struct fit_
     if (l->p->excluded != NULL && l->p->excluded[host].reject)
         return fit_refuse(ret, FIT_POLICY, "%s", l->p->excluded[host].message);
     if (!is_source(l->p, host))
-        return fit_refuse(ret, FIT_NOT_DESTINATION, "%s is not offered as a destination", name);
+        return fit_refuse(ret, FIT_NOT_DESTINATION, "%s is not among the allowed destinations",
+                          name);
     enum fit_code c =
-        fit_refuse(ret, FIT_NOT_DESTINATION, "%s is itself a host that VMs shall leave", name);
+        fit_refuse(ret, FIT_NOT_DESTINATION,
+                   "%s is a source host of this plan, so it cannot be a destination", name);
     return fit_relax(ret, c, NULL, QUANTITY_UNKNOWN, NULL, "%s", "");
 }
 
@@ -248,8 +250,8 @@ void lower_advise(struct lower *l, const struct state *s, int vm, int host, stru
     const struct planner_verdict *v = verdicts_known(l->verdicts, vm, host);
     if (v != NULL && v->reject && ret->code != FIT_POLICY && ret->code != FIT_N_PLUS) {
         fit_refuse(&also, FIT_POLICY, "%s", v->message);
-        fit_relax(&also, FIT_POLICY, NULL, QUANTITY_UNKNOWN, NULL, "the policy allows it (%s)",
-                  v->code[0] != '\0' ? v->code : "POLICY");
+        fit_relax(&also, FIT_POLICY, NULL, QUANTITY_UNKNOWN, NULL,
+                  "make the policy allow the move (%s)", v->code[0] != '\0' ? v->code : "POLICY");
         add_advice(ret, &also);
     }
 }
@@ -258,6 +260,6 @@ enum fit_code lower_refuse_n_plus(const struct lower *l, int vm, int host, int64
                                   struct fit_refusal *ret)
 {
     return fit_refuse(ret, FIT_N_PLUS,
-                      "with %s on %s, too little would be left were %" PRId64 " hosts lost",
+                      "with %s on %s, the cluster would not have its N+%" PRId64 " reserve",
                       vm_label(&l->m->vms[vm]), l->m->hosts[host].name, k);
 }

@@ -228,12 +228,11 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
         return code;
     expand(kind->said, &names, said);
     names.vm = blocker_quote(names.vm, quoted);
-    expand(next
-               ? "provide it on {host}, change the persistent definition (virsh edit {vm}), or use "
-                 "--accept-loss next-start"
-               : kind->remedy,
+    expand(next ? "provide the missing resource on {host}, change the persistent definition (virsh "
+                  "edit {vm}), or use --accept-loss next-start"
+                : kind->remedy,
            &names, remedy);
-    fit_refuse(ret, code, "%s%s", next ? "the next start would fail: " : "", said);
+    fit_refuse(ret, code, "%s%s", next ? "the VM's next start would fail: " : "", said);
     return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
 }
 

@@ -26,22 +26,23 @@
 /* kind, code, what is said, the remedy: {vm}, {host}, {of} and {value} stand for the names. */
 #define NEED_KINDS(X)                                                                              \
     X("address", LISTEN_ADDRESS, "{vm} listens at {value} ({of}), an address that {host} lacks",   \
-      "let it listen at 0.0.0.0 (virsh edit {vm}), and restart it")                                \
+      "set the listen address to 0.0.0.0 (virsh edit {vm}), and restart the VM")                   \
     X("file/cd", MEDIUM, "{host} lacks {value}, the medium in drive {of} of {vm}",                 \
-      "eject it: virsh change-media {vm} {of} --eject --live (add --config if the VM is "          \
+      "eject the medium: virsh change-media {vm} {of} --eject --live (add --config if the VM is "  \
       "persistent)")                                                                               \
     X("file/disk", FILE, "{host} lacks {value}, which {vm} reads as disk {of}",                    \
-      "copy the file to the same path on {host}; or detach it: virsh detach-disk {vm} {of} "       \
+      "copy the file to the same path on {host}, or detach the disk: virsh detach-disk {vm} {of} " \
       "--live")                                                                                    \
     X("vacant", PORT_BUSY, "{vm} listens on port {value} ({of}), which is in use on {host}",       \
-      "give it another port, or autoport='yes' (virsh edit {vm}), and restart it")                 \
-    X("device", NEED, "{host} lacks device {value}, which {vm} holds ({of})",                      \
-      "create the device on {host} under that name, or detach it (virsh detach-device {vm})")      \
+      "set another port or autoport='yes' (virsh edit {vm}), and restart the VM")                  \
+    X("device", NEED, "{host} lacks device {value}, which {vm} uses ({of})",                       \
+      "create a device of that name on {host}, or detach the device from the VM (virsh "           \
+      "detach-device {vm})")                                                                       \
     X("file", FILE, "{host} lacks {value}, which {vm} uses ({of})",                                \
       "copy the file to the same path on {host}")                                                  \
     X("present", FILE, "{host} lacks {value}, which {vm} uses ({of})",                             \
-      "create it on {host}, or copy it to the same path")                                          \
-    X("file/backing", FILE, "{host} lacks {value}, on which disk {of} of {vm} is based",           \
+      "create the file on {host}, or copy it to the same path")                                    \
+    X("file/backing", FILE, "{host} lacks {value}, a backing file of disk {of} of {vm}",           \
       "copy the file to {host}, or flatten the disk: virsh blockpull {vm} {of} --wait")            \
     X("same", FILE_DIFFERS, "{value}, which {vm} reads as {of}, has different contents on {host}", \
       "copy the file to {host} again, or move it to shared storage")                               \
@@ -53,33 +54,38 @@
     X("file/firmware", FIRMWARE, "{host} lacks firmware {value}, with which {vm} was started",     \
       "install the same firmware on {host} (Debian: ovmf)")                                        \
     X("emulator", EMULATOR, "{host} lacks {value}, the emulator of {vm}",                          \
-      "install QEMU on {host} at the same path, or link it")                                       \
+      "install QEMU on {host} at the same path, or create a symbolic link at that path")           \
     X("accelerator", NO_KVM, "{host} has no hardware virtualisation, which {vm} needs",            \
       "enable virtualisation in the host's firmware, and load the kvm module")                     \
-    X("guest", ARCH, "{vm} is of architecture {value}, which QEMU of {host} does not emulate",     \
-      "install QEMU for {value} there")                                                            \
+    X("guest", ARCH, "{vm} has architecture {value}, which QEMU on {host} does not emulate",       \
+      "install QEMU for {value} on {host}")                                                        \
     X("clock", NEED,                                                                               \
       "{vm} needs a TSC frequency of {value} Hz, which {host} neither has nor can scale to",       \
-      "choose another host, or remove the frequency (virsh edit {vm}), and restart it")            \
-    X("link", STORAGE, "{value} leads to no shared storage on {host}; {vm} has disk {of} there",   \
-      "make the same link there (ln -s)")                                                          \
-    X("link/file", STORAGE, "{value} leads to no shared storage on {host}; {vm} uses it ({of})",   \
-      "mount it there, or make the same link")                                                     \
-    X("tpm", TPM, "{host} cannot emulate the TPM of {vm}", "install swtpm and swtpm-tools there")  \
-    X("vendor", CPU_VENDOR, "{vm} needs a CPU from {value}, but {host} has another vendor's",      \
+      "choose another host, or remove the TSC frequency (virsh edit {vm}) and restart the VM")     \
+    X("link", STORAGE,                                                                             \
+      "{value} leads to no shared storage on {host}, but {vm} uses that path for disk {of}",       \
+      "create the same symbolic link on {host} (ln -s)")                                           \
+    X("link/file", STORAGE,                                                                        \
+      "{value} leads to no shared storage on {host}, but {vm} uses that path ({of})",              \
+      "mount the shared storage on {host}, or create the same symbolic link")                      \
+    X("tpm", TPM, "{host} cannot emulate the TPM of {vm}",                                         \
+      "install swtpm and swtpm-tools on {host}")                                                   \
+    X("vendor", CPU_VENDOR,                                                                        \
+      "{vm} needs a CPU from {value}, but {host} has a CPU from another vendor",                   \
       "choose a host with a CPU from {value}")                                                     \
     X("secret", SECRET, "{host} does not know secret {value}, which {of} of {vm} needs",           \
-      "define it on {host} too (virsh secret-define, secret-set-value)")                           \
+      "define the secret on {host} too (virsh secret-define, secret-set-value)")                   \
     X("value", SECRET, "secret {value}, which {of} of {vm} needs, has another value on {host}",    \
       "set the same value on both hosts (virsh secret-set-value)")                                 \
     X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} needs",                 \
-      "define it on {host} too (virsh nwfilter-define)")                                           \
+      "define the filter on {host} too (virsh nwfilter-define)")                                   \
     X("rules", NWFILTER_DIFFERS,                                                                   \
-      "network filter {value} of {vm}, or a filter that it refers to, has other rules on {host}",  \
+      "network filter {value} of {vm}, or a filter that it refers to, has different rules on "     \
+      "{host}",                                                                                    \
       "make the filters equal (virsh nwfilter-dumpxml, nwfilter-define), or use --accept-loss "    \
       "network-filters")                                                                           \
     X("segment", NETWORK_DIFFERS,                                                                  \
-      "network {value} of {vm} has other VLAN tags or isolation on {host}",                        \
+      "network {value} of {vm} has different VLAN tags or isolation on {host}",                    \
       "make the networks equal (virsh net-edit), or use --accept-loss networks")                   \
     X("network", NETWORK, "{host} lacks network {value}, which {vm} needs",                        \
       "create the network on {host}")                                                              \
@@ -101,18 +107,20 @@
       "give one of the two VMs another <nvram> path (virsh edit)")                                 \
     X("label", SECURITY_MODEL,                                                                     \
       "{vm} has a security label of model {value}, which {host} does not use",                     \
-      "set security_driver in its qemu.conf, or choose a host that uses it")                       \
-    X("pool", STORAGE, "{host} has no active pool {value}, from which {vm} has disk {of}",         \
-      "define it there over the same storage, and start it (virsh pool-start {value})")            \
+      "set security_driver in qemu.conf on {host}, or choose a host that uses this security "      \
+      "model")                                                                                     \
+    X("pool", STORAGE, "{host} has no active pool {value}, which holds disk {of} of {vm}",         \
+      "define the pool on {host} with the same storage, and start it (virsh pool-start {value})")  \
     X("portgroup", PORTGROUP, "{host} lacks port group {value}, which {vm} needs",                 \
-      "add it to the network there (virsh net-edit)")                                              \
+      "add the port group to the network on {host} (virsh net-edit)")                              \
     X("port", VIRTUALPORT,                                                                         \
       "{vm} needs virtual ports of type {value}, but the network on {host} has another type",      \
       "use the same virtual port type on both hosts")                                              \
     X("processors", PINNING, "{vm} is pinned to CPUs that {host} does not have",                   \
-      "change its pinning (virsh vcpupin {vm}, virsh emulatorpin {vm})")                           \
+      "change the VM's CPU pinning (virsh vcpupin {vm}, virsh emulatorpin {vm})")                  \
     X("nodes", NUMA, "{vm} is bound to NUMA nodes that {host} does not have",                      \
-      "choose a host with as many, or change its <numatune> (virsh numatune {vm})")                \
+      "choose a host that has these NUMA nodes, or change the VM's <numatune> (virsh numatune "    \
+      "{vm})")                                                                                     \
     X("mtu", MTU, "{vm} needs the MTU {value}, but the MTU on {host} is smaller",                  \
       "raise the MTU on {host}, or larger packets will be lost")
 

@@ -141,7 +141,8 @@ static int read_celsius(struct fields_ctx *c, const struct jnode *v, const struc
     if (rc < 0)
         return rc;
     if (m < CELSIUS_MIN || m > CELSIUS_MAX)
-        fields_warn(c, w, "%g degrees are implausible: taken as unknown", v->real);
+        fields_warn(c, w, "a temperature of %g degrees is implausible, and is treated as unknown",
+                    v->real);
     else
         *ret = m;
     return 0;
@@ -150,7 +151,7 @@ static int read_celsius(struct fields_ctx *c, const struct jnode *v, const struc
 static int read_time(struct fields_ctx *c, const struct jnode *v, const struct where *w, msec *ret)
 {
     if (v->type != J_STRING)
-        return fields_bad(c, w, "must be a time, \"2026-11-22T01:30:00Z\"");
+        return fields_bad(c, w, "must be a time such as \"2026-11-22T01:30:00Z\"");
     struct err why;
     if (time_parse(v->text, ret, &why) < 0)
         return fields_bad(c, w, "%s", why.msg);
@@ -194,7 +195,7 @@ static int read_field(struct fields_ctx *c, const struct field *f, const struct 
     case FIELD_CALL:
         return f->call(c, v, w, obj);
     }
-    return err_set(c->err, ERR_INTERNAL, "a field of no type");
+    return err_set(c->err, ERR_INTERNAL, "internal error: the field has an unknown type");
 }
 
 static int unknown_key(struct fields_ctx *c, const struct field *table, const char *key,

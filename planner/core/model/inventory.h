@@ -36,12 +36,13 @@ enum inventory_handling {
  * what happens on the source; what happens on the destination. */
 #define INVENTORY(X)                                                                               \
     X(MEMORY, "memory", "Memory and device state of a running or paused VM", LIBVIRT, LIBVIRT,     \
-      NONE, NONE, DEVICE, false, "A VM with a device that QEMU cannot migrate is refused.",        \
+      NONE, NONE, DEVICE, false,                                                                   \
+      "Skein refuses to migrate a VM with a device that QEMU cannot migrate.",                     \
       "The CPU, machine type and QEMU version must be compatible.")                                \
     X(RUN_STATE, "run-state", "Whether the VM is running or paused", LIBVIRT, LIBVIRT, NONE, NONE, \
       VM_NOT_RUNNING, false,                                                                       \
-      "A VM that a user paused stays paused if the migration fails. A VM that is paused for "      \
-      "another reason (I/O error, watchdog, guest suspend) or has crashed is refused.",            \
+      "A VM that a user paused stays paused if the migration fails. Skein refuses to migrate a "   \
+      "VM that has crashed or is paused for another reason (I/O error, watchdog, guest suspend).", \
       "A paused VM arrives paused.")                                                               \
     X(DEFINITION, "definition", "The running and the persistent definition, including metadata",   \
       LIBVIRT, LIBVIRT, LIBVIRT, NONE, STALE_DEFINITION, false, "The definition is removed.",      \
@@ -51,35 +52,41 @@ enum inventory_handling {
       "Disks, networks, files and devices that only the persistent definition of a running VM "    \
       "uses",                                                                                      \
       VERIFIED, VERIFIED, NONE, NONE, NEXT_START, true,                                            \
-      "A local disk or host device that only the persistent definition uses is refused.",          \
-      "Everything else that the next start needs must exist.")                                     \
+      "The migration is refused if only the persistent definition uses a local disk or host "      \
+      "device.",                                                                                   \
+      "All other resources that the VM needs at its next start must exist on the destination "     \
+      "host.")                                                                                     \
     X(AUTOSTART, "autostart", "Whether the VM starts with its host", SKEIN, SKEIN, SKEIN, NONE,    \
-      OK, false, "The flag is removed with the definition.",                                       \
-      "The flag is set to the source's value, also if an old definition had another value.")       \
+      OK, false, "The autostart flag is removed with the definition.",                             \
+      "The autostart flag is set to its value on the source host, even if an old definition had "  \
+      "another value.")                                                                            \
     X(MANAGED_SAVE, "managed-save", "The saved memory of a suspended VM (virsh managedsave)",      \
       NONE, NONE, SKEIN, NONE, STALE_STATE, false, "The image is deleted after the migration.",    \
-      "The host must be able to restore the image. Every kind of migration is refused if the "     \
-      "host has an old image under the VM's name.")                                                \
+      "The destination host must be able to restore the image. Every kind of migration is "        \
+      "refused if that host has an old managed save image under the VM's name.")                   \
     X(CHECKPOINTS, "checkpoints", "Checkpoints for incremental backups", SKEIN, SKEIN, SKEIN,      \
       REFUSED, CHECKPOINTS, true, "The metadata is removed with the definition.",                  \
       "The checkpoints are redefined. Their bitmaps are stored in the disk images.")               \
     X(SNAPSHOTS, "snapshots", "Metadata of libvirt snapshots, and the current snapshot", SKEIN,    \
       REFUSED, SKEIN, NONE, SNAPSHOTS, true,                                                       \
-      "The VM is refused unless all disk and memory files of all snapshots are on shared "         \
-      "storage. The metadata is removed for the migration, and restored if the migration fails.",  \
+      "The migration is refused unless all disk and memory files of all snapshots are on shared "  \
+      "storage. The snapshot metadata is removed for the migration, and restored if the "          \
+      "migration fails.",                                                                          \
       "The snapshots are redefined.")                                                              \
     X(NVRAM, "nvram", "UEFI variables, such as boot entries and Secure Boot keys", SKEIN, SKEIN,   \
-      SKEIN, NONE, NVRAM_IN_USE, false, "A local file stays. It is replaced if the VM returns.",   \
-      "An old file of this VM is replaced. The migration is refused if another VM uses the path.") \
+      SKEIN, NONE, NVRAM_IN_USE, false,                                                            \
+      "A local NVRAM file stays on the source host, and is replaced if the VM returns.",           \
+      "An old NVRAM file of this VM is replaced. The migration is refused if another VM uses the " \
+      "same path.")                                                                                \
     X(TPM_STATE, "tpm-state", "The state of an emulated TPM", LIBVIRT, LIBVIRT, REFUSED, NONE,     \
       TPM, false,                                                                                  \
-      "libvirt deletes local state after the migration. A shut-off VM is refused unless its "      \
-      "state is on shared storage.",                                                               \
-      "swtpm must be installed. A live migration replaces old state.")                             \
+      "libvirt deletes local TPM state after the migration. A shut-off VM is migrated only if "    \
+      "its TPM state is on shared storage.",                                                       \
+      "swtpm must be installed. A live migration replaces any old TPM state of the VM.")           \
     X(SECRETS, "secrets", "Secrets for disk encryption, storage authentication and the TPM",       \
       VERIFIED, VERIFIED, VERIFIED, NONE, SECRET, false, "The secrets stay.",                      \
-      "Each secret must be defined, and must have the same value "                                 \
-      "unless it is private.")                                                                     \
+      "Each secret must be defined on the destination host. A secret that is not private must "    \
+      "have the same value on both hosts.")                                                        \
     X(NETWORK_FILTERS, "network-filters", "Network filters, including the filters they refer to",  \
       VERIFIED, VERIFIED, VERIFIED, NONE, NWFILTER_DIFFERS, true, "The filters stay.",             \
       "A filter of the same name must have the same rules. UUIDs are ignored.")                    \
@@ -91,46 +98,54 @@ enum inventory_handling {
       "Both hosts must use the same lock manager.")                                                \
     X(JOBS, "jobs", "A running backup, dump, snapshot or block job", REFUSED, REFUSED, NONE,       \
       REFUSED, JOB_RUNS, false,                                                                    \
-      "A new request is refused, and an approved migration waits for the end of the job.", "-")    \
+      "A new migration request is refused. A migration that is already approved waits until the "  \
+      "job ends.",                                                                                 \
+      "-")                                                                                         \
     X(DISK_CONTENTS, "disk-contents", "The data of a writable disk in a raw or qcow2 file",        \
       VERIFIED, LIBVIRT, VERIFIED, LIBVIRT, LOCAL_DISK, false,                                     \
-      "After a copy, the old file is deleted if it is local, in a pool and unused. Otherwise "     \
-      "skein leftovers lists it.",                                                                 \
+      "After a copy, the source file is deleted if it is local, in a storage pool and unused. "    \
+      "Otherwise the file is kept, and skein leftovers lists it.",                                 \
       "A disk that is not copied must be on the same shared storage. An incomplete copy is "       \
       "deleted.")                                                                                  \
     X(DESTINATION_FILES, "destination-files",                                                      \
       "Existing files and devices at the paths of copied disks", NONE, REFUSED, NONE, NONE,        \
-      DISK_EXISTS, true, "If the loss is accepted, the old file is kept.",                         \
-      "A blank image or an unchanged leftover of the same VM is used. A file that another VM or "  \
-      "image uses is never overwritten.")                                                          \
-    X(BACKING_FILES, "backing-files", "The lower layers of a disk", VERIFIED, LIBVIRT, VERIFIED,   \
+      DISK_EXISTS, true,                                                                           \
+      "With --accept-loss destination-files, the disk's file on the source host is kept.",         \
+      "The copy may overwrite a blank image, or an unchanged file that the same VM left behind. "  \
+      "A file that another VM or image uses is never overwritten.")                                \
+    X(BACKING_FILES, "backing-files", "The backing files of a disk", VERIFIED, LIBVIRT, VERIFIED,  \
       LIBVIRT, FILE_DIFFERS, false, "Backing files are never deleted.",                            \
-      "A full copy merges all layers. A local backing file must have the same checksum if the "    \
-      "disk is not copied, if the copy is incremental, or if the definition names the file.")      \
+      "A full copy merges the backing chain into one image. A local backing file must have the "   \
+      "same checksum on both hosts if the disk is not copied, if the copy is incremental, or if "  \
+      "the VM's definition names the file.")                                                       \
     X(READ_ONLY_FILES, "read-only-files",                                                          \
       "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, VERIFIED, VERIFIED,      \
-      LIBVIRT, FILE_DIFFERS, false, "The files stay, except in a pool move.",                      \
-      "A local file must have the same path and checksum.")                                        \
+      LIBVIRT, FILE_DIFFERS, false, "The files stay on the source host, except in a pool move.",   \
+      "A local file must have the same path and checksum on both hosts.")                          \
     X(ENCRYPTION, "encryption", "LUKS encryption of a raw or qcow2 image", NONE, SKEIN, NONE,      \
       SKEIN, DISK_UNSUPPORTED, false,                                                              \
-      "Other formats, other ciphers, additional key slots, and an encrypted backing file below "   \
-      "an unencrypted image are refused.",                                                         \
+      "The copy is refused if the image uses another encryption format or cipher, has additional " \
+      "key slots, or is unencrypted with an encrypted backing file.",                              \
       "The copy is encrypted with the same secret.")                                               \
     X(THIN_PROVISIONING, "thin-provisioning", "Unallocated regions of a disk image", NONE, SKEIN,  \
       NONE, LIBVIRT, DISK_LOSS, true,                                                              \
       "A copy that would store more than 32 MiB of zeros is refused. This affects sparse raw "     \
       "images with LUKS encryption, and shared file systems without support for holes.",           \
-      "The copy is sparse. Free space must cover the data of all layers, uncompressed.")           \
+      "The copy is sparse. The destination needs free space for the uncompressed data of the "     \
+      "whole backing chain.")                                                                      \
     X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \
-      NONE, REFUSED, DISK_LOSS, true, "If the loss is accepted, the old file is kept.",            \
-      "A file with snapshots is not replaced without destination-files.")                          \
+      NONE, REFUSED, DISK_LOSS, true,                                                              \
+      "With --accept-loss internal-snapshots, the disk's file on the source host is kept.",        \
+      "An existing file that contains snapshots is overwritten only with --accept-loss "           \
+      "destination-files.")                                                                        \
     X(BITMAPS, "bitmaps", "Dirty bitmaps inside a qcow2 image that belong to no checkpoint", NONE, \
-      REFUSED, NONE, REFUSED, DISK_LOSS, true, "If the loss is accepted, the old file is kept.",   \
-      "-")                                                                                         \
+      REFUSED, NONE, REFUSED, DISK_LOSS, true,                                                     \
+      "With --accept-loss bitmaps, the disk's file on the source host is kept.", "-")              \
     X(IMAGE_OPTIONS, "image-options",                                                              \
       "The format, cluster size and subclusters of an image, and its security labels", NONE,       \
       SKEIN, NONE, LIBVIRT, DISK_UNSUPPORTED, false,                                               \
-      "Formats other than raw and qcow2, and unknown qcow2 features, are refused.",                \
+      "The copy is refused if the image is neither raw nor qcow2, or uses an unknown qcow2 "       \
+      "feature.",                                                                                  \
       "The copy uses qcow2 version 3, and is not compressed.")                                     \
     X(DATA_FILES, "data-files", "The external data file of a qcow2 image", VERIFIED, REFUSED,      \
       VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "A data file must be on shared storage.", "-")   \
@@ -142,13 +157,14 @@ enum inventory_handling {
     X(SHAREABLE_DISKS, "shareable-disks", "Disks that several VMs write to", VERIFIED, REFUSED,    \
       VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "The disk must be on shared storage.", "-")      \
     X(BLOCK_DEVICES, "block-devices", "Disks that are block devices", VERIFIED, LIBVIRT, VERIFIED, \
-      LIBVIRT, DEVICE_DIFFERS, false, "A device is never deleted.",                                \
-      "A shared device must have the same identity and size. A copy to a local device requires "   \
-      "destination-files.")                                                                        \
+      LIBVIRT, DEVICE_DIFFERS, false, "A block device is never deleted.",                          \
+      "A shared device must have the same identity and size on both hosts. A copy to a local "     \
+      "device requires --accept-loss destination-files.")                                          \
     X(NETWORK_DISKS, "network-disks",                                                              \
       "Disks that QEMU reaches over the network, such as RBD, iSCSI and NBD", LIBVIRT, LIBVIRT,    \
       LIBVIRT, REFUSED, NO_DISK_LOCK, false,                                                       \
-      "The VM needs a lease or an exception. RBD's exclusive lock does not stop a second writer.", \
+      "The VM needs a lock manager lease or an exception (skein except), because RBD's exclusive " \
+      "lock does not stop a second writer.",                                                       \
       "The secrets and configuration files must exist.")
 
 enum inventory_item {

@@ -83,7 +83,7 @@ static int finish(struct reader *r, struct jnode *v)
     if (r->depth == 0)
         return fail(r, "must be an object");
     if (++r->n_values > JREAD_VALUES_MAX)
-        return fail(r, "more than %d values in one piece", JREAD_VALUES_MAX);
+        return fail(r, "an element of the document has more than %d JSON values", JREAD_VALUES_MAX);
     if (r->depth == base_depth(r))
         return deliver(r, v);
     struct frame *f = &r->stack[r->depth - 1];
@@ -150,14 +150,14 @@ static int on_number(void *ctx, const char *s, size_t len)
         return finish(r, plain);
     }
     if (len >= sizeof text)
-        return fail(r, "a number of %zu digits is absurd", len);
+        return fail(r, "a number of %zu digits is too long", len);
     memcpy(text, s, len);
     text[len] = '\0';
     bool integral = strpbrk(text, ".eE") == NULL;
     struct jnode *v = new_node(r, integral ? J_INTEGER : J_REAL);
     v->real = strtod(text, NULL);
     if (!isfinite(v->real) || fabs(v->real) > JREAD_NUMBER_MAX)
-        return fail(r, "the number %s is absurd", text);
+        return fail(r, "the number %s is out of range", text);
     v->integer = integral ? strtoll(text, NULL, 10) : 0;
     return finish(r, v);
 }
@@ -166,7 +166,7 @@ static int on_string(void *ctx, const unsigned char *s, size_t len)
 {
     struct reader *r = ctx;
     if (memchr(s, 0, len) != NULL)
-        return fail(r, "a string contains NUL");
+        return fail(r, "a string contains NUL (\\u0000), which is not allowed");
     struct jnode *v = new_node(r, J_STRING);
     v->text = arena_copy(&r->arena, (const char *)s, len);
     v->len = len;
@@ -224,7 +224,7 @@ static int on_map_key(void *ctx, const unsigned char *s, size_t len)
 {
     struct reader *r = ctx;
     if (memchr(s, 0, len) != NULL)
-        return fail(r, "a key contains NUL");
+        return fail(r, "a key contains NUL (\\u0000), which is not allowed");
     if (r->depth == 1) {
         free(r->top_key);
         r->top_key = xmalloc(len + 1);
@@ -408,7 +408,8 @@ int jread_run(const struct jread *conf, const char *what, const char *text, size
         err = &local;
     const char *lone = find_lone_surrogate(text, len);
     if (lone != NULL)
-        return set_position(what, text, lone, "a lone surrogate is no character", err);
+        return set_position(what, text, lone,
+                            "a string contains a lone surrogate, which is not valid Unicode", err);
     struct reader r = {.conf = conf, .what = what, .err = err};
     yajl_handle y = yajl_alloc(&callbacks, NULL, &r);
     if (y == NULL)
@@ -455,7 +456,8 @@ static void canon_integer(int64_t v, struct buf *out)
 static int canon_real(double v, struct buf *out, struct err *err)
 {
     if (fabs(v) > CANON_NUMBER_MAX)
-        return err_set(err, ERR_INVALID, "the number %g is too large for a fraction", v);
+        return err_set(err, ERR_INVALID,
+                       "the non-integer number %g is too large for canonical JSON", v);
     int64_t m = llround(v * 1000);
     if (m < 0)
         buf_add(out, "-", 1);

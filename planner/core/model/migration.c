@@ -28,13 +28,13 @@ static const char *const features[] = {
 #undef X
 };
 
-static const char one_mode[] = "a migration has one mode";
+static const char one_mode[] = "a migration has one mode only";
 static const char no_memory[] = "an offline migration sends no memory";
 static const char no_move[] = "a pool move sends no memory";
 static const char one_disk[] = "a pool move always copies one whole disk";
 static const char no_multifd[] = "QEMU does not support post-copy over parallel connections";
-static const char no_mirror[] =
-    "a network failure after the switch would leave disks and memory on different hosts";
+static const char no_mirror[] = "a network failure after the switch to post-copy would leave disks "
+                                "and memory on different hosts";
 
 /* What does not go together. All else does. */
 static const struct {
@@ -63,15 +63,16 @@ static const struct {
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_STORAGE_ALL, no_mirror},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_STORAGE_INCREMENTAL, no_mirror},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_AUTO_CONVERGE,
-     "the switch happens before the guest would be throttled"},
+     "the switch to post-copy happens before the guest would be throttled"},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_XBZRLE,
-     "the switch happens before any page is sent a second time"},
+     "the switch to post-copy happens before any page is sent a second time"},
     {MIGRATION_OFFLINE, MIGRATION_AUTO_CONVERGE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_XBZRLE, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_PARALLEL, no_memory},
     {MIGRATION_OFFLINE, MIGRATION_STORAGE_ALL, "libvirt copies disks of running VMs only"},
     {MIGRATION_OFFLINE, MIGRATION_STORAGE_INCREMENTAL, "libvirt copies disks of running VMs only"},
-    {MIGRATION_XBZRLE, MIGRATION_PARALLEL, "QEMU compresses with xbzrle on one connection only"},
+    {MIGRATION_XBZRLE, MIGRATION_PARALLEL,
+     "QEMU does not support xbzrle compression over parallel connections"},
     {MIGRATION_STORAGE_ALL, MIGRATION_STORAGE_INCREMENTAL,
      "a disk is copied either whole or incrementally"},
 };
@@ -230,7 +231,7 @@ static int read_word(const json_t *o, const char *place, const char *key, const 
     if (v == NULL || json_is_null(v))
         return 0;
     *ret = json_string_value(v);
-    return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "%s.%s: must be a text", place, key);
+    return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "%s.%s: must be a string", place, key);
 }
 
 static int read_disks(const json_t *o, const char *place, struct migration_choice *c,
@@ -241,7 +242,7 @@ static int read_disks(const json_t *o, const char *place, struct migration_choic
     if (list == NULL || json_is_null(list))
         return 0;
     if (!json_is_array(list))
-        return err_set(err, ERR_INVALID, "%s.disks: must be a list of targets", place);
+        return err_set(err, ERR_INVALID, "%s.disks: must be a list of disk targets", place);
     c->disks[0] = '\0';
     json_array_foreach(list, i, disk)
     {
@@ -348,7 +349,8 @@ static int read_words(const json_t *o, const char *place, struct migration_choic
         return err_set(err, ERR_UNSUPPORTED, "%s.mode: \"%.64s\" is not supported by this version",
                        place, mode);
     if (compression != NULL && strcmp(compression, "xbzrle") != 0)
-        return err_set(err, ERR_UNSUPPORTED, "%s.compression: \"%.64s\" is not xbzrle", place,
+        return err_set(err, ERR_UNSUPPORTED,
+                       "%s.compression: \"%.64s\" is not supported; expected xbzrle", place,
                        compression);
     if (compression != NULL)
         c->xbzrle = true;

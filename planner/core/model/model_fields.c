@@ -46,13 +46,14 @@ static int read_curve(struct fields_ctx *c, const struct jnode *v, const struct 
 {
     struct model_host *h = obj;
     if (v->type != J_ARRAY || v->n != MODEL_CURVE)
-        return fields_bad(c, w, "must be a list of %d numbers, watts at 0, 10 ... 100 %% load",
-                          MODEL_CURVE);
+        return fields_bad(
+            c, w, "must be a list of %d numbers: the power in watts at 0, 10 ... 100 %% load",
+            MODEL_CURVE);
     for (int i = 0; i < MODEL_CURVE; i++) {
         const struct jnode *x = v->items[i];
         struct where at = {.up = w, .index = i};
         if ((x->type != J_INTEGER && x->type != J_REAL) || x->real < 0)
-            return fields_bad(c, &at, "must be a number, not negative");
+            return fields_bad(c, &at, "must be a number that is not negative");
         h->curve_watts[i] = (milli)(x->real * 1000 + 0.5);
     }
     return 0;
@@ -175,7 +176,7 @@ int model_read_tags(struct fields_ctx *c, const struct jnode *v, const struct wh
                     struct model_tags *ret)
 {
     if (v->type != J_OBJECT)
-        return fields_bad(c, w, "must be an object of strings");
+        return fields_bad(c, w, "must be an object whose values are strings");
     ret->items = arena_array(c->arena, v->n, sizeof *ret->items);
     for (size_t i = 0; i < v->n; i++) {
         struct where at = {.up = w, .key = v->items[i]->key};
@@ -323,28 +324,28 @@ static bool above(int64_t a, int64_t b)
 static const char *find_implausible(const struct model_host *h)
 {
     if (h->cores == 0)
-        return "it has 0 cores";
+        return "the host reports 0 cores";
     if (above(h->used_cores, h->cores))
-        return "more cores are used than there are";
+        return "the host reports more used cores than total cores";
     if (above(h->used_mib, h->total_mib))
-        return "more memory is used than there is";
+        return "the host reports more used memory than total memory";
     if (h->total_mib == 0)
-        return "it has no memory";
+        return "the host reports a total memory of 0 MiB";
     if (above(h->reserved_mib, h->total_mib))
-        return "more memory is reserved than there is";
+        return "the host's reserved memory exceeds its total memory";
     int64_t pools = 0;
     for (int i = 0; i < h->n_hugepages; i++) {
         const struct model_hugepages *p = &h->hugepages[i];
         if (above(p->free, p->total))
-            return "more huge pages are free than there are";
+            return "the host reports more free huge pages than total huge pages";
         if (p->total != QUANTITY_UNKNOWN)
             pools = sat_add(pools, sat_mul(p->total, p->size_kib) / 1024);
     }
     if (above(pools, h->total_mib))
-        return "the huge-page pools are larger than the memory";
+        return "the host's huge page pools are larger than its total memory";
     for (int i = 0; i < h->n_storage; i++)
         if (above(h->storage[i].free_mib, h->storage[i].total_mib))
-            return "a storage has more free space than space";
+            return "a storage pool reports more free space than total space";
     return NULL;
 }
 
@@ -359,7 +360,8 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
         return fields_bad(c, w, "name is missing");
     ret->host.implausible = find_implausible(&ret->host);
     if (ret->host.implausible != NULL)
-        fields_warn(c, w, "host %s takes nothing: %s", ret->host.name, ret->host.implausible);
+        fields_warn(c, w, "host %s cannot be a destination: %s", ret->host.name,
+                    ret->host.implausible);
     return 0;
 }
 
@@ -422,7 +424,7 @@ static int read_vm_numa(struct fields_ctx *c, const struct jnode *v, const struc
     else if (v->type == J_INTEGER && v->integer >= 0)
         vm->numa_nodes = v->integer;
     else
-        return fields_bad(c, w, "must be a number of nodes or a list of them");
+        return fields_bad(c, w, "must be a number of NUMA nodes or a list of NUMA nodes");
     return 0;
 }
 
@@ -472,7 +474,9 @@ static int read_needs(struct fields_ctx *c, const struct jnode *v, const struct 
         const char *colon = strchr(texts.items[i], ':');
         size_t kind = strcspn(texts.items[i], "@:");
         if (colon == NULL || kind == 0)
-            return fields_bad(c, &at, "must be like \"secret@vda:...\"");
+            return fields_bad(
+                c, &at,
+                "must have the form KIND:VALUE or KIND@DEVICE:VALUE, such as \"secret@vda:...\"");
         const char *of = texts.items[i] + kind + (texts.items[i][kind] == '@');
         _cleanup_(freep) char *offer =
             xasprintf("%.*s%s", (int)strcspn(texts.items[i], "/@:"), texts.items[i], colon);

@@ -133,7 +133,7 @@ static int read_taken_at(struct fields_ctx *c, const struct jnode *v, const stru
 {
     struct err why;
     if (v->type != J_STRING)
-        return fields_bad(c, w, "must be a time, \"2026-11-22T01:30:00Z\"");
+        return fields_bad(c, w, "must be a time such as \"2026-11-22T01:30:00Z\"");
     if (time_parse(v->text, &((struct parser *)obj)->m->taken_at, &why) < 0)
         return fields_bad(c, w, "%s", why.msg);
     return 0;
@@ -142,7 +142,7 @@ static int read_taken_at(struct fields_ctx *c, const struct jnode *v, const stru
 static int read_seed(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
 {
     if (v->type != J_INTEGER || v->integer < 0)
-        return fields_bad(c, w, "must be a whole number, not negative");
+        return fields_bad(c, w, "must be a whole number that is not negative");
     ((struct parser *)obj)->m->seed = (uint64_t)v->integer;
     return 0;
 }
@@ -237,7 +237,8 @@ static int on_piece(void *ctx, const char *key, int index, const struct jnode *v
         return read_member(p, key, v);
     struct where top = {.key = key}, w = {.up = &top, .index = index};
     if (index >= ENTITIES_MAX)
-        return fields_bad(&p->c, &w, "more than %d are not supported", ENTITIES_MAX);
+        return fields_bad(&p->c, &w, "lists of more than %d entries are not supported",
+                          ENTITIES_MAX);
     if (strcmp(key, "hosts") == 0)
         return add_host(p, v, &w);
     return strcmp(key, "vms") == 0 ? add_vm(p, v, &w) : add_rule(p, v, &w);
@@ -323,9 +324,9 @@ static int check_members(struct parser *p)
     if (!p->have_schema)
         return err_set(p->c.err, ERR_INVALID, "snapshot: schema: must be \"%s\"", SNAPSHOT_SCHEMA);
     if (!p->have_hosts)
-        return err_set(p->c.err, ERR_INVALID, "snapshot: hosts: is missing");
+        return err_set(p->c.err, ERR_INVALID, "snapshot: the field \"hosts\" is missing");
     if (!p->have_vms)
-        return err_set(p->c.err, ERR_INVALID, "snapshot: vms: is missing");
+        return err_set(p->c.err, ERR_INVALID, "snapshot: the field \"vms\" is missing");
     qsort(p->members, p->n_members, sizeof *p->members, by_member);
     for (size_t i = 1; i < p->n_members; i++)
         if (by_member(&p->members[i - 1], &p->members[i]) == 0)

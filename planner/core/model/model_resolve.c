@@ -28,16 +28,17 @@ static int sort_and_copy(struct parser *p)
     for (size_t i = 1; i < p->n_hosts; i++)
         if (p->hosts[i - 1].host.name == p->hosts[i].host.name)
             return err_set(p->c.err, ERR_INVALID,
-                           "snapshot: hosts[%d]: the name \"%s\" stands twice",
+                           "snapshot: hosts[%d]: the name \"%s\" is used by more than one host",
                            MAX(p->hosts[i - 1].index, p->hosts[i].index), p->hosts[i].host.name);
     for (size_t i = 1; i < p->n_vms; i++)
         if (p->vms[i - 1].vm.id == p->vms[i].vm.id)
-            return err_set(p->c.err, ERR_INVALID, "snapshot: vms[%d]: \"%s\" stands twice",
+            return err_set(p->c.err, ERR_INVALID,
+                           "snapshot: vms[%d]: \"%s\" identifies more than one VM",
                            MAX(p->vms[i - 1].index, p->vms[i].index), p->vms[i].vm.id);
     for (size_t i = 1; i < p->n_rules; i++)
         if (p->rules[i - 1].rule.name == p->rules[i].rule.name)
             return err_set(p->c.err, ERR_INVALID,
-                           "snapshot: rules[%d]: the name \"%s\" stands twice",
+                           "snapshot: rules[%d]: the name \"%s\" is used by more than one rule",
                            MAX(p->rules[i - 1].index, p->rules[i].index), p->rules[i].rule.name);
     m->n_hosts = (int)p->n_hosts;
     m->hosts = arena_array(p->c.arena, p->n_hosts, sizeof *m->hosts);
@@ -99,7 +100,7 @@ static int resolve_vm_hosts(struct parser *p)
             continue;
         m->vms[i].host = m->vms[i].home = model_find_host(m, name);
         if (m->vms[i].host == MODEL_NONE)
-            return err_set(p->c.err, ERR_INVALID, "snapshot: vms[%d].host: no host \"%s\"",
+            return err_set(p->c.err, ERR_INVALID, "snapshot: vms[%d].host: there is no host \"%s\"",
                            p->vms[i].index, name);
         m->hosts[m->vms[i].host].n_vms++;
     }
@@ -226,11 +227,12 @@ static int resolve_named_vms(struct parser *p, const struct name_index *names,
         int v = find_named(names, raw->vm_names[i]);
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         if (v == VM_AMBIGUOUS)
-            return fields_bad(&p->c, &at, "more than one VM is called \"%s\": use the uuid",
+            return fields_bad(&p->c, &at,
+                              "more than one VM is called \"%s\"; specify the VM by UUID",
                               raw->vm_names[i]);
         if (v == MODEL_NONE) {
-            fields_warn(&p->c, &at, "rule %s names no VM of the snapshot: \"%s\"", r->name,
-                        raw->vm_names[i]);
+            fields_warn(&p->c, &at, "rule %s refers to VM \"%s\", which is not in the snapshot",
+                        r->name, raw->vm_names[i]);
             if (i == 0 && r->type == RULE_DEPENDS_ON)
                 return 0; /* nothing depends on anything */
             continue;
@@ -290,8 +292,8 @@ static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, str
         int h = model_find_host(p->m, raw->host_names[i]);
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         if (h == MODEL_NONE)
-            fields_warn(&p->c, &at, "rule %s names no host of the snapshot: \"%s\"", r->name,
-                        raw->host_names[i]);
+            fields_warn(&p->c, &at, "rule %s refers to host \"%s\", which is not in the snapshot",
+                        r->name, raw->host_names[i]);
         else
             add_unique(r->hosts, &r->n_hosts, h);
     }
@@ -331,8 +333,8 @@ static int resolve_name(struct parser *p, const char *member, int index, const c
 {
     if (name == NULL || found >= 0)
         return 0;
-    return err_set(p->c.err, ERR_INVALID, "snapshot: %s[%d].%s: no such name \"%s\"", member, index,
-                   what, name);
+    return err_set(p->c.err, ERR_INVALID, "snapshot: %s[%d].%s: \"%s\" is not in the snapshot",
+                   member, index, what, name);
 }
 
 static int resolve_flights(struct parser *p, const struct name_index *names)

@@ -106,17 +106,17 @@ static int check_rule(struct fields_ctx *c, const struct raw_rule *raw, const st
         return fields_bad(c, w, "type is missing");
     enum rule_need needs = rule_type_info(r->type)->needs;
     if (raw->vm_names == NULL && !raw->has_select)
-        return fields_bad(c, w, "\"vms\" or \"select\" is missing");
+        return fields_bad(c, w, "the rule requires either \"vms\" or \"select\"");
     if (raw->vm_names != NULL && raw->has_select)
-        return fields_bad(c, w, "\"vms\" and \"select\" exclude each other");
+        return fields_bad(c, w, "\"vms\" and \"select\" cannot be used together");
     if (needs == NEEDS_HOSTS && raw->host_names == NULL && !raw->has_select_hosts)
-        return fields_bad(c, w, "\"hosts\" is missing, or \"select_hosts\"");
+        return fields_bad(c, w, "the rule requires either \"hosts\" or \"select_hosts\"");
     if (raw->host_names != NULL && raw->has_select_hosts)
-        return fields_bad(c, w, "\"hosts\" and \"select_hosts\" exclude each other");
+        return fields_bad(c, w, "\"hosts\" and \"select_hosts\" cannot be used together");
     if (needs != NEEDS_HOSTS && raw->has_select_hosts)
-        return fields_bad(c, w, "\"select_hosts\" belongs to run-on and not-on only");
+        return fields_bad(c, w, "\"select_hosts\" is valid only in run-on and not-on rules");
     if (needs != NEEDS_HOSTS && raw->host_names != NULL)
-        return fields_bad(c, w, "\"hosts\" belongs to run-on and not-on only");
+        return fields_bad(c, w, "\"hosts\" is valid only in run-on and not-on rules");
     if (needs == NEEDS_MINIMUM && r->minimum == QUANTITY_UNKNOWN)
         return fields_bad(c, w, "\"minimum\" is missing");
     if (needs == NEEDS_MAXIMUM && r->maximum == QUANTITY_UNKNOWN)
@@ -124,7 +124,9 @@ static int check_rule(struct fields_ctx *c, const struct raw_rule *raw, const st
     if (needs == NEEDS_MAXIMUM && r->maximum < 1)
         return fields_bad(c, w, "\"maximum\" counts from 1");
     if (r->type == RULE_DEPENDS_ON && raw->has_select)
-        return fields_bad(c, w, "depends-on needs \"vms\": the first depends on the others");
+        return fields_bad(c, w,
+                          "a depends-on rule requires \"vms\", a list in which the first VM "
+                          "depends on the others");
     if (r->level == 0)
         return fields_bad(c, w, "level counts from 1");
     return 0;

@@ -42,7 +42,7 @@ int settings_read(const char *text, size_t len, json_t **ret, size_t *ret_len, s
         canon_parse(text + at, (size_t)(stop - text) - at, "parameters", &params, &why) < 0 ||
         !is_params(params))
         return err_set(err, ERR_POLICY,
-                       "the parameters before the policy's text are not well formed");
+                       "the parameter block at the start of the policy source is malformed");
     if (ret_len != NULL)
         *ret_len = (size_t)(stop - text) + END_LEN;
     *ret = TAKE_PTR(params);
@@ -76,14 +76,15 @@ int settings_write(const char *text, size_t len, const json_t *params, char **re
     json_object_update(all, (json_t *)(uintptr_t)params);
     if (!is_params(all))
         return err_set(err, ERR_INVALID,
-                       "parameters are at most %d names with a number, a text or yes and no each",
+                       "a policy can have at most %d parameters, and each value must be a number, "
+                       "a string or a boolean",
                        SETTINGS_MAX);
     if ((rc = canon_dump(all, &json, NULL, err)) < 0)
         return rc;
     safe = without_brackets(json, &n);
     if (n > SETTINGS_TEXT_MAX - END_LEN)
-        return err_set(err, ERR_LIMIT, "the parameters take %zu bytes, %zu are allowed", n,
-                       SETTINGS_TEXT_MAX - END_LEN);
+        return err_set(err, ERR_LIMIT, "the parameters take %zu bytes, but the limit is %zu bytes",
+                       n, SETTINGS_TEXT_MAX - END_LEN);
     struct buf b = {0};
     if (json_object_size(all) > 0)
         buf_addf(&b, "%s%s%s", begin, safe, end);

@@ -33,14 +33,15 @@ static int read_word(const char *word, struct migration_choice *c, bool *has_mod
     } else if (migrate_mode_find(word, &mode) &&
                (mode == MIGRATE_PRECOPY || migrate_is_postcopy(mode))) {
         if (*has_mode && mode != c->mode)
-            return err_set(err, ERR_INVALID, "\"%s\": a migration has one mode", word);
+            return err_set(err, ERR_INVALID, "\"%s\": a migration has one mode only", word);
         *has_mode = true;
         c->mode = mode;
     } else {
-        return err_set(err, ERR_INVALID,
-                       "\"%s\" is none of precopy, postcopy, postcopy-after-precopy, "
-                       "no-auto-converge, xbzrle, parallel=N, bandwidth=MIB",
-                       word);
+        return err_set(
+            err, ERR_INVALID,
+            "unknown migration option \"%s\": expected precopy, postcopy, postcopy-after-precopy, "
+            "no-auto-converge, xbzrle, parallel=N or bandwidth=MIB",
+            word);
     }
     return 0;
 }
@@ -56,7 +57,7 @@ int way_read(const char *text, struct migration_choice *ret, struct err *err)
         char word[WORD_SIZE] = "";
         size_t len = strcspn(at, BETWEEN);
         if (len >= WORD_SIZE)
-            return err_set(err, ERR_INVALID, "a word of %zu bytes is not a migration option", len);
+            return err_set(err, ERR_INVALID, "a migration option of %zu bytes is too long", len);
         for (size_t i = 0; i < len; i++)
             word[i] = at[i] >= 'A' && at[i] <= 'Z' ? (char)(at[i] - 'A' + 'a') : at[i];
         if (read_word(word, &c, &has_mode, err) < 0)

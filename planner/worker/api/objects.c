@@ -319,7 +319,8 @@ int l_missing_field(lua_State *L)
     struct api *a = api_of(L);
     struct object o = object_self(a, 1);
     if (lua_type(L, 2) != LUA_TSTRING || o.kind == KIND_NONE)
-        return luaL_error(L, "a %s has named fields only", class_names[o.kind]);
+        return luaL_error(L, "a %s can be indexed only by a field name (a string)",
+                          class_names[o.kind]);
     const char *key = lua_tostring(L, 2);
     static int (*const make[])(struct api *, struct object,
                                const char *) = {NULL, l_host_part, l_vm_part, l_context_part};

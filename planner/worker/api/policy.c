@@ -259,7 +259,7 @@ static void l_take_scope(lua_State *L, struct policy *p)
     if (lua_getfield(L, -1, "scope") == LUA_TTABLE) {
         for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
             if (p->n_scope == SCOPE_MAX)
-                luaL_error(L, "%s: scope: more than %d tags", p->file, SCOPE_MAX);
+                luaL_error(L, "%s: the policy's scope has more than %d tags", p->file, SCOPE_MAX);
             int i = p->n_scope++;
             snprintf(p->scope[i].key, sizeof p->scope[i].key, "%s", lua_tostring(L, -2));
             snprintf(p->scope[i].value, sizeof p->scope[i].value, "%s", lua_tostring(L, -1));
@@ -275,7 +275,7 @@ static int l_take_declaration(lua_State *L)
     lua_rawgeti(L, LUA_REGISTRYINDEX, p->ref_params); /* until now the prelude's declared() */
     lua_call(L, 0, 1);
     if (!lua_istable(L, -1))
-        return luaL_error(L, "%s: it declares no policy: policy { name = ..., api = 1 } is missing",
+        return luaL_error(L, "%s: the file declares no policy; add policy { name = ..., api = 1 }",
                           p->file);
     char goal[16];
     copy_text(L, "name", p->name, sizeof p->name);
@@ -320,11 +320,12 @@ static int l_take_declaration(lua_State *L)
     luaL_unref(L, LUA_REGISTRYINDEX, p->ref_params);
     p->ref_params = luaL_ref(L, LUA_REGISTRYINDEX);
     if (!p->has[HOOK_TRIGGER])
-        return luaL_error(L, "%s: hook 'trigger' is missing: function P.trigger(c) ... end",
+        return luaL_error(L, "%s: hook 'trigger' is missing; add function P.trigger(c) ... end",
                           p->file);
     if (n < 2 && (p->goal == PLANNER_DRAIN || p->goal == PLANNER_RELIEVE))
         return luaL_error(
-            L, "%s: goal '%s' needs the hosts that VMs leave: function P.sources(c) ... end",
+            L,
+            "%s: goal '%s' needs the hosts to migrate VMs from; add function P.sources(c) ... end",
             p->file, planner_mode_name(p->goal));
     return 0;
 }

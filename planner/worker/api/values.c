@@ -90,7 +90,7 @@ void api_push_seconds(lua_State *L, msec wall)
 int l_no_such_field(lua_State *L, const char *what, const char *const *names)
 {
     if (lua_type(L, 2) != LUA_TSTRING)
-        return luaL_error(L, "a %s has named fields only", what);
+        return luaL_error(L, "a %s can be indexed only by a field name (a string)", what);
     const char *key = lua_tostring(L, 2), *near = nearest_word(key, names);
     if (near != NULL)
         return luaL_error(L, "a %s has no field '%s'; did you mean '%s'?", what, key, near);
@@ -101,7 +101,8 @@ int l_no_such_field(lua_State *L, const char *what, const char *const *names)
         luaL_addstring(&b, names[i]);
     }
     luaL_pushresult(&b);
-    return luaL_error(L, "a %s has no field '%s'; there is: %s", what, key, lua_tostring(L, -1));
+    return luaL_error(L, "a %s has no field '%s'; its fields are: %s", what, key,
+                      lua_tostring(L, -1));
 }
 
 /* (values, key); upvalues: what they are, the names of their fields. */

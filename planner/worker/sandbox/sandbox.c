@@ -168,7 +168,7 @@ static void tell_stuck(struct sandbox *sb)
     find_place(sb->L, place);
     if (sb->being_read != NULL)
         snprintf(to->why, sizeof to->why,
-                 "%s: over the time limit of %d ms while it was compiled: make it shorter",
+                 "%s: over the time limit of %d ms during compilation; shorten the file",
                  sb->being_read, (int)sb->lua_ms);
     else if (place[0] != '\0')
         snprintf(to->why, sizeof to->why, "%sover the time limit of %d ms, in a library function",
@@ -213,7 +213,7 @@ void sandbox_start_ticks(void)
 static int panic(lua_State *L)
 {
     (void)L;
-    static const char text[] = "skein: a Lua error outside a protected call\n";
+    static const char text[] = "skein: a Lua error occurred outside a protected call\n";
     fputs(text, stderr);
     return 0; /* Lua then aborts */
 }
@@ -235,7 +235,7 @@ static int l_add_place(lua_State *L)
 {
     lua_Debug ar;
     if (lua_type(L, 1) != LUA_TSTRING) {
-        lua_pushfstring(L, "an error that is no text but a %s", luaL_typename(L, 1));
+        lua_pushfstring(L, "the error value is a %s instead of a string", luaL_typename(L, 1));
         lua_replace(L, 1);
     }
     for (int level = 0; lua_getstack(L, level, &ar); level++) {
@@ -274,7 +274,7 @@ int sandbox_new(const struct sandbox_conf *conf, struct sandbox **ret, struct er
         sb->clock = &sb->own_clock;
     sb->L = lua_newstate(allocate, sb);
     if (sb->L == NULL)
-        return err_set(err, ERR_NO_MEMORY, "no memory for Lua");
+        return err_set(err, ERR_NO_MEMORY, "not enough memory to start Lua");
     *(struct sandbox **)lua_getextraspace(sb->L) = sb;
     lua_atpanic(sb->L, panic);
     lua_gc(sb->L, LUA_GCINC, GC_PAUSE, 0, 0);
@@ -284,7 +284,7 @@ int sandbox_new(const struct sandbox_conf *conf, struct sandbox **ret, struct er
     lua_pushcfunction(sb->L, l_setup);
     lua_pushlightuserdata(sb->L, &seed);
     if (lua_pcall(sb->L, 1, 0, 0) != LUA_OK)
-        return err_set(err, ERR_NO_MEMORY, "no memory for Lua's libraries");
+        return err_set(err, ERR_NO_MEMORY, "not enough memory to load the Lua libraries");
     lua_pushcfunction(sb->L, l_add_place); /* at HANDLER for good */
     if (conf->coverage != NULL)
         lua_sethook(sb->L, l_hook, LUA_MASKLINE, 0);
@@ -347,7 +347,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
         len -= 3;
     }
     if (len > 0 && text[0] == LUA_SIGNATURE[0])
-        return err_set(err, ERR_POLICY, "%s:1: compiled Lua is refused, give its source", name);
+        return err_set(err, ERR_POLICY, "%s:1: compiled Lua is refused; provide the source code",
+                       name);
     char chunk[128];
     snprintf(chunk, sizeof chunk, "@%s", name);
     struct sandbox *outer = enter(sb);
@@ -359,7 +360,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
         size_t n;
         const char *s = lua_tolstring(sb->L, -1, &n);
         if (s != NULL && strcmp(s, "C stack overflow") == 0) /* so the parser calls it */
-            s = lua_pushfstring(sb->L, "%s: nested more deeply than Lua can read", name),
+            s = lua_pushfstring(sb->L, "%s: the code is nested more deeply than Lua can read",
+                                name),
             n = strlen(s);
         _cleanup_(freep) char *clean = sandbox_clean_text(
             s != NULL ? s : "not enough memory", s != NULL ? n : strlen("not enough memory"));
@@ -386,7 +388,7 @@ static int error_from_top(struct sandbox *sb, int status, struct err *err)
         return err_set(err, ERR_POLICY, "%sover the memory limit of %zu MiB", sb->full_at,
                        sb->memory_max >> 20);
     if (text == NULL)
-        return err_set(err, ERR_POLICY, "an error that is no text but a %s", type);
+        return err_set(err, ERR_POLICY, "the error value is a %s instead of a string", type);
     return err_set(err, ERR_POLICY, "%s", text);
 }
 

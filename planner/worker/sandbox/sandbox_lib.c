@@ -121,7 +121,8 @@ static int l_format(lua_State *L)
     for (const char *p = strchr(fmt, '%'); p != NULL; p = strchr(p, '%')) {
         p += 1 + strspn(p + 1, "-+ #0123456789.");
         if (*p == 'p')
-            return luaL_error(L, "string.format: %%p is not offered, addresses differ each time");
+            return luaL_error(L, "string.format: %%p is not offered to policies, because "
+                                 "addresses differ between runs");
         p += *p != '\0';
     }
     for (int i = 2; i <= n; i++)
@@ -228,7 +229,7 @@ static int l_sort(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
     if (push_frozen_meta(L, 1))
-        return luaL_error(L, "table.sort: a %s is read-only, use :sort_by()",
+        return luaL_error(L, "table.sort: a %s is read-only; use :sort_by() instead",
                           l_tostring(L, 1, NULL));
     int comparator = lua_isnoneornil(L, 2) ? 0 : 2;
     if (comparator != 0)
@@ -236,7 +237,7 @@ static int l_sort(lua_State *L)
     lua_Integer n = (lua_Integer)lua_rawlen(L, 1);
     for (lua_Integer i = 1; i <= n; i++)
         if (lua_rawgeti(L, 1, i) == LUA_TNIL)
-            return luaL_error(L, "table.sort: the list has a hole at %I", i);
+            return luaL_error(L, "table.sort: cannot sort the list, because element %I is nil", i);
         else
             lua_pop(L, 1);
     l_sort_range(L, 1, n, l_less_value, comparator);
@@ -281,7 +282,9 @@ static int l_pairs(lua_State *L)
     for (lua_pushnil(L); lua_next(L, 2);) {
         lua_pop(L, 1);
         if (key_rank(L, -1) == 3)
-            return luaL_error(L, "pairs: a %s as key has no order that is the same every time",
+            return luaL_error(L,
+                              "pairs: cannot iterate over a table with a %s as key, because the "
+                              "order would differ between runs",
                               luaL_typename(L, -1));
         lua_pushvalue(L, -1);
         lua_rawseti(L, 3, ++n);
@@ -352,7 +355,7 @@ static int l_move(lua_State *L)
 {
     l_check_range(L, "table.move", luaL_checkinteger(L, 2), luaL_checkinteger(L, 3));
     if (push_frozen_meta(L, lua_istable(L, 5) ? 5 : 1))
-        return luaL_error(L, "table.move: the target is read-only");
+        return luaL_error(L, "table.move: the destination table is read-only");
     int n = lua_gettop(L);
     lua_pushvalue(L, lua_upvalueindex(1));
     lua_insert(L, 1);
@@ -378,10 +381,10 @@ static int l_undefined(lua_State *L)
 {
     static const struct {
         const char *name, *instead;
-    } gone[] = {{"next", "; pairs goes through a table, in the order of its keys"},
-                {"os", "; the time is c.now and c.utc"},
-                {"io", "; print(...) is shown by skein plan make"},
-                {"require", "; a policy is one file"},
+    } gone[] = {{"next", "; use pairs, which iterates over a table in key order"},
+                {"os", "; use c.now or c.utc for the current time"},
+                {"io", "; use print(...), whose output skein plan make shows"},
+                {"require", "; a policy is one file and cannot load modules"},
                 {"debug", ""},
                 {"load", ""},
                 {"loadfile", ""},

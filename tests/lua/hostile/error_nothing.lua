@@ -1,4 +1,4 @@
--- expect: error_nothing.lua:6: an error that is no text but a nil
+-- expect: error_nothing.lua:6: the error value is a nil instead of a string
 -- lua_ms: 150
 local P = policy { name = "hostile", api = 1 }
 function P.score(c, vm, host) return 50 end

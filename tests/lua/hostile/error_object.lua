@@ -1,4 +1,4 @@
--- expect: no text but a table
+-- expect: is a table instead of a string
 local P = policy { name = "hostile", api = 1 }
 function P.score(c, vm, host) return 50 end
 

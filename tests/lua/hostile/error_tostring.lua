@@ -1,4 +1,4 @@
--- expect: ok|time limit|no text
+-- expect: ok|time limit|instead of a string
 -- lua_ms: 150
 -- An error value whose __tostring never ends: nobody may ask it.
 local P = policy { name = "hostile", api = 1 }

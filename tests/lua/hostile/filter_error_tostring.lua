@@ -1,4 +1,4 @@
--- expect: ok|time limit|no text
+-- expect: ok|time limit|instead of a string
 -- lua_ms: 150
 local P = policy { name = "hostile", api = 1, goal = "drain" }
 function P.trigger(c) return true end

@@ -1,4 +1,4 @@
--- expect: no text
+-- expect: instead of a string
 -- lua_ms: 150
 local P = policy { name = "hostile", api = 1 }
 function P.score(c, vm, host) return 50 end

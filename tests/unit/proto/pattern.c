@@ -51,7 +51,7 @@ static void test_what_takes_too_much(void **unused _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(patterns); i++) {
         regex_t pattern;
         struct err err = {0};
-        assert_err(pattern_read(patterns[i], &pattern, &err), &err, ERR_INVALID, "too much");
+        assert_err(pattern_read(patterns[i], &pattern, &err), &err, ERR_INVALID, "too complex");
     }
 }
 

@@ -85,9 +85,9 @@ static void refuses_bad_input(void **state)
         {SNAP("{\"name\":\"\\ud800\"}", "", ""), "surrogate"},
         {SNAP("{\"name\":\"h\",\"state\":\"upp\"}", "", ""), "did you mean \"up\""},
         {SNAP("{\"state\":\"up\"}", "", ""), "name is missing"},
-        {SNAP(H1 "," H1, "", ""), "stands twice"},
-        {SNAP(H1, V1 "," V1, ""), "stands twice"},
-        {SNAP("", V1, ""), "vms[0].host: no host \"hv1\""},
+        {SNAP(H1 "," H1, "", ""), "more than one host"},
+        {SNAP(H1, V1 "," V1, ""), "more than one VM"},
+        {SNAP("", V1, ""), "vms[0].host: there is no host \"hv1\""},
         {SNAP(H1, V1, ",\"vmss\":[]"), "did you mean \"vms\""},
         {SNAP(H1, V1, ",\"vms\":[]"), "duplicate key"},
         {SNAP(H1, V1, ",\"seed\":2"), "duplicate key"},
@@ -139,7 +139,8 @@ static void bounds_what_it_does_not_read(void **state)
     for (int i = 0; i < 4000000; i++)
         buf_add(&b, ",1", 2);
     buf_adds(&b, "]}");
-    refuse(b.data, "snapshot: history: more than 4000000 values in one piece");
+    refuse(b.data,
+           "snapshot: history: an element of the document has more than 4000000 JSON values");
 }
 
 /* What a number is does not depend on the way it was read. */

@@ -29,8 +29,8 @@ static void what_is_no_way_is_named(void **state _unused_)
 {
     static const char *const cases[][2] = {
         {" , ", "no migration mode is given"},
-        {"zstd", "\"zstd\" is none of"},
-        {"offline", "is none of"},
+        {"zstd", "unknown migration option \"zstd\""},
+        {"offline", "unknown migration option"},
         {"parallel=256", "from 1 to 255"},
         {"bandwidth=", "from 1 to"},
         {"bandwidth=4294967297", "from 1 to"},

@@ -323,8 +323,7 @@ static void parameters_come_with_the_version(void **state)
         {"--[==[skein:params {\"ee\":1}]==] " SET, "x.lua:1: unknown parameter 'ee'; did you mean"},
         {"--[==[skein:params {\"e\":101}]==] " SET, "x.lua:1: parameter 'e' is 101, allowed is 0"},
         {"--[==[skein:params {\"e\":\"x\"}]==] " SET, "x.lua:1: parameter 'e' must be a number"},
-        {"--[==[skein:params {\"e\":1]==] " SET,
-         "x.lua:1: the parameters before the policy's text"},
+        {"--[==[skein:params {\"e\":1]==] " SET, "x.lua:1: the parameter block at the start"},
     };
 
     _cleanup_(freep) char *text =

@@ -61,7 +61,8 @@ static void pairs_is_sorted(void **state)
     check("local t = { a = 1, b = 2 } for k in pairs(t) do t[k] = nil end "
           "local n = 0 for k in pairs(t) do n = n + 1 end return '' .. n",
           "0");
-    check_error("for k in pairs({ [{}] = 1 }) do end", "a table as key has no order");
+    check_error("for k in pairs({ [{}] = 1 }) do end",
+                "cannot iterate over a table with a table as key");
     check_error("next({})", "'next' is not offered");
 }
 
@@ -146,7 +147,7 @@ static void messages_name_the_line(void **state)
     check_error("x = = 1", "t.lua:1: unexpected symbol");
     check_error("\xef\xbb\xbflocal = 1", "t.lua:1:");
     check("\xef\xbb\xbfreturn 'bom'", "bom");
-    check_error("error({})", "no text but a table");
+    check_error("error({})", "is a table instead of a string");
     check_error("error('a\\27[2Jb')", "a [2Jb");
 }
 

@@ -85,7 +85,8 @@ static void a_misspelt_field_is_found_without_running(void **state)
         {"l:sort_by('-dirty_rat')", "has a field 'dirty_rat'; did you mean 'dirty_rate'?"},
         {"l:sum 'mem.comitted'", "has a field 'comitted'; did you mean 'committed'?"},
         {"l:where{ name = 'a', ownr = 'b' }", "has a field 'ownr'; did you mean 'owner'?"},
-        {"x:history('temp.inlt')", "is kept of 'temp.inlt'; did you mean 'temp.inlet'?"},
+        {"x:history('temp.inlt')",
+         "no history for the metric 'temp.inlt'; did you mean 'temp.inlet'?"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(slips); i++) {
         struct said s = check(slips[i][0]);

@@ -17,13 +17,13 @@ static void wrong_rules_are_refused(void **state)
     static const struct {
         const char *text, *message;
     } wrong[] = {
-        {"{}", "not a list"},
+        {"{}", "expected a list"},
         {"[1]", "not an object"},
         {"[{}]", "\"name\" is missing"},
         {"[{\"name\":\"a\",\"aprovers\":2}]", "did you mean \"approvers\""},
         {"[{\"name\":\"a\",\"approvers\":0}]", "\"approvers\""},
         {"[{\"name\":\"a\",\"approvers\":9}]", "\"approvers\""},
-        {"[{\"name\":\"a\",\"approvers\":2,\"people\":[\"ann\"]}]", "\"people\" names 1"},
+        {"[{\"name\":\"a\",\"approvers\":2,\"people\":[\"ann\"]}]", "\"people\" lists only 1"},
         {"[{\"name\":\"a\",\"people\":[]}]", "\"people\""},
         {"[{\"name\":\"a\",\"classes\":\"safety\"}]", "\"classes\""},
         {"[{\"name\":\"a\",\"hosts\":[1]}]", "\"hosts\""},
@@ -33,7 +33,7 @@ static void wrong_rules_are_refused(void **state)
         {"[{\"name\":\"a\",\"overrun_minutes\":5}]", "without \"windows\""},
         {"[{\"name\":\"a\",\"ticket\":\"CHG(\"}]", "regular expression"},
         {"[{\"name\":\"a\",\"ticket\":\"(((((((((((a+)+)+)+)+)+)+)+)+)+)+)+\"}]",
-         "\"ticket\": takes too much"},
+         "\"ticket\": the regular expression is too complex"},
         {"[{\"name\":\"a\",\"soak_seconds\":5}]", "without \"canary\""},
         {"[{\"name\":\"a\",\"orders\":1}]", "\"orders\""},
         {"[{\"name\":\"a\",\"asked\":1}]", "\"asked\""},
@@ -42,7 +42,7 @@ static void wrong_rules_are_refused(void **state)
         {"[{\"name\":\"a\",\"hook\":\"ask\",\"hook_seconds\":60}]", "\"hook_seconds\""},
         {"[{\"name\":\"a\",\"hook_seconds\":2}]", "without \"hook\""},
         {"[{\"name\":\"a\",\"notice_seconds\":0}]", "\"notice_seconds\""},
-        {"[{\"name\":\"a\"},{\"name\":\"a\"}]", "two rules a"},
+        {"[{\"name\":\"a\"},{\"name\":\"a\"}]", "two approval rules are named a"},
     };
 
     (void)state;
