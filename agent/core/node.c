@@ -254,7 +254,8 @@ static void bulletin_received(struct node *node, struct step *s, const char *fro
     memcpy(node->bulletin, hash, sizeof hash);
     state_learn(node->state, bulletin, s->now.wall);
     node->changed = true;
-    effect_trace(s, "people's orders as of index %llu", (unsigned long long)bulletin->index);
+    effect_trace(s, "received the operator commands up to log index %llu",
+                 (unsigned long long)bulletin->index);
 }
 
 static void confirm_asked(struct node *node, struct step *s, const char *from,

@@ -123,10 +123,10 @@ static const char *take(const struct api_context *c, const char *person, const j
     const char *status = json_string_value(json_object_get(alert, "status"));
     const char *host = host_of(c->view, labels);
     if (host == NULL)
-        return "none of its labels host, hostname, nodename, node and instance names a host of "
-               "this cluster";
+        return "none of the alert's labels (host, hostname, nodename, node, instance) names a host "
+               "of this cluster";
     if (!state_admits_alerts(c->state, person, host, NULL, c->step->now.wall))
-        return "the standing order does not name its host";
+        return "the standing order does not name the host of the alert";
     put->alerts[put->n_alerts++] =
         alert_new(labels, host, person, status != NULL && strcmp(status, "resolved") == 0);
     return NULL;
@@ -144,9 +144,10 @@ static int check(const struct api_context *c, const char *person, const json_t *
         return err_set(err, ERR_INVALID,
                        "the body must be an Alertmanager webhook payload: {\"alerts\": [...]}");
     if (json_array_size(alerts) > STATE_ALERTS_MAX)
-        return err_set(err, ERR_LIMIT,
-                       "more than %d alerts at once; set max_alerts of the receiver",
-                       STATE_ALERTS_MAX);
+        return err_set(
+            err, ERR_LIMIT,
+            "the request has more than %d alerts; set max_alerts in the Alertmanager receiver",
+            STATE_ALERTS_MAX);
     return 0;
 }
 

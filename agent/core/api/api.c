@@ -196,7 +196,7 @@ static bool wait_for_roster(struct api *api, struct api_context *c, const struct
         return false;
     if (caller->remote) {
         err_set(&err, ERR_NOT_LEADER,
-                "%s will act as the leader when the voters have agreed on a roster",
+                "%s cannot act as the leader until the voters have agreed on a roster",
                 c->step->conf->host);
         effect_reply(c->step, caller->host, caller->id, NULL, &err);
         return true;
@@ -546,8 +546,8 @@ static void expire(struct api_context *c, const struct call *call)
                 "the request is recorded, but there is no plan for it yet; try: skein plan list");
     else
         err_set(&err, ERR_TIMEOUT,
-                "it is not known whether the command was recorded; check before you sign it again; "
-                "try: skein plan list");
+                "it is not known whether the command was recorded; check its result before you "
+                "sign the command again; try: skein plan list");
     api_answer_err(c, &call->caller, &err);
 }
 

@@ -96,7 +96,8 @@ static int check_path(const struct api_request *r, unsigned verbs, const struct 
     unsigned bit;
     const char *verb = verb_of(w, &bit);
     if ((verbs & bit) == 0)
-        return err_set(err, ERR_INVALID, "a signed \"%s\" does not belong to %s", verb, r->path);
+        return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", verb,
+                       r->path);
     if (r->id[0] != '\0' && strncmp(w->vote.plan, r->id, strlen(r->id)) != 0)
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", w->vote.plan,
                        r->id);

@@ -30,10 +30,10 @@ static int read_fields(const char *key, char *text, struct field ret[FIELDS_MAX]
         const char *outer = strsep(&name, ".");
         bool sound = outer[0] != '\0' && (name == NULL || (name[0] != '\0' && !strchr(name, '.')));
         if (!sound || n == FIELDS_MAX)
-            return err_set(
-                err, ERR_INVALID,
-                "%s: expected up to %d names with at most one dot each, as in %s=name,cpu.cores",
-                key, FIELDS_MAX, key);
+            return err_set(err, ERR_INVALID,
+                           "%s: expected up to %d field names with at most one dot each, as in "
+                           "%s=name,cpu.cores",
+                           key, FIELDS_MAX, key);
         ret[n++] = (struct field){outer, name};
     }
     return n;

@@ -177,8 +177,8 @@ static void mesh(const struct api_context *c, struct buf *b)
                    "Times that this host refuted a report that it was down.",
                    (double)g.refutations);
     metrics_single(b, "skein_mesh_slowness", "gauge",
-                   "Slowness of this agent, from 0 to 4. A higher value makes it wait longer "
-                   "before it suspects a peer.",
+                   "Slowness score of this agent, from 0 to 4. With a higher score, the agent "
+                   "waits longer before it suspects that a peer is down.",
                    (double)g.slow);
 }
 
@@ -243,8 +243,8 @@ static void levels(const struct api_context *c, const struct automation *list, s
     Skein__PolicyRecord *const *records = NULL;
     size_t count = api_leads(c) ? library_records(state_library(c->state), &records) : 0;
     metrics_family(b, name, "gauge",
-                   "1 if a standing order approves the plans of the policy's active version. Only "
-                   "the leader reports this metric.");
+                   "1 if a standing order automatically approves plans from the active version of "
+                   "the policy. Only the leader reports this metric.");
     for (size_t i = 0; i < count; i++) {
         const struct automation *a = automation_of(list, n, records[i]->name);
         _cleanup_(buf_done) struct buf labels = {0};

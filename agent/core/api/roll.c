@@ -57,8 +57,10 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
         if (view_find(c->view, name) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", name);
         if (admin_drains(state_admin(c->state), name))
-            return err_set(err, ERR_CONFLICT, "%s is %s: leave it out, or: skein restore %s", name,
-                           admin_state_name(admin_host_state(state_admin(c->state), name)), name);
+            return err_set(
+                err, ERR_CONFLICT,
+                "%s is %s; omit the host from the rolling update, or run: skein restore %s", name,
+                admin_state_name(admin_host_state(state_admin(c->state), name)), name);
     }
     /* Any host may be a destination, which verifies the roll as the approval of the move. */
     for (size_t i = 0; roll->verb == ROLL_START && i < view_count(c->view); i++) {

@@ -217,8 +217,8 @@ static int find_plan(const struct api_context *c, const char *id, struct plan **
         return 0;
     size_t matching = count_matching(c->state, id);
     if (matching > 1)
-        return err_set(err, ERR_CONFLICT, "%zu plans begin with %s: give more digits", matching,
-                       id);
+        return err_set(err, ERR_CONFLICT,
+                       "%zu plans begin with %s: give more digits of the plan ID", matching, id);
     return err_set(err, ERR_NOT_FOUND, "there is no plan \"%s\"; try: skein plan list", id);
 }
 

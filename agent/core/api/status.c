@@ -377,7 +377,7 @@ static void put_mesh(const struct api_context *c, json_t *o, json_t *health)
     if (conf->links_max > 0 && view_count(c->view) > conf->links_max)
         add_health(health, CHECK_FEW_FILES, conf->host,
                    "%s: the limit of open files allows links with %u of %zu hosts; raise "
-                   "LimitNOFILE= of its unit",
+                   "LimitNOFILE= in the agent's systemd unit",
                    conf->host, conf->links_max, view_count(c->view));
     if (c->membership == NULL)
         return;
@@ -444,7 +444,7 @@ static void put_roll(const struct api_context *c, json_t *o, json_t *health)
     json_object_set_new(o, "roll", roll_is_over(r) ? json_null() : api_roll(c));
     if (r != NULL && r->state == ROLL_STATE(STOPPED))
         add_health(health, CHECK_ROLL_STOPPED, r->id,
-                   "roll %s has stopped after %zu of %zu hosts: %.600s", r->id,
+                   "rolling update %s has stopped after %zu of %zu hosts: %.600s", r->id,
                    roll_count(r, ROLL_STAGE(DONE)) + roll_count(r, ROLL_STAGE(SKIPPED)), r->n_hosts,
                    r->reason);
 }

@@ -62,9 +62,9 @@ static int read_use(const struct api_request *r, json_t **ret_doc, Skein__TokenU
                     &host, "role", &role) < 0 ||
         !is_digest(proof) || !is_digest(request) || strlen(host) >= TOKENS_NAME_SIZE ||
         strlen(role) >= TOKENS_NAME_SIZE)
-        return err_set(
-            err, ERR_INVALID,
-            "the body needs host, role, and proof and request of 64 hexadecimal digits each");
+        return err_set(err, ERR_INVALID,
+                       "the request body needs the fields host, role, proof and request; proof and "
+                       "request must be 64 hexadecimal digits each");
     skein__token_use__init(ret);
     ret->proof = (char *)(uintptr_t)proof;
     ret->request = (char *)(uintptr_t)request;

@@ -27,9 +27,8 @@
       "on @, run skein cert rotate (without an issuer: skein cert issue; for a root CA: skein "    \
       "cert rotate-root)")                                                                         \
     X(ADMIN_CERTIFICATE_EXPIRES, "warning", "an admin's certificate expires soon or has expired",  \
-      "renew it with skein cert issue --person @ --public-key, then run skein roster set "         \
-      "--resign "                                                                                  \
-      "and skein cert publish")                                                                    \
+      "renew the certificate with skein cert issue --person @ --public-key, then run skein "       \
+      "roster set --resign and skein cert publish")                                                \
     X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \
       "on @, check time synchronisation: timedatectl")                                             \
     X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \
@@ -51,7 +50,9 @@
     X(ORDER_EXPIRED, "warning", "a standing order has expired",                                    \
       "add a new standing order, or make the policy automatic without expiry: skein policy auto "  \
       "@")                                                                                         \
-    X(ORDER_INEFFECTIVE, "warning", "a standing order or automation level covers nothing",         \
+    X(ORDER_INEFFECTIVE, "warning",                                                                \
+      "a standing order or automation level covers nothing, so the policy's plans need manual "    \
+      "approval",                                                                                  \
       "as an admin, run skein policy auto @, or end the automation: skein policy manual @")        \
     X(APPROVAL_RULE_UNMATCHED, "warning",                                                          \
       "an approval rule names hosts or tags that do not exist",                                    \

@@ -26,12 +26,12 @@ static inline int hv_admit_places(const Skein__HostCapability *cap, const Skein_
         for (size_t k = 0; k < cap->n_storage && !found; k++)
             found = strcmp(cap->storage[k]->name, vm->storage[i]) == 0;
         if (!found)
-            return err_set(err, ERR_INCOMPATIBLE, "storage \"%s\" is not active here",
+            return err_set(err, ERR_INCOMPATIBLE, "storage \"%s\" is not active on this host",
                            vm->storage[i]);
     }
     for (size_t i = 0; i < vm->n_networks; i++)
         if (!hv_has(cap->networks, cap->n_networks, vm->networks[i]))
-            return err_set(err, ERR_INCOMPATIBLE, "network \"%s\" is not active here",
+            return err_set(err, ERR_INCOMPATIBLE, "network \"%s\" is not active on this host",
                            vm->networks[i]);
     return 0;
 }

@@ -470,7 +470,7 @@ void action_resolved(struct action *a, struct step *s, bool done, const char *no
 {
     Skein__JournalRecord *r = a->record;
     _cleanup_(freep) char *text =
-        xasprintf("%s; it previously needed an operator: %s", now, action_text(r->message));
+        xasprintf("%s; the action previously needed an operator: %s", now, action_text(r->message));
     action_goto(a, s, done ? EXEC_DONE : EXEC_UNDONE, now);
     action_set_text(&r->code, done ? "" : err_name(ERR_CONFLICT));
     action_set_text(&r->message, text);

@@ -27,7 +27,8 @@ int carry_choose(const struct exec *e, struct action *a, const struct step *s, s
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
     if (vm == NULL && s->conf->manager.name != NULL)
-        return err_set(err, ERR_UNAVAILABLE, "%s has not been observed yet", a->record->vm);
+        return err_set(err, ERR_UNAVAILABLE, "the state of %s has not been read yet",
+                       a->record->vm);
     if (vm == NULL || vm->manager == NULL)
         return 0;
     if (!vm->carried)
@@ -138,9 +139,9 @@ static bool is_silent(const struct action *a, const struct step *s)
 void carry_tick(struct action *a, struct step *s)
 {
     if (is_silent(a, s))
-        settle_begin(a, s, "the manager is not heard");
+        settle_begin(a, s, "no status was received from the manager");
     else if (s->now.mono >= sat_add(a->run_until_mono, EXEC_ABORT_GRACE))
-        settle_begin(a, s, "the manager does not end it");
+        settle_begin(a, s, "the manager did not end the migration after the timeout");
 }
 
 /* ---- answers ---- */
@@ -164,11 +165,11 @@ static void ended(struct action *a, struct step *s, const Skein__Carried *said)
         a->record->transferred_mib = a->progress.transferred_mib + a->progress.remaining_mib;
     }
     if (said->untouched && !a->carry.done && a->state != EXEC_SETTLE)
-        action_goto(a, s, EXEC_SETTLE, "the manager was never asked");
+        action_goto(a, s, EXEC_SETTLE, "the request was never sent to the manager");
     if (said->untouched && !a->carry.done)
         action_undone(a, s, &a->outcome);
     else
-        settle_begin(a, s, "the manager is through with it");
+        settle_begin(a, s, "the manager has finished the migration");
 }
 
 /* A question that is on its way may still be taken on: only the answer to an abort is the last. */
@@ -208,12 +209,12 @@ static void goes_on(const struct exec *e, struct action *a, struct step *s,
         a->progress.elapsed_ms =
             (uint64_t)MAX(sat_sub(s->now.wall, (msec)a->record->started_at_ms), 0);
     if (a->state == EXEC_SETTLE && !is_silent(a, s) && s->now.mono < a->run_until_mono)
-        action_goto(a, s, EXEC_ADOPTED, "the manager is still at it");
+        action_goto(a, s, EXEC_ADOPTED, "the manager is still migrating the VM");
     bool word = p != NULL && p->phase != NULL && p->phase[0] != '\0';
     action_progress(e, a, s,
                     said->message != NULL ? "waiting for the manager"
                     : word                ? p->phase
-                                          : "requested from the manager");
+                                          : "the migration was requested from the manager");
 }
 
 bool carry_reply(const struct exec *e, struct action *a, struct step *s, const char *from,

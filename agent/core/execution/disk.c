@@ -132,7 +132,7 @@ static void finish(struct action *a, struct step *s, const char *kept)
 static void tidied(struct action *a, struct step *s, const struct err *err)
 {
     _cleanup_(freep) char *kept =
-        err->code != ERR_OK ? xasprintf("a file was kept: %s", err->msg) : xstrdup("");
+        err->code != ERR_OK ? xasprintf("a disk file was not deleted: %s", err->msg) : xstrdup("");
     if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
         finish(a, s, kept);
     else
@@ -175,7 +175,8 @@ static void note_progress(const struct exec *e, struct action *a, struct step *s
 static void copying(const struct exec *e, struct action *a, struct step *s, const struct hv_disk *d)
 {
     if (a->state == EXEC_SETTLE) {
-        action_goto(a, s, EXEC_ADOPTED, "a copy from before the agent restarted is running");
+        action_goto(a, s, EXEC_ADOPTED,
+                    "a disk copy that began before the agent restarted is still running");
         action_audit_what(a, s, "adopted");
     }
     note_progress(e, a, s, d);
@@ -195,7 +196,7 @@ static void stayed(struct action *a, struct step *s)
     if (a->migrating)
         return;
     if (a->state != EXEC_SETTLE)
-        action_goto(a, s, EXEC_SETTLE, "nothing is copied any more");
+        action_goto(a, s, EXEC_SETTLE, "the disk copy is no longer running");
     if (a->agreed_mono == 0)
         a->agreed_mono = MAX(s->now.mono, (msec)1);
     msec patience = a->migrate != 0 ? EXEC_AGREE : EXEC_AGREE_ODD;

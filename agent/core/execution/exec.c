@@ -278,8 +278,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         bool busy = !action_is_terminal(a) && a->way != &power_way;
         bool open = a->state == EXEC_NEEDS_OPERATOR;
         if ((busy || open) && strcmp(a->record->uuid, move->uuid) == 0)
-            return err_set(err, ERR_CONFLICT, "%s is in action %s/%s, which %s", move->vm,
-                           a->record->plan, a->record->action,
+            return err_set(err, ERR_CONFLICT, "%s is already part of action %s/%s, which %s",
+                           move->vm, a->record->plan, a->record->action,
                            busy ? "has not ended" : "needs an operator");
         outflow += busy && a->type == PLAN_MIGRATE;
     }
@@ -342,7 +342,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     struct err err = {0};
     const Skein__Permit *permit = start->permit;
     if (permit == NULL || permit->plan == NULL || permit->action == NULL) {
-        err_set(&err, ERR_INVALID, "start: the permit is incomplete");
+        err_set(&err, ERR_INVALID, "cannot start the action: the permit is incomplete");
         effect_reply(s, from, id, NULL, &err);
         return;
     }

@@ -103,7 +103,7 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
 {
     struct err err = {0};
     if (!seen->present) {
-        settle_begin(a, s, "the VM is not here");
+        settle_begin(a, s, "the VM is not on this host");
         return false;
     }
     if (seen->job && seen->job_name[0] != '\0' && !a->cancelled) {
@@ -114,7 +114,8 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
         a->outcome = (struct err){0};
     bool offline = a->move.how.mode == MIGRATE_OFFLINE;
     if (seen->job)
-        err_set(&err, ERR_CONFLICT, "%s is being migrated by someone else", a->record->vm);
+        err_set(&err, ERR_CONFLICT, "%s is already being migrated by another user or tool",
+                a->record->vm);
     else if (offline && (seen->state != SKEIN__VM_STATE__VM_STOPPED || !seen->persistent))
         err_set(&err, ERR_CONFLICT,
                 "%s is not shut off on the source, so it cannot be migrated offline",
@@ -135,7 +136,8 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     a->record->unlocked = a->move.unlocked =
         admin_excepts(state_admin(e->state), a->record->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall);
     view_find_way(e->view, &a->move);
-    action_goto(a, s, EXEC_PRECHECK, offline ? "the VM is defined here" : "the VM runs here");
+    action_goto(a, s, EXEC_PRECHECK,
+                offline ? "the VM is defined on this host" : "the VM runs on this host");
     if (carry_choose(e, a, s, &err) < 0 || carry_is(a)) /* its manager checks by itself */
         return prechecked(e, a, s, &err);
     main_job(a, s, HV_PRECHECK);
@@ -347,7 +349,7 @@ static void climb(struct action *a, struct step *s)
         break;
     case CONVERGENCE_ALLOW:
         a->move.first_downtime_ms = a->ladder.downtime_ms;
-        effect_trace(s, "exec %s/%s: %s: a pause of %u ms is allowed", a->record->plan,
+        effect_trace(s, "exec %s/%s: %s: the maximum downtime is now %u ms", a->record->plan,
                      a->record->action, exec_state_name(a->state), a->ladder.downtime_ms);
         action_job(a, s, HV_TUNE); /* lost: the next step allows more */
         break;
@@ -367,7 +369,7 @@ static void climb(struct action *a, struct step *s)
     case CONVERGENCE_OVER:
         if (a->outcome.code == ERR_OK)
             a->outcome = err;
-        settle_begin(a, s, "the job has ended, its call has not");
+        settle_begin(a, s, "the migration job has ended, but the libvirt call has not returned");
         break;
     }
 }
@@ -404,7 +406,7 @@ static void tick_running(struct action *a, struct step *s)
     if (since >= EXEC_STOOD_STILL)
         return;
     if (!keep_running(a, s) && s->now.mono >= sat_add(a->run_until_mono, EXEC_ABORT_GRACE))
-        settle_begin(a, s, "the job does not end");
+        settle_begin(a, s, "the migration job does not end after the abort");
 }
 
 static bool postcopy_of(const struct hv_seen *here)
@@ -414,7 +416,8 @@ static bool postcopy_of(const struct hv_seen *here)
 
 void move_adopt(struct action *a, struct step *s)
 {
-    action_goto(a, s, EXEC_ADOPTED, "a job of an earlier life runs");
+    action_goto(a, s, EXEC_ADOPTED,
+                "a migration job that began before the agent restarted is still running");
     action_audit(a, s, "move.adopted");
     convergence_init(&a->ladder, a->move.how.downtime_ms, &a->move.how, a->run_until_mono);
     a->adopted_began = a->here.job_began;
@@ -439,7 +442,7 @@ static void tick_adopted(struct action *a, struct step *s)
     if (!a->here.done)
         return;
     if (a->here.known && !adopted_runs(a)) {
-        settle_begin(a, s, "the job has ended");
+        settle_begin(a, s, "the migration job has ended");
         return;
     }
     bool late = s->now.mono >= a->run_until_mono && !a->ladder.switched;
@@ -468,14 +471,15 @@ static void migrated(struct action *a, struct step *s, const struct hv_result *r
                                                                 job that runs */
         action_job_over(a, s);
     if (a->state == EXEC_RUNNING)
-        settle_begin(a, s, result->err.code == ERR_OK ? "the job ended well" : result->err.msg);
+        settle_begin(a, s,
+                     result->err.code == ERR_OK ? "the migration job succeeded" : result->err.msg);
 }
 
 /* ---- TIDY ---- */
 
 void move_tidy(struct action *a, struct step *s)
 {
-    action_goto(a, s, EXEC_TIDY, "a definition is left here");
+    action_goto(a, s, EXEC_TIDY, "the VM's old definition is still on this host");
     a->deadline_mono = s->now.mono + EXEC_TIDY_PATIENCE;
     main_job(a, s, HV_TIDY);
 }

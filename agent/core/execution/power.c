@@ -39,12 +39,12 @@ static int check_standby(const struct exec *e, const struct step *s, struct err 
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
                              "power.driver is off in its configuration");
     if (own->has_standby_allowed && !own->standby_allowed)
-        return err_set(err, ERR_DENIED, "power.standby is \"never\" in its configuration");
+        return err_set(err, ERR_DENIED, "power.standby is \"never\" in the host's configuration");
     if (e->arrivals > 0)
         return err_set(err, ERR_LIMIT, "%zu VMs are arriving", e->arrivals);
     for (size_t i = 0; i < e->n; i++)
         if (!action_is_terminal(e->actions[i]))
-            return err_set(err, ERR_LIMIT, "action %s/%s has not ended here",
+            return err_set(err, ERR_LIMIT, "action %s/%s is still in progress on this host",
                            e->actions[i]->record->plan, e->actions[i]->record->action);
     return 0;
 }
@@ -116,7 +116,7 @@ void power_confirmed(struct exec *e, struct action *a, struct step *s)
         err_set(&err, ERR_EXISTS, "%s is already awake", a->record->to);
         action_undone(a, s, &err);
     } else {
-        begin(e, a, s, "nothing is heard of it");
+        begin(e, a, s, "the host to be woken is not responding");
     }
 }
 
@@ -136,12 +136,13 @@ static void looked(struct exec *e, struct action *a, struct step *s, const Skein
     const Skein__VmDetail *vm = find_active(seen);
     struct err err;
     if (vm != NULL)
-        err_set(&err, ERR_CONFLICT, "VM %s is active here", vm->name != NULL ? vm->name : "?");
+        err_set(&err, ERR_CONFLICT, "VM %s is active on this host",
+                vm->name != NULL ? vm->name : "?");
     else if (seen != NULL && seen->summary != NULL && seen->summary->vms > 0)
         err_set(&err, ERR_CONFLICT,
-                "a VM that its manager has not identified yet is active on this host");
+                "this host has an active VM that the VM manager has not identified yet");
     else if (e->arrivals > 0)
-        err_set(&err, ERR_CONFLICT, "%zu VMs are arriving here", e->arrivals);
+        err_set(&err, ERR_CONFLICT, "%zu VMs are migrating to this host", e->arrivals);
     else {
         action_goto(a, s, EXEC_ANNOUNCE, "nothing runs here");
         return;
@@ -193,7 +194,7 @@ bool power_reply(struct exec *e, struct action *a, struct step *s, const char *f
     if (reply->code != NULL && reply->code[0] != '\0')
         a->retry_mono = s->now.mono + SLEEP_TOLD_EVERY;
     else if (!a->cancelled && s->now.mono < a->start_by_mono)
-        begin(e, a, s, "the voters know that it sleeps");
+        begin(e, a, s, "the voters have recorded that this host enters standby");
     return true;
 }
 
@@ -223,7 +224,7 @@ static void tick_running(struct action *a, struct step *s)
     if (s->now.mono - a->job_mono < SLEEP_JOB_PATIENCE)
         return;
     err_set(&a->outcome, ERR_TIMEOUT, "the power command did not return");
-    settle(a, s, "the order is not answered");
+    settle(a, s, "the power command timed out");
 }
 
 /* Awake all the time since: it did not work. */

@@ -236,7 +236,7 @@ static int check_request(const struct reserve *r, const Skein__Reserve *q, const
         return err_set(err, ERR_DENIED, "permit %s is for %s, not for %s", q->permit->id,
                        q->permit->source, from);
     if (q->vm == NULL || q->vm->uuid == NULL || strcmp(q->vm->uuid, (*ret_move)->uuid) != 0)
-        return err_set(err, ERR_INVALID, "the request describes a different VM than the action");
+        return err_set(err, ERR_INVALID, "the request and the plan's action name different VMs");
     if (!reserve_size_known(q->vm))
         return err_set(err, ERR_INVALID, "the size of %s is not known", (*ret_move)->vm);
     const char *manager = s->conf->manager.name;
@@ -353,7 +353,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     /* A newer permit for the same action: what the old one got is given up and checked anew. */
     struct hold *old = reserve_find(r, body->id, move->id);
     if (old != NULL && old->state != HOLD_EXPIRED)
-        hold_drop(r, s, old, "asked for again under another permit");
+        hold_drop(r, s, old, "the reservation was requested again with another permit");
     if (check_others(r, s, move, &err) < 0) {
         answer_refused(r, s, from, id, q->permit, &err);
         return;
@@ -368,7 +368,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     hold_wait_for(h, from, id);
     h->deadline_mono = MIN(verify_start_by(s, q->permit), s->now.mono + CHECK_PATIENCE);
     h->confirm = confirm_new(s, OWNER_RESERVE, r->state, r->term, q->permit, h->deadline_mono);
-    effect_trace(s, "reserve %s/%s: asked for by %s", body->id, move->id, from);
+    effect_trace(s, "reserve %s/%s: requested by %s", body->id, move->id, from);
 }
 
 static void hold_keep(struct reserve *reserve, struct step *s, struct hold *h)

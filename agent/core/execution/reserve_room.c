@@ -73,15 +73,15 @@ static int check_host(const struct room *room, struct err *err)
 {
     const Skein__HostSummary *s = room->summary;
     if (s == NULL)
-        return err_set(err, ERR_UNAVAILABLE, "this host has not been observed yet");
+        return err_set(err, ERR_UNAVAILABLE, "the state of this host has not been read yet");
     if (s->has_hypervisor_ok && !s->hypervisor_ok)
-        return err_set(err, ERR_UNAVAILABLE, "the hypervisor does not answer");
+        return err_set(err, ERR_UNAVAILABLE, "the hypervisor is not responding");
     if (s->has_state && s->state != SKEIN__HOST_STATE__HOST_UP)
         return err_set(err, ERR_UNAVAILABLE, "this host accepts no VMs in its current state");
     if (!s->has_cores || s->cores == 0 || !s->has_memory_total_mib)
-        return err_set(err, ERR_CAPACITY, "this host's cores or memory are not known");
+        return err_set(err, ERR_CAPACITY, "this host's CPU core count or memory size is not known");
     if (s->memory_used_mib > s->memory_total_mib || s->memory_reserved_mib > s->memory_total_mib)
-        return err_set(err, ERR_CAPACITY, "this host's memory figures are implausible");
+        return err_set(err, ERR_CAPACITY, "this host reports implausible memory statistics");
     return 0;
 }
 
@@ -108,7 +108,8 @@ static int sum_taken(const struct reserve *r, const struct room *room, const str
             (vm->uuid != NULL && strcmp(vm->uuid, self->record->uuid) == 0))
             continue;
         if (!need_of(vm, 0, &one))
-            return err_set(err, ERR_CAPACITY, "the size of %s, which is here, is not known",
+            return err_set(err, ERR_CAPACITY,
+                           "the size of %s, which is already on this host, is not known",
                            vm->name != NULL ? vm->name : "a VM");
         need_add(ret, &one);
     }
@@ -146,18 +147,19 @@ int reserve_check_room(const struct reserve *r, const struct room *room, const s
         return -(int)err->code;
     struct need offer = offer_of(room, page_kib);
     if (need.memory_mib > 0 && sat_add(taken.memory_mib, need.memory_mib) > offer.memory_mib)
-        return err_set(err, ERR_CAPACITY, "%s needs %lld MiB, %lld of %lld MiB are taken",
+        return err_set(err, ERR_CAPACITY, "%s needs %lld MiB, but %lld of %lld MiB are taken",
                        self->record->vm, (long long)need.memory_mib, (long long)taken.memory_mib,
                        (long long)offer.memory_mib);
     if (is_too_wide(self->vm, need.vcpus, room->summary->cores))
-        return err_set(err, ERR_CAPACITY, "%s has %lld vCPUs, this host has %u cores",
+        return err_set(err, ERR_CAPACITY, "%s has %lld vCPUs, but this host has %u cores",
                        self->record->vm, (long long)need.vcpus, room->summary->cores);
     if (need.vcpus > 0 && sat_add(taken.vcpus, need.vcpus) > offer.vcpus)
-        return err_set(err, ERR_CAPACITY, "%s needs %lld vCPUs, %lld of %lld are taken",
+        return err_set(err, ERR_CAPACITY, "%s needs %lld vCPUs, but %lld of %lld are taken",
                        self->record->vm, (long long)need.vcpus, (long long)taken.vcpus,
                        (long long)offer.vcpus);
     if (sat_add(taken.pages, need.pages) > offer.pages)
-        return err_set(err, ERR_CAPACITY, "%s needs %lld huge pages of %u KiB, %lld are free",
+        return err_set(err, ERR_CAPACITY,
+                       "%s needs %lld huge pages of %u KiB, but only %lld are free",
                        self->record->vm, (long long)need.pages, page_kib,
                        (long long)MAX(offer.pages - taken.pages, 0));
     return 0;

@@ -54,7 +54,7 @@ static void start_end(struct reserve *r, struct step *s, size_t i, const struct 
     if (err->code != ERR_OK && err->code != ERR_NOT_FOUND)
         effect_audit(s, "arrival.autostart_lost", "{s:s, s:s, s:s}", "vm", a->vm, "uuid", a->uuid,
                      "reason", err->msg);
-    effect_trace(s, "reserve: that %s starts with this host: %s", a->vm,
+    effect_trace(s, "reserve: restoring autostart of %s: %s", a->vm,
                  err->code == ERR_OK ? "agreed" : err->msg);
     effect_journal(s, a->key, NULL);
     start_drop(r, i);

@@ -387,7 +387,8 @@ static void stayed_alone(struct action *a, struct step *s)
     if (a->move.unlocked) {
         err_set(&err, ERR_UNKNOWN,
                 "the VM is running on %s without disk locks, and %s is unreachable and may have a "
-                "second copy; if so (virsh list), destroy that copy before it runs",
+                "second copy. Run virsh list on the unreachable host, and destroy any second "
+                "copy before it runs",
                 a->record->from, a->record->to);
         action_needs_operator_for(a, s, CAUSE_TWO_COPIES, err.msg);
         return;

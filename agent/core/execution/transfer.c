@@ -6,11 +6,11 @@
 void transfer_give_up(struct action *a, struct step *s)
 {
     const struct err *err = &a->transfer.err;
-    _cleanup_(freep) char *why = xasprintf(
-        "the snapshots, checkpoints or saved state of %s are not with the VM yet, and the agent on "
-        "%s keeps trying: %s",
-        a->record->vm, a->record->from,
-        err->code != ERR_OK ? err->msg : "it is not known yet which host has the VM");
+    _cleanup_(freep) char *why =
+        xasprintf("the snapshots, checkpoints or saved state of %s have not been transferred to "
+                  "the VM's host yet; the agent on %s keeps trying: %s",
+                  a->record->vm, a->record->from,
+                  err->code != ERR_OK ? err->msg : "it is not known yet which host has the VM");
     action_needs_operator_for(a, s, err->cause, why);
 }
 

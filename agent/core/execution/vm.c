@@ -42,7 +42,7 @@ static void begin(struct exec *e, struct action *a, struct step *s)
     a->record->started_at_ms = (uint64_t)s->now.wall;
     a->run_until_mono = sat_add(s->now.mono, patience);
     a->move.timeout_ms = (uint32_t)MIN(patience, (msec)UINT32_MAX);
-    action_goto(a, s, EXEC_RUNNING, "the VM runs here");
+    action_goto(a, s, EXEC_RUNNING, "the VM runs on this host");
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
     budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
     action_audit_what(a, s, "started");
@@ -103,14 +103,14 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
     keep_evidence(a, seen);
     if (seen->present && seen->state == SKEIN__VM_STATE__VM_STOPPED) {
         if (a->state == EXEC_RUNNING)
-            action_goto(a, s, EXEC_SETTLE, "it is shut off");
+            action_goto(a, s, EXEC_SETTLE, "the VM is shut off");
         action_done(a, s, "");
     } else if (a->state == EXEC_SETTLE && !seen->present) {
         action_needs_operator(a, s, "the VM unexpectedly disappeared from this host");
     } else if (a->state == EXEC_SETTLE && over && !seen->job) {
         runs_on(a, s);
     } else if (a->state == EXEC_RUNNING && over && !a->migrating) {
-        settle(a, s, a->outcome.code != ERR_OK ? a->outcome.msg : "its time is over");
+        settle(a, s, a->outcome.code != ERR_OK ? a->outcome.msg : "the action has timed out");
     }
 }
 
@@ -118,7 +118,7 @@ static void seen_again(struct action *a, struct step *s, const struct hv_seen *s
 {
     keep_evidence(a, seen);
     if (seen->present && seen->state == SKEIN__VM_STATE__VM_STOPPED)
-        action_resolved(a, s, true, "it is shut off");
+        action_resolved(a, s, true, "the VM is shut off");
     else if (seen->present && seen->state == SKEIN__VM_STATE__VM_RUNNING && !seen->job)
         action_resolved(a, s, false, "it runs on");
 }
@@ -138,7 +138,7 @@ static void vm_tick(struct exec *e, struct action *a, struct step *s)
     if (a->state == EXEC_RUNNING && a->migrating &&
         s->now.mono >= sat_add(a->run_until_mono, EXEC_ABORT_GRACE)) {
         a->migrating = false;
-        settle(a, s, "the order is not answered");
+        settle(a, s, "the hypervisor did not respond to the request to stop the VM");
     } else if (a->look_job == 0 && since >= LOOK_EVERY) {
         look(a, s);
     }

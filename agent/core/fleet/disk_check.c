@@ -128,20 +128,22 @@ static int check_losses(const struct disk_move *move, const Skein__DiskImage *di
 {
     bool pool_move = move->how->mode == MIGRATE_STORAGE;
     if (disk->snapshots > 0 && !accepts(move, ITEM_INTERNAL_SNAPSHOTS))
-        return refuse(err, FIT_DISK_LOSS, move, disk,
-                      "the copy would lack the image's internal snapshots (%u); delete them, or "
-                      "use --accept-loss internal-snapshots, which keeps the old file",
-                      disk->snapshots);
+        return refuse(
+            err, FIT_DISK_LOSS, move, disk,
+            "the copy would lack the image's internal snapshots (%u); delete the snapshots, or use "
+            "--accept-loss internal-snapshots, which keeps the old file",
+            disk->snapshots);
     if (pool_move && disk->checkpoints && !accepts(move, ITEM_CHECKPOINTS))
         return refuse(err, FIT_DISK_LOSS, move, disk,
                       "a move to another pool loses the bitmaps of the disk's backup checkpoints; "
                       "delete the checkpoints (virsh checkpoint-delete), or use --accept-loss "
                       "checkpoints");
     if (disk->bitmaps > 0 && !accepts(move, ITEM_BITMAPS))
-        return refuse(err, FIT_DISK_LOSS, move, disk,
-                      "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint "
-                      "(%u); remove them, or use --accept-loss bitmaps, which keeps the old file",
-                      disk->bitmaps);
+        return refuse(
+            err, FIT_DISK_LOSS, move, disk,
+            "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint (%u); "
+            "remove the bitmaps, or use --accept-loss bitmaps, which keeps the old file",
+            disk->bitmaps);
     return check_thin(move, disk, disk_copy_mib(disk, move->how),
                       fills_capacity(disk) ? "a raw LUKS copy stores encrypted zeros"
                                            : "the shared file system does not report holes",
@@ -263,7 +265,7 @@ static int check_layer(const struct disk_move *move, const Skein__DiskImage *dis
         code = needs_compare_digests(layer->digest, there);
     if (code == FIT_CHECKSUM_PENDING)
         return refuse(err, code, move, disk,
-                      "the checksum of its backing file %s is not ready; try again shortly",
+                      "the checksum of the disk's backing file %s is not ready; try again shortly",
                       layer->path);
     if (code != FIT_OK)
         return refuse(err, code, move, disk,

@@ -49,7 +49,7 @@ int judge_pair(const struct judge_pair *pair, judge_found found, void *arg, stru
         host_object(pair->to_name, pair->to), "vms", vm_object(pair));
     _cleanup_(freep) char *text = doc != NULL ? json_dumps(doc, JSON_COMPACT) : NULL;
     if (text == NULL)
-        return err_set(err, ERR_INVALID, "what the hosts have cannot be written down");
+        return err_set(err, ERR_INVALID, "cannot encode the hosts' capabilities as JSON");
     int rc = model_parse(text, strlen(text), &m, err);
     if (rc < 0)
         return rc;

@@ -244,7 +244,7 @@ void voter_discovery_reply(struct voter_discovery *e, struct step *s, const char
         return;
     }
     if (voter_history_check(m->groups, &err) < 0) {
-        effect_trace(s, "what %s says of the voters: %s", from, err.msg);
+        effect_trace(s, "%s sent an invalid voter history: %s", from, err.msg);
         return;
     }
     if (votes)

@@ -16,7 +16,8 @@ void leader_keep_snapshot(const struct leader *d, struct step *s, const struct q
     _cleanup_(freep) uint8_t *packed = xmalloc(cap);
     size_t len = ZSTD_compress(packed, cap, q->snapshot, q->snapshot_len, 3);
     if (ZSTD_isError(len) || len > CODEC_FRAME_MAX - 1024) {
-        effect_trace(s, "duty: snapshot %.12s is not copied: %zu bytes", q->snapshot_digest, len);
+        effect_trace(s, "duty: snapshot %.12s is too large to replicate: %zu bytes",
+                     q->snapshot_digest, len);
         return;
     }
     Skein__SnapshotCopy copy = SKEIN__SNAPSHOT_COPY__INIT;
@@ -48,7 +49,7 @@ static int check_body(const struct question *q, const struct evaluated *answer, 
         const struct check_finding *f = &report->findings[i];
         buf_addf(&text, "%s%s %s: %s", i > 0 ? "; " : "", f->code, f->action, f->message);
     }
-    return err_set(err, ERR_POLICY, "the checker refuses the plan: %s",
+    return err_set(err, ERR_POLICY, "the plan checker rejected the plan: %s",
                    text.data != NULL ? text.data : "without a finding");
 }
 
@@ -169,7 +170,9 @@ int leader_body_read(const struct step *s, const struct question *q, const char 
     if (rc < 0)
         return rc;
     if (strcmp(body->snapshot_digest, q->snapshot_digest) != 0)
-        return err_set(err, ERR_STALE, "plan %s was made from another snapshot", body->id);
+        return err_set(err, ERR_STALE,
+                       "plan %s was made from another snapshot than the one that was evaluated",
+                       body->id);
     if (strcmp(body->policy, policy) != 0)
         return err_set(err, ERR_POLICY, "the plan is from policy \"%s\", but \"%s\" was evaluated",
                        body->policy, policy);
@@ -285,7 +288,7 @@ static void hear_nothing(struct leader *d, struct step *s, const struct state *s
     const struct plan *waiting = leader_find_waiting(state, e->policy);
     if (waiting == NULL || !contradicted(e, s, state, waiting))
         return;
-    _cleanup_(freep) char *reason = xasprintf("not needed any more: %s", why);
+    _cleanup_(freep) char *reason = xasprintf("the plan is not needed any more: %s", why);
     leader_change(d, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
 }
 

@@ -27,7 +27,7 @@ static char *common(const struct plan_body *a, const struct plan_body *b)
         for (size_t k = 0; k < b->n_moves; k++) {
             const struct plan_move *x = &a->moves[i], *y = &b->moves[k];
             if (plan_move_same_subject(x, y))
-                return xasprintf("%s %s is part of both", plan_move_what(x), x->vm);
+                return xasprintf("%s %s is part of both plans", plan_move_what(x), x->vm);
             if (pull(x, y))
                 return xasprintf(
                     "that plan moves VMs to %s, and this plan moves VMs away from there", x->from);
@@ -54,7 +54,8 @@ char *leader_gives_way(const struct state *state, const struct plan_body *body,
             continue;
         _cleanup_(freep) char *why = common(body, p->body);
         if (why != NULL)
-            return xasprintf("gives way to plan %s (%s): %s", p->body->id, p->body->class, why);
+            return xasprintf("this plan gives way to plan %s (%s): %s", p->body->id, p->body->class,
+                             why);
     }
     return NULL;
 }

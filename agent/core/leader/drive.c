@@ -399,8 +399,8 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
         struct drive v = {d, s, view, state, p, item, NULL};
         char text[2 * HV_NAME_MAX];
         bool stayed = strcmp(host, item->move->from) == 0;
-        snprintf(text, sizeof text, stayed ? "it runs on %s, as before" : LEADER_MOVED_BY_HAND,
-                 host);
+        snprintf(text, sizeof text,
+                 stayed ? "the VM still runs on %s, as before" : LEADER_MOVED_BY_HAND, host);
         if (strcmp(host, item->move->to) == 0)
             leader_found(&v, SUCCEEDED, ERR_OK, "",
                          "the VM runs on the destination; the source has left the cluster");

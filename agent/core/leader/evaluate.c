@@ -275,7 +275,8 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
     const struct plan *waiting = e->in_shadow ? NULL : leader_find_waiting(state, e->policy);
     if (waiting == NULL || strcmp(waiting->body->policy_digest, digest) == 0)
         return;
-    _cleanup_(freep) char *reason = xasprintf("policy %s is version %.12s now", e->policy, digest);
+    _cleanup_(freep) char *reason =
+        xasprintf("policy %s has changed to version %.12s", e->policy, digest);
     leader_change(d, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
 }
 

@@ -233,7 +233,7 @@ void leader_report(struct leader *d, struct step *s, const struct view *view,
         report->plan != NULL && report->action != NULL ? state_plan(state, report->plan) : NULL;
     const struct plan_item *item = p != NULL ? plan_item(p, report->action) : NULL;
     if (item == NULL) {
-        effect_trace(s, "duty: %s reports an action that is not known", host);
+        effect_trace(s, "duty: %s reported the status of an unknown action", host);
         effect_reply(s, host, id, NULL, NULL);
         return;
     }

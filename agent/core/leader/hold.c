@@ -29,6 +29,8 @@ char *leader_held(const struct leader *d, const struct step *s, const struct eva
     if (is_urgent(class) || (e->wanted >= runs && held >= hold))
         return NULL;
     if (e->wanted < runs)
-        return xasprintf("wanted in %u of %u evaluations in a row", e->wanted, runs);
+        return xasprintf(
+            "the policy has proposed the plan in %u of the required %u consecutive evaluations",
+            e->wanted, runs);
     return xasprintf("wanted for %lld of %lld s", (long long)held / 1000, (long long)hold / 1000);
 }

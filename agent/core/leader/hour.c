@@ -59,7 +59,7 @@ int leader_hour_allows(const struct leader *d, const struct step *s, const struc
     if (made + n <= most || made == 0 || n == 0)
         return 0;
     return err_set(err, ERR_LIMIT,
-                   "the cluster may move %u VMs an hour: %u migrations are running or ended in the "
-                   "last hour, so this plan's %u must wait",
+                   "the cluster may move %u VMs an hour, and %u migrations are running or ended in "
+                   "the last hour, so this plan's %u must wait",
                    most, made, n);
 }

@@ -58,7 +58,7 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
                      plans[i]->body->id);
     }
     if (text.len == 0 && !leader_time_known(d, s))
-        buf_adds(&text, "the time of the simulated world is not known yet");
+        buf_adds(&text, "the simulation's clock is not known yet");
     if (text.len == 0 && !leader_data_fresh(d, s, view, state, &fresh, &all))
         buf_addf(&text, "only %zu of %zu hosts have sent recent data", fresh, all);
     if (text.len == 0 && !running)

@@ -333,12 +333,12 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     if (agreed != NULL && next.crl == agreed->crl && next.roster == agreed->roster)
         return;
     if (!view_voters_speak(view, d->conf, next.speaks)) {
-        effect_trace(s, "duty: a roster waits for voters that understand it");
+        effect_trace(s, "duty: the new roster is delayed until all voters support its format");
         return;
     }
     struct err err;
     if (state_check_roots(state, &next, s->now.wall, &err) < 0) {
-        effect_trace(s, "duty: roots are not proposed: %s", err.msg);
+        effect_trace(s, "duty: cannot propose the root CA update: %s", err.msg);
         return;
     }
     Skein__Entry entry = SKEIN__ENTRY__INIT;

@@ -453,7 +453,7 @@ bool leader_vm_is_live(const Skein__VmDetail *vm);
  */
 const char *leader_runs_elsewhere(const struct step *s, const struct view *view,
                                   const struct plan_move *m);
-#define LEADER_MOVED_BY_HAND "somebody has moved it: it runs on %s"
+#define LEADER_MOVED_BY_HAND "the VM was moved outside this plan and runs on %s"
 
 /* ---- leader/permit.c ---- */
 

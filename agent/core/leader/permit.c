@@ -417,7 +417,7 @@ void leader_retry(const struct drive *v)
     struct run *r = v->run;
     const struct err *why = &r->err;
     enum err_code code = why->code != ERR_OK ? why->code : ERR_TIMEOUT;
-    const char *text = why->code != ERR_OK ? why->msg : "the source did not start it";
+    const char *text = why->code != ERR_OK ? why->msg : "the source did not start the action";
     if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING) {
         leader_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
         return;
@@ -430,17 +430,19 @@ void leader_retry(const struct drive *v)
     if (again && away > 0 && away < LEADER_RETURN_MS)
         return;
     if (!again || away > 0) {
-        leader_found_cause(v, FAILED, code, why->cause, text, "the source never started it");
+        leader_found_cause(v, FAILED, code, why->cause, text,
+                           "the source never started the action");
         return;
     }
     struct gate_verdict verdict;
     struct err closed;
     if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &closed) < 0)
-        leader_found(v, CANCELLED, ERR_EXPIRED, closed.msg, "the source never started it");
+        leader_found(v, CANCELLED, ERR_EXPIRED, closed.msg, "the source never started the action");
     else if (state_gate_when(v->state, v->p, v->s->now.wall, &closed) < 0)
         return; /* until the window opens again, or the approvals end */
     else if (is_forbidden(v, &closed))
-        leader_found(v, CANCELLED, ERR_CANCELLED, closed.msg, "the source never started it");
+        leader_found(v, CANCELLED, ERR_CANCELLED, closed.msg,
+                     "the source never started the action");
     else if (leader_validate(v))
         propose_permit(v);
 }

@@ -206,7 +206,8 @@ void leader_policy_failed(struct step *s, struct evaluator *e, const struct stat
     snprintf(e->broken_why, sizeof e->broken_why, "%s", why);
     effect_audit(s, "policy.broken", "{s:s, s:s, s:s, s:s}", "policy", e->policy, "digest",
                  r->active->digest, "runs", r->previous->digest, "reason", why);
-    effect_notice(s, "policy %s: version %.12s fails; the one before it, %.12s, runs: %s",
+    effect_notice(s,
+                  "policy %s: version %.12s fails, so the previous version %.12s runs instead: %s",
                   e->policy, r->active->digest, r->previous->digest, why);
 }
 

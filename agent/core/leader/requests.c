@@ -43,7 +43,7 @@ static const Skein__RequestRecord *next_request(struct leader *d, struct step *s
         if (leader_busy(d, key))
             continue;
         if ((msec)r->vote->expires_at_ms <= s->now.wall)
-            leader_close_request(d, s, r->nonce, "it expired before it could be planned");
+            leader_close_request(d, s, r->nonce, "the request expired before it could be planned");
         else if (next == NULL)
             next = r;
     }
@@ -111,8 +111,8 @@ static void ask_return(struct requests *r, struct evaluation *q, const Skein__Ho
     for (size_t i = 0; i < home->n_departures && i < PLAN_MOVES_MAX; i++)
         add_move(q, home->departures[i]->uuid, home->host);
     q->class = "restore";
-    q->reason =
-        xasprintf("%s was restored by %s: the drained VMs return", home->host, home->vote->person);
+    q->reason = xasprintf("%s was restored by %s, so the drained VMs migrate back", home->host,
+                          home->vote->person);
     snprintf(r->home, sizeof r->home, "%s", home->host);
     snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
     r->nonce[0] = '\0';
@@ -132,7 +132,7 @@ static void ask_rollback(struct evaluation *q, const struct state *state,
             add_move(q, p->body->moves[i].uuid, p->body->moves[i].from);
     }
     q->class = "rollback";
-    q->reason = xasprintf("rollback of plan %s, asked for by %s%s%s", request->rolls_back,
+    q->reason = xasprintf("rollback of plan %s, requested by %s%s%s", request->rolls_back,
                           request->vote->person, request->vote->reason[0] != '\0' ? ": " : "",
                           request->vote->reason);
 }

@@ -171,13 +171,13 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     const Skein__VmDetail *vm = host != NULL ? view_active_vm(host) : NULL;
     ret[0] = '\0';
     if (!is_there(v, host))
-        snprintf(ret, size, "its agent or its hypervisor is not responding");
+        snprintf(ret, size, "the host's agent or hypervisor is not responding");
     else if (runs != NULL)
         snprintf(ret, size, "plan %s is under way", runs->body->id);
     else if (vm != NULL && waits != NULL)
         snprintf(ret, size, "plan %s waits for an approval", waits->body->id);
     else if (vm != NULL)
-        snprintf(ret, size, "VM %s is still there", vm->name != NULL ? vm->name : "?");
+        snprintf(ret, size, "VM %s is still on the host", vm->name != NULL ? vm->name : "?");
     return ret[0] != '\0';
 }
 
@@ -228,7 +228,7 @@ static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct rol
     const struct view_host *host = view_find(v->view, h->host);
     bool there = is_there(v, host) || (host != NULL && snapshot_sleeps(host, v->state, v->s));
     snprintf(w->message, sizeof w->message, "%s",
-             there ? "" : "its agent or its hypervisor is not responding");
+             there ? "" : "the host's agent or hypervisor is not responding");
     if (there || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)
@@ -346,7 +346,7 @@ void leader_roll(struct leader *d, struct step *s, const struct view *view,
     if (roll_is_over(v.roll) || s->now.mono < d->roll.look_at)
         return;
     if (state_roll_goes(state, s->now.wall, &v.held) == -ERR_EXPIRED)
-        stop(&v, NULL, false, "its signature has expired", "");
+        stop(&v, NULL, false, "the rolling update's signature has expired", "");
     for (size_t i = 0; i < v.roll->n_hosts; i++)
         ready = tend_host(&v, i) && ready;
     d->roll.look_at = s->now.mono + LOOK_MS;

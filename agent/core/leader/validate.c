@@ -209,7 +209,7 @@ static void ask_policy(struct leader *d, struct step *s, const struct view *view
 {
     if (x->q.token != 0) {
         if (s->now.mono - x->q.asked >= LEADER_EVALUATION_MS)
-            question_failed(x, s, "the worker did not answer");
+            question_failed(x, s, "the policy worker did not respond");
         return;
     }
     struct evaluation *e = leader_question_make(d, &x->q, s, view, state, p->body->policy, true);
@@ -255,7 +255,8 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
         const struct plan *p = state_plan(state, x->plan);
         bool answered = err->code == ERR_OK && answer != NULL && answer->refusals != NULL;
         _cleanup_json_ json_t *refusals = answered ? json_loads(answer->refusals, 0, NULL) : NULL;
-        question_failed(x, s, err->code != ERR_OK ? err->msg : "the worker's answer is malformed");
+        question_failed(
+            x, s, err->code != ERR_OK ? err->msg : "the policy worker's response is malformed");
         if (p != NULL && json_is_array(refusals))
             x->vetoes = read_vetoes(p, refusals);
         return true;

@@ -78,7 +78,7 @@ static void propose(struct leader *d, struct step *s, const char *add, uint64_t 
     struct voter_group next;
     struct err err;
     if (group_next(&d->conf->group, add, store, remove, why, &next, &err) < 0) {
-        effect_trace(s, "duty: no other voters: %s", err.msg);
+        effect_trace(s, "duty: cannot change the voter set: %s", err.msg);
         return;
     }
     effect_trace(s, "duty: voters: %s%s%s%s: %s", remove != NULL ? "-" : "",

@@ -92,5 +92,5 @@ void leader_resign(struct leader *d, struct step *s, const struct view *view,
     if (to == NULL)
         to = find_successor(d, view, admin, true);
     if (to != NULL)
-        yield_to(s, to, "its agent is stopping");
+        yield_to(s, to, "this host steps down as the leader because its agent is stopping");
 }

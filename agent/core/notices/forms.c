@@ -112,8 +112,9 @@ static void words_make(const struct form_context *c, const json_t *notices, stru
         w->lines[w->n] = l;
     }
     if (w->n < n)
-        w->rest = xasprintf("%zu more are not shown; run skein status to see all open findings",
-                            n - w->n);
+        w->rest = xasprintf(
+            "%zu more notifications are not shown; run skein status to see all open findings",
+            n - w->n);
 }
 
 static void words_done(struct words *w)

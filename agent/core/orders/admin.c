@@ -208,8 +208,8 @@ static int check_stop(const struct admin *a, const struct plan_move *m, struct e
     if (r == NULL || r->state != DRAINING || ordered == NULL ||
         strcmp(ordered, plan_action_type_name(m->type)) != 0)
         return err_set(err, ERR_CANCELLED,
-                       "no drain of %s orders that VM %s, if it cannot move, %s", m->from, m->vm,
-                       m->type == PLAN_SUSPEND ? "is saved" : "is shut down");
+                       "no drain of %s orders that VM %s %s if it cannot be migrated", m->from,
+                       m->vm, m->type == PLAN_SUSPEND ? "is saved" : "is shut down");
     return 0;
 }
 

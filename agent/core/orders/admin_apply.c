@@ -133,7 +133,7 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     if (c->until <= at)
         return err_set(err, ERR_EXPIRED, "the freeze by %s has already expired", c->person);
     if (a->n_freezes >= ADMIN_FREEZES_MAX)
-        return err_set(err, ERR_LIMIT, "%zu freezes are in force already", a->n_freezes);
+        return err_set(err, ERR_LIMIT, "the limit of %zu active freezes is reached", a->n_freezes);
     Skein__Freeze f = SKEIN__FREEZE__INIT;
     char id[ADMIN_ID_SIZE];
     snprintf(id, sizeof id, "%.*s", ADMIN_ID_SIZE - 1, c->nonce);
@@ -211,7 +211,8 @@ static int apply_hold(struct holds *l, const struct admin_command *c,
     if (old != NULL && !may_take_back(c, old->vote))
         return err_set(err, ERR_EXISTS, "VM %s is held by %s already", c->vm, old->vote->person);
     if (old == NULL && l->n >= ADMIN_HOLDS_MAX)
-        return err_set(err, ERR_LIMIT, "%zu VMs are in that list already", l->n);
+        return err_set(err, ERR_LIMIT,
+                       "the limit of %zu VMs with a hold or an exception is reached", l->n);
     if (old != NULL)
         admin_drop_hold(l, admin_hold_place(l, c->uuid));
     admin_add_hold(l, hold_new(c, envelope, at));
@@ -265,7 +266,7 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
     case ADMIN_VERB_COUNT:
         break;
     }
-    return err_set(err, ERR_UNSUPPORTED, "a command unknown to this version");
+    return err_set(err, ERR_UNSUPPORTED, "this version of Skein does not support the command");
 }
 
 /* ---- who left, who came home ---- */

@@ -57,13 +57,13 @@ static int read_hosts(const json_t *command, struct admin_command *c, struct err
     if (!json_is_array(list) || json_array_size(list) == 0)
         return err_set(err, ERR_INVALID, "command: \"hosts\" is not a list of hosts");
     if (json_array_size(list) > ADMIN_COMMAND_HOSTS)
-        return err_set(err, ERR_LIMIT, "command: %zu hosts, %d may be named at once",
+        return err_set(err, ERR_LIMIT, "command: %zu hosts are named, but the limit is %d",
                        json_array_size(list), ADMIN_COMMAND_HOSTS);
     json_array_foreach(list, i, item)
     {
         const char *name = json_string_value(item);
         if (name == NULL || !admin_is_host_name(name))
-            return err_set(err, ERR_INVALID, "command: hosts[%zu] is not a host's name", i);
+            return err_set(err, ERR_INVALID, "command: hosts[%zu] is not a valid host name", i);
         if (!named_before(c, name))
             snprintf(c->hosts[c->n_hosts++], sizeof c->hosts[0], "%s", name);
     }
@@ -82,8 +82,7 @@ static int read_fallback(const json_t *o, char *ret, size_t size, struct err *er
         if (strcmp(ret, known[i]) == 0)
             return 0;
     return err_set(err, ERR_UNSUPPORTED,
-                   "command: \"fallback\" is \"%s\": this version knows wait, skip, shutdown "
-                   "and suspend",
+                   "command: \"fallback\" is \"%s\": expected wait, skip, shutdown or suspend",
                    ret);
 }
 
@@ -94,7 +93,7 @@ static int read_fallbacks(const json_t *command, struct admin_command *c, struct
     if (list != NULL && !json_is_array(list))
         return err_set(err, ERR_INVALID, "command: \"fallbacks\" is not a list of VMs");
     if (json_array_size(list) > ADMIN_FALLBACKS_MAX)
-        return err_set(err, ERR_LIMIT, "command: %zu VMs have a fallback, %d may",
+        return err_set(err, ERR_LIMIT, "command: %zu VMs have a fallback, but the limit is %d",
                        json_array_size(list), ADMIN_FALLBACKS_MAX);
     json_array_foreach(list, i, item)
     {
@@ -108,7 +107,7 @@ static int read_fallbacks(const json_t *command, struct admin_command *c, struct
             return err_set(err, ERR_INVALID, "command: fallbacks[%zu]: \"uuid\" is not a UUID", i);
         for (size_t k = 0; k < i; k++)
             if (strcmp(c->fallbacks[k].uuid, f->uuid) == 0)
-                return err_set(err, ERR_INVALID, "command: two fallbacks for VM %s", f->vm);
+                return err_set(err, ERR_INVALID, "command: VM %s has two fallbacks", f->vm);
         c->n_fallbacks++;
     }
     return 0;
@@ -173,11 +172,13 @@ static int read_without(const json_t *command, struct admin_command *c, struct e
             if (strcmp(name, admin_without_name(w)) == 0)
                 c->without |= 1u << w;
         if (c->without == before)
-            return err_set(err, ERR_INVALID, "command: without[%zu] is not disk-lock or tls, once",
-                           i);
+            return err_set(
+                err, ERR_INVALID,
+                "command: without[%zu] must be disk-lock or tls, and must not be repeated", i);
     }
     if (c->without == 0)
-        return err_set(err, ERR_INVALID, "command: \"without\" is not a list of disk-lock, tls");
+        return err_set(err, ERR_INVALID,
+                       "command: \"without\" must be a list that contains disk-lock, tls or both");
     return c->reason[0] != '\0'
                ? 0
                : err_set(err, ERR_INVALID, "command: an exception requires a reason");
@@ -213,7 +214,7 @@ static int read_rest(const json_t *command, struct admin_command *c, struct err 
     case ADMIN_VERB_COUNT:
         break;
     }
-    return err_set(err, ERR_UNSUPPORTED, "command: unknown to this version");
+    return err_set(err, ERR_UNSUPPORTED, "command: the command type is unknown to this version");
 }
 
 int admin_read(const struct trust_command *t, struct admin_command *ret, struct err *err)
@@ -227,7 +228,8 @@ int admin_read(const struct trust_command *t, struct admin_command *ret, struct 
     memcpy(c->digest, t->digest, sizeof c->digest);
     int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED, "command: unknown to this version");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "command: the command type is unknown to this version");
     c->verb = (enum admin_verb)verb;
     if (command_members(t->command, members[verb], err) < 0 ||
         command_text(t->command, "reason", false, c->reason, sizeof c->reason, err) < 0 ||

@@ -38,7 +38,7 @@ static int restore_host(struct admin *a, const Skein__HostAdmin *r, struct err *
         whole = r->fallbacks[i]->uuid != NULL && r->fallbacks[i]->vm != NULL &&
                 r->fallbacks[i]->fallback != NULL;
     if (!whole || admin_find_host(a, r->host) != NULL || a->n_hosts >= ADMIN_HOSTS_MAX)
-        return err_set(err, ERR_INVALID, "the record of host %s",
+        return err_set(err, ERR_INVALID, "the stored record of host %s is invalid",
                        r->host != NULL ? r->host : "without a name");
     size_t i = admin_host_place(a, r->host);
     ARRAY_RESERVE(a->hosts, a->cap_hosts, a->n_hosts + 1);
@@ -61,7 +61,8 @@ static int restore_hold(struct holds *l, const Skein__Hold *h, struct err *err)
 {
     if (h->uuid == NULL || h->vm == NULL || !h->has_since_ms || !h->has_until_ms ||
         !vote_is_whole(h->vote) || admin_find_hold(l, h->uuid) != NULL || l->n >= ADMIN_HOLDS_MAX)
-        return err_set(err, ERR_INVALID, "the record of a VM that is held or excepted");
+        return err_set(err, ERR_INVALID,
+                       "the stored record of a VM's hold or exception is invalid");
     admin_add_hold(l, (Skein__Hold *)codec_copy(&h->base));
     return 0;
 }

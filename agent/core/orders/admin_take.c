@@ -53,7 +53,7 @@ void admin_take_for_shutdown(struct admin *a, const char *host, msec at)
 int admin_shutdown(struct admin *a, const Skein__HostShutdown *m, msec at, struct err *err)
 {
     if (m->host == NULL || !admin_is_host_name(m->host))
-        return err_set(err, ERR_INVALID, "a shutdown without a host");
+        return err_set(err, ERR_INVALID, "the shutdown record has no valid host name");
     if (m->begins ? admin_drains(a, m->host) : !admin_is_taken(a, m->host, ADMIN_SHUTDOWN))
         return err_set(err, ERR_STALE, "%s is %s", m->host,
                        admin_state_name(admin_host_state(a, m->host)));

@@ -11,10 +11,12 @@ int command_open(const struct trust *trust, const char *cluster_uuid, const uint
     if (trust->verify(trust->arg, envelope, len, wall, &c, err) < 0)
         return -(int)err->code;
     if (wall >= c.expires_at)
-        return err_set(err, ERR_EXPIRED, "the command of %s has expired", c.person);
+        return err_set(err, ERR_EXPIRED, "the command signed by %s has expired", c.person);
     const char *cluster = json_string_value(json_object_get(c.command, "cluster"));
     if (cluster != NULL && strcmp(cluster, cluster_uuid) != 0)
-        return err_set(err, ERR_DENIED, "command: meant for cluster %s", cluster);
+        return err_set(err, ERR_DENIED,
+                       "command: the command is meant for cluster %s, not for this cluster",
+                       cluster);
     if (command_type(&c) == NULL)
         return err_set(err, ERR_INVALID, "command: \"type\" is missing");
     if (len > COMMAND_ENVELOPE_MAX && json_object_get(c.command, "source") == NULL)
@@ -56,8 +58,8 @@ static int check_members(const json_t *object, const char *name, const char *com
         if (key[0] == '\0' || strchr(key, ' ') != NULL ||
             (!has_word(common, key) && !has_word(members, key)))
             return err_set(err, ERR_UNSUPPORTED,
-                           "command: \"%.40s\" does not belong to \"%.40s\", or is unknown to this "
-                           "version",
+                           "command: the field \"%.40s\" does not belong to \"%.40s\", or is "
+                           "unknown to this version",
                            key, name);
     }
     return 0;
@@ -88,7 +90,7 @@ int command_text(const json_t *command, const char *key, bool required, char *re
     const char *text = json_string_value(value);
     ret[0] = '\0';
     if (value != NULL && !json_is_null(value) && text == NULL)
-        return err_set(err, ERR_INVALID, "command: \"%s\" is not a text", key);
+        return err_set(err, ERR_INVALID, "command: \"%s\" is not a string", key);
     if (text == NULL || text[0] == '\0')
         return required ? err_set(err, ERR_INVALID, "command: \"%s\" is missing", key) : 0;
     if (strlen(text) >= size)
@@ -108,8 +110,8 @@ int command_number(const json_t *command, const char *key, int64_t max, int64_t 
     if (value == NULL || json_is_null(value))
         return 0;
     if (!json_is_integer(value) || json_integer_value(value) < 0 || json_integer_value(value) > max)
-        return err_set(err, ERR_INVALID, "command: \"%s\" is not a whole number up to %lld", key,
-                       (long long)max);
+        return err_set(err, ERR_INVALID, "command: \"%s\" is not a whole number from 0 to %lld",
+                       key, (long long)max);
     *ret = json_integer_value(value);
     return 0;
 }

@@ -350,7 +350,7 @@ static int not_met(const struct gate_rule *rule, const struct plan_body *body, u
     return err_set(err, ERR_DENIED,
                    "plan %s: %u of %u approvals that approval rule %s counts%s%s%s", body->id, n,
                    rule->approvers, rule->name,
-                   rule->ticket != NULL ? "; each must name a ticket like " : "",
+                   rule->ticket != NULL ? "; each approval must name a ticket like " : "",
                    rule->ticket != NULL ? rule->ticket : "",
                    rule->orders ? "" : "; a standing order does not count");
 }
@@ -489,8 +489,8 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                        no->reason[0] != '\0' ? ": " : "", no->reason);
     if (user && author == NULL)
         return err_set(err, ERR_DENIED,
-                       "plan %s: of class %s, but without a valid request for its moves", body->id,
-                       body->class);
+                       "plan %s has class %s, but no valid signed request covers its migrations",
+                       body->id, body->class);
     if (judge_rules(rules, facts, body, &ballots, ret, err) < 0) {
         ret->open_until = 0;
         if (left_out != NULL)
@@ -512,8 +512,10 @@ int gate_when(const struct gate_rules *rules, const struct gate_facts *facts,
     for (size_t i = 0; rules != NULL && i < rules->n; i++) {
         const struct gate_rule *r = &rules->rules[i];
         if (gate_rule_concerns(r, body, facts) && !gate_rule_open(r, begun, wall))
-            return err_set(err, ERR_UNAVAILABLE, "plan %s: approval rule %s is outside its windows",
-                           body->id, r->name);
+            return err_set(
+                err, ERR_UNAVAILABLE,
+                "plan %s: the current time is outside the time windows of approval rule %s",
+                body->id, r->name);
     }
     return 0;
 }

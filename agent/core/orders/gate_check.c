@@ -33,7 +33,9 @@ int gate_rollback_names(const struct trust *trust, const char *cluster_uuid,
         if (named == body->n_moves)
             return 0;
     }
-    return err_set(err, ERR_DENIED, "plan %s: no signed rollback names all of its moves", body->id);
+    return err_set(err, ERR_DENIED,
+                   "plan %s: no signed rollback request covers all of the plan's migrations",
+                   body->id);
 }
 
 int gate_check(const struct trust *trust, const char *cluster_uuid, const uint8_t *body,
@@ -48,7 +50,7 @@ int gate_check(const struct trust *trust, const char *cluster_uuid, const uint8_
         return -(int)err->code;
     memcpy(ret_digest, b->digest, HASH_HEX_SIZE);
     if (n > GATE_VOTES_MAX)
-        return err_set(err, ERR_LIMIT, "plan %s: more than %d signed commands", b->id,
+        return err_set(err, ERR_LIMIT, "plan %s has more than %d signed commands", b->id,
                        GATE_VOTES_MAX);
     _cleanup_(freep) struct gate_vote *votes = xcalloc(n + 1, sizeof *votes);
     struct err first = {0}, why = {0};

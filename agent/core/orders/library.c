@@ -49,7 +49,7 @@ void library_digest(const char *source, size_t len, char ret[HASH_HEX_SIZE])
 static int check_source(const char *policy, size_t len, struct err *err)
 {
     if (len == 0)
-        return err_set(err, ERR_INVALID, "policy %s: its source is empty", policy);
+        return err_set(err, ERR_INVALID, "policy %s: the source code is empty", policy);
     if (len > LIBRARY_SOURCE_MAX)
         return err_set(err, ERR_LIMIT, "policy %s: the source has %zu bytes, but the limit is %u",
                        policy, len, LIBRARY_SOURCE_MAX);
@@ -65,13 +65,15 @@ static int read_source(const json_t *command, struct library_command *c, struct 
                    ? err_set(err, ERR_INVALID, "command: \"source\" is missing")
                    : 0;
     if (!json_is_string(source) || c->verb == LIBRARY_REVERT)
-        return err_set(err, ERR_INVALID, "command: \"source\" is not a text that belongs here");
+        return err_set(err, ERR_INVALID,
+                       "command: \"source\" must be a string, and is not allowed in a revert");
     size_t len = json_string_length(source);
     if (check_source(c->policy, len, err) < 0)
         return -(int)err->code;
     library_digest(json_string_value(source), len, digest);
     if (strcmp(digest, c->digest) != 0)
-        return err_set(err, ERR_INVALID, "command: \"digest\" is not that of the source");
+        return err_set(err, ERR_INVALID,
+                       "command: \"digest\" does not match the policy's source code");
     c->source = xmemdup(json_string_value(source), len);
     c->source_len = len;
     return 0;
@@ -86,7 +88,8 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
     memcpy(c.nonce, t->nonce, sizeof c.nonce);
     int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED, "command: unknown to this version");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "command: the command type is unknown to this version");
     c.verb = (enum library_verb)verb;
     if (command_members(t->command,
                         c.verb == LIBRARY_REVERT ? "policy digest shadow" : "policy digest source",
@@ -97,9 +100,9 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
         command_text(t->command, "reason", false, c.reason, sizeof c.reason, err) < 0)
         return -(int)err->code;
     if (!name_ok(c.policy))
-        return err_set(err, ERR_INVALID, "command: \"policy\" is not a policy's name");
+        return err_set(err, ERR_INVALID, "command: \"policy\" is not a valid policy name");
     if (!hash_from_hex(c.digest, hash))
-        return err_set(err, ERR_INVALID, "command: \"digest\" is not a digest");
+        return err_set(err, ERR_INVALID, "command: \"digest\" is not a valid digest");
     if ((c.roles & verbs[c.verb].roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s", c.person, verbs[c.verb].name);
     if (read_source(t->command, &c, err) < 0)
@@ -175,7 +178,8 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
         return err_set(err, ERR_LIMIT, "the cluster already stores %d policies, which is the limit",
                        LIBRARY_POLICIES_MAX);
     if (bytes > LIBRARY_BYTES_MAX)
-        return err_set(err, ERR_LIMIT, "the stored policies would take %zu KiB, %u are allowed",
+        return err_set(err, ERR_LIMIT,
+                       "the stored policies would take %zu KiB, but the limit is %u KiB",
                        bytes >> 10, LIBRARY_BYTES_MAX >> 10);
     return 0;
 }
@@ -233,7 +237,7 @@ int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct 
     if (put->name == NULL || !name_ok(put->name) || !put->has_source)
         return err_set(err, ERR_INVALID, "policy: a field is missing");
     if (find(l, put->name) != NULL)
-        return err_set(err, ERR_EXISTS, "policy %s is known already", put->name);
+        return err_set(err, ERR_EXISTS, "policy %s already exists", put->name);
     if (check_source(put->name, put->source.len, err) < 0 ||
         check_room(l, true, put->source.len, err) < 0)
         return -(int)err->code;
@@ -250,7 +254,8 @@ static int apply_shadow(struct library *l, const struct library_command *c,
     if (r != NULL && is_version(r->active, c->digest))
         return err_set(err, ERR_EXISTS, "policy %s: this version is active already", c->policy);
     if (r != NULL && is_version(r->shadow, c->digest))
-        return err_set(err, ERR_EXISTS, "policy %s: this version is in shadow already", c->policy);
+        return err_set(err, ERR_EXISTS, "policy %s: this version already runs in shadow mode",
+                       c->policy);
     if (check_room(l, r == NULL, c->source_len, err) < 0)
         return -(int)err->code;
     Skein__PolicyVersion *v = version_new(c->digest, c->source, c->source_len, at);

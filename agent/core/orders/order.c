@@ -12,12 +12,12 @@ static int list_text(const json_t *command, const char *key, size_t i, size_t ma
     const json_t *list = json_object_get(command, key);
     const char *text = json_string_value(json_array_get(list, i));
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > max))
-        return err_set(err, ERR_INVALID, "standing order: \"%s\" is not a list of at most %zu", key,
-                       max);
+        return err_set(err, ERR_INVALID,
+                       "standing order: \"%s\" must be a list of at most %zu items", key, max);
     if (i >= json_array_size(list))
         return 1;
     if (text == NULL || text[0] == '\0' || strlen(text) >= size)
-        return err_set(err, ERR_INVALID, "standing order: \"%s\"[%zu] is not a name", key, i);
+        return err_set(err, ERR_INVALID, "standing order: \"%s\"[%zu] is not a valid name", key, i);
     memcpy(ret, text, strlen(text) + 1);
     return 0;
 }
@@ -81,7 +81,7 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
         read_lists(command, &o, err) < 0)
         return -(int)err->code;
     if (!hash_from_hex(o.policy_digest, digest))
-        return err_set(err, ERR_INVALID, "standing order: \"policy_digest\" is not a digest");
+        return err_set(err, ERR_INVALID, "standing order: \"policy_digest\" is not a valid digest");
     if (moves < 1 && o.alerts_from[0] == '\0')
         return err_set(err, ERR_INVALID, "standing order: \"moves_per_hour\" is missing");
     o.max_actions = (unsigned)max_actions;
@@ -112,7 +112,9 @@ static int roll_covers(const struct order *o, const struct plan_body *body, stru
     for (size_t i = 0; i < body->n_moves; i++) {
         const struct plan_move *m = &body->moves[i];
         if (m->type != PLAN_WAKE && (m->type != PLAN_MIGRATE || !roll_names(o->rolled, m->from)))
-            return err_set(err, ERR_DENIED, "the roll approves moves away from its hosts, not %s",
+            return err_set(err, ERR_DENIED,
+                           "the rolling update approves only migrations away from its hosts, so it "
+                           "cannot approve action %s",
                            m->id);
     }
     return 0;
@@ -125,7 +127,7 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
     for (size_t i = 0; i < body->n_moves; i++)
         if (body->moves[i].how.accepted != 0)
             return err_set(err, ERR_DENIED,
-                           "standing order %s cannot approve a migration that accepts a loss",
+                           "standing order %s cannot approve a migration that uses --accept-loss",
                            o->name);
     if (o->rolled[0] != '\0')
         return roll_covers(o, body, err);
@@ -136,17 +138,20 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
     if (o->moves_per_hour == 0)
         return err_set(err, ERR_DENIED, "standing order %s only allows alerts", o->name);
     if (!names_class(o, body->class))
-        return err_set(err, ERR_DENIED, "standing order %s is not for class %s", o->name,
-                       body->class);
+        return err_set(err, ERR_DENIED, "standing order %s does not cover plans of class %s",
+                       o->name, body->class);
     if (o->max_actions > 0 && body->n_moves > o->max_actions)
-        return err_set(err, ERR_DENIED, "standing order %s is for plans of %u actions, not %zu",
-                       o->name, o->max_actions, body->n_moves);
+        return err_set(
+            err, ERR_DENIED,
+            "standing order %s covers plans of at most %u actions, but this plan has %zu", o->name,
+            o->max_actions, body->n_moves);
     for (size_t i = 0; i < body->n_moves; i++)
         if (!order_names_host(o, body->moves[i].from) || !order_names_host(o, body->moves[i].to))
-            return err_set(err, ERR_DENIED, "standing order %s does not name %s", o->name,
+            return err_set(err, ERR_DENIED, "standing order %s does not cover host %s", o->name,
                            order_names_host(o, body->moves[i].from) ? body->moves[i].to
                                                                     : body->moves[i].from);
     if (!window_open(o->windows, o->n_windows, wall))
-        return err_set(err, ERR_DENIED, "standing order %s is outside its window", o->name);
+        return err_set(err, ERR_DENIED, "standing order %s does not apply outside its time windows",
+                       o->name);
     return 0;
 }

@@ -43,11 +43,12 @@ static int read_hosts(const json_t *command, struct roll_terms *t, struct err *e
     {
         const char *name = json_string_value(item);
         if (name == NULL || !admin_is_host_name(name) || roll_names(t->hosts, name))
-            return err_set(err, ERR_INVALID, "roll: hosts[%zu] is not a host's name, once", i);
+            return err_set(err, ERR_INVALID,
+                           "roll: hosts[%zu] is not a valid host name, or is a duplicate", i);
         if (i == ROLL_HOSTS_MAX || used + strlen(name) + 1 >= sizeof t->hosts)
             return err_set(err, ERR_LIMIT,
-                           "roll: at most %d hosts, with names of %d bytes together; roll one "
-                           "failure domain after the other",
+                           "roll: the limit is %d hosts and %d bytes of host names; update one "
+                           "failure domain at a time",
                            ROLL_HOSTS_MAX, ROLL_NAMES_SIZE);
         used += (size_t)snprintf(t->hosts + used, sizeof t->hosts - used, "%s ", name);
     }
@@ -63,8 +64,8 @@ static int read_program(const json_t *command, struct roll_terms *t, struct err 
         return -(int)err->code;
     if (t->program[strspn(t->program, letters)] != '\0')
         return err_set(err, ERR_INVALID,
-                       "roll: the program is the name of a file in each host's hooks/roll folder: "
-                       "letters, digits, _ and -");
+                       "roll: the program must be the name of a file in each host's hooks/roll "
+                       "directory, and may contain only letters, digits, _ and -");
     return 0;
 }
 
@@ -72,7 +73,8 @@ static int read_windows(const json_t *command, struct roll_terms *t, struct err 
 {
     const json_t *list = json_object_get(command, "windows");
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > ROLL_WINDOWS_MAX))
-        return err_set(err, ERR_INVALID, "roll: \"windows\" is not a list of at most %d",
+        return err_set(err, ERR_INVALID,
+                       "roll: \"windows\" must be a list of at most %d time windows",
                        ROLL_WINDOWS_MAX);
     for (; t->n_windows < json_array_size(list); t->n_windows++) {
         const char *text = json_string_value(json_array_get(list, t->n_windows));
@@ -114,13 +116,15 @@ int roll_read(const struct trust_command *t, struct roll_command *c, struct err 
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->digest, t->digest, sizeof c->digest);
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED, "command: it is not about a roll");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "command: the command is not a rolling update command");
     c->verb = (enum roll_verb)verb;
     if ((c->roles & verbs[verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s%s", c->person, verbs[verb].name,
-                       verb == ROLL_START
-                           ? ": it approves migrations in advance, which requires the admin role"
-                           : "");
+        return err_set(
+            err, ERR_DENIED, "%s has no role that may %s%s", c->person, verbs[verb].name,
+            verb == ROLL_START
+                ? ": a rolling update approves migrations in advance, which requires the admin role"
+                : "");
     if (command_text(t->command, "reason", false, c->reason, sizeof c->reason, err) < 0)
         return -(int)err->code;
     if (verb == ROLL_START) {
@@ -138,7 +142,7 @@ int roll_verify(const Skein__Vote *v, const struct trust *trust, const char *clu
 {
     _cleanup_(trust_command_done) struct trust_command c = {0};
     if (v == NULL || !v->has_envelope || !v->has_at_ms)
-        return err_set(err, ERR_INVALID, "roll: nothing is signed");
+        return err_set(err, ERR_INVALID, "roll: the signed command is missing");
     msec at = (msec)MIN(v->at_ms, (uint64_t)wall);
     int rc = command_open(trust, cluster_uuid, v->envelope.data, v->envelope.len, at, &c, err);
     return rc < 0 ? rc : roll_read(&c, ret, err);

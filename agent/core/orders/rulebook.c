@@ -46,7 +46,7 @@ static int check_vms(const json_t *rule, struct err *err)
     {
         const char *uuid = json_string_value(vm);
         if (uuid == NULL || !uuid_is_valid(uuid))
-            return err_set(err, ERR_INVALID, "command: rule.vms[%zu] is not a VM's UUID", i);
+            return err_set(err, ERR_INVALID, "command: rule.vms[%zu] is not a valid VM UUID", i);
     }
     return 0;
 }
@@ -66,7 +66,7 @@ static int read_rule(const json_t *command, struct rulebook_command *c, struct e
         check_vms(rule, err) < 0 || canon_dump(rule, &c->rule, &c->rule_len, err) < 0)
         return -(int)err->code;
     if (c->rule_len > RULEBOOK_RULE_MAX)
-        return err_set(err, ERR_LIMIT, "a rule of %zu bytes, %d are allowed", c->rule_len,
+        return err_set(err, ERR_LIMIT, "the rule has %zu bytes, but the limit is %d", c->rule_len,
                        RULEBOOK_RULE_MAX);
     return 0;
 }
@@ -79,14 +79,15 @@ int rulebook_read(const struct trust_command *t, struct rulebook_command *ret, s
     memcpy(c.key, t->key, sizeof c.key);
     int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED, "command: unknown to this version");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "command: the command type is unknown to this version");
     c.verb = (enum rulebook_verb)verb;
     if (command_members(t->command, "rule", err) < 0 ||
         command_text(t->command, "reason", false, c.reason, sizeof c.reason, err) < 0 ||
         read_rule(t->command, &c, err) < 0)
         return -(int)err->code;
     if (!name_ok(c.name))
-        return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a rule's name", c.name);
+        return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a valid rule name", c.name);
     if ((c.roles & verbs[c.verb].roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s", c.person, verbs[c.verb].name);
     *ret = c;
@@ -173,10 +174,11 @@ int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
         return 0;
     }
     if (found)
-        return err_set(err, ERR_EXISTS, "there is a rule \"%s\" already, by %s", c->name,
+        return err_set(err, ERR_EXISTS, "rule \"%s\" already exists; it was added by %s", c->name,
                        b->items[i]->vote->person);
     if (b->n >= RULEBOOK_RULES_MAX)
-        return err_set(err, ERR_LIMIT, "there are %d rules already", RULEBOOK_RULES_MAX);
+        return err_set(err, ERR_LIMIT, "the limit of %d placement rules is reached",
+                       RULEBOOK_RULES_MAX);
     ARRAY_RESERVE(b->items, b->cap, b->n + 1);
     memmove(&b->items[i + 1], &b->items[i], (b->n++ - i) * sizeof(*b->items));
     b->items[i] = rule_new(c, envelope, at);

@@ -84,12 +84,12 @@ int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_
     size_t i;
     *ret_n = 0;
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > TOKENS_NAMES_MAX))
-        return err_set(err, ERR_INVALID, "command: \"%s\" is not a list of at most %d", key,
+        return err_set(err, ERR_INVALID, "command: \"%s\" must be a list of at most %d items", key,
                        TOKENS_NAMES_MAX);
     json_array_foreach(list, i, item)
     {
         if (!json_is_string(item))
-            return err_set(err, ERR_INVALID, "command: %s[%zu] is not a text", key, i);
+            return err_set(err, ERR_INVALID, "command: %s[%zu] is not a string", key, i);
         if (dns ? !is_dns(json_string_value(item)) : !is_address(json_string_value(item)))
             return err_set(err, ERR_INVALID, "command: %s[%zu] \"%.60s\" is none", key, i,
                            json_string_value(item));
@@ -110,9 +110,9 @@ static int read_create(const json_t *command, struct tokens_command *c, struct e
         tokens_names(command, "addresses", names, &n, err) < 0)
         return -(int)err->code;
     if (!is_hex(c->hash, HASH_HEX_SIZE - 1))
-        return err_set(err, ERR_INVALID, "command: \"hash\" is not of 64 hexadecimal digits");
+        return err_set(err, ERR_INVALID, "command: \"hash\" must be 64 hexadecimal digits");
     if (!name_ok(c->host))
-        return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a host's name", c->host);
+        return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a valid host name", c->host);
     if (!role_ok(c->role))
         return err_set(err, ERR_INVALID, "command: role \"%s\": expected host or agent", c->role);
     snprintf(c->id, sizeof c->id, "%.*s", TOKENS_ID_SIZE - 1, c->hash);
@@ -135,7 +135,8 @@ int tokens_read(const struct trust_command *t, struct tokens_command *ret, struc
     memcpy(c.key, t->key, sizeof c.key);
     int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
     if (verb < 0 || verb == TOKENS_USE)
-        return err_set(err, ERR_UNSUPPORTED, "command: unknown to this version");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "command: the command type is unknown to this version");
     c.verb = (enum tokens_verb)verb;
     if (command_members(t->command,
                         c.verb == TOKENS_CREATE ? "hash host role dns addresses replace" : "token",
@@ -229,7 +230,7 @@ int tokens_judge(const struct tokens *t, const Skein__TokenUse *use, msec wall,
     if (rc < 0)
         return rc;
     if (!is_text(use->host, token->host))
-        return err_set(err, ERR_DENIED, "the token is for another host");
+        return err_set(err, ERR_DENIED, "the token was issued for another host");
     if (!is_text(use->role, token->role))
         return err_set(err, ERR_DENIED, "the token is for the role %s", token->role);
     *ret = token;
@@ -304,9 +305,9 @@ static int create(struct tokens *t, const struct tokens_command *c,
 {
     forget(t, at);
     if (find(t, c->id) != NULL)
-        return err_set(err, ERR_EXISTS, "there is a token %s already", c->id);
+        return err_set(err, ERR_EXISTS, "token %s already exists", c->id);
     if (t->n >= TOKENS_MAX && !forget_one(t, at))
-        return err_set(err, ERR_LIMIT, "there are %d tokens that have not expired", TOKENS_MAX);
+        return err_set(err, ERR_LIMIT, "the limit of %d unexpired tokens is reached", TOKENS_MAX);
     insert(t, token_new(c, envelope, at));
     return 0;
 }

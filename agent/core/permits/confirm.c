@@ -23,7 +23,8 @@ static int confirm_check(const struct state *state, uint64_t term, const struct 
         return err_set(err, ERR_STALE, "it is from term %llu, but the current term is %llu",
                        (unsigned long long)p->term, (unsigned long long)newest);
     if (state_permit(state, p->id, NULL) == NULL) {
-        err_set(ret_not_yet, ERR_NOT_FOUND, "permit %s is not known at index %llu", p->id,
+        err_set(ret_not_yet, ERR_NOT_FOUND,
+                "permit %s is not in the replicated state (log index %llu)", p->id,
                 (unsigned long long)state_index(state));
         return -1;
     }
@@ -87,7 +88,8 @@ static void take_answer(struct voter *v, const struct confirm *c, const struct s
     msec apart = clock_apart(v, s, confirmed);
     if (apart > s->conf->clock_skew_limit || apart < -s->conf->clock_skew_limit) {
         v->said = SAID_NO;
-        err_set(&v->why, ERR_DENIED, "its clock is %lld ms %s ours; the limit is %lld ms",
+        err_set(&v->why, ERR_DENIED,
+                "the voter's clock is %lld ms %s this host's; the limit is %lld ms",
                 (long long)(apart > 0 ? apart : -apart), apart > 0 ? "ahead of" : "behind",
                 (long long)s->conf->clock_skew_limit);
         return;
@@ -99,7 +101,8 @@ static void take_answer(struct voter *v, const struct confirm *c, const struct s
     else
         v->said = SAID_YES;
     err_set(&v->why, ERR_DENIED, "%s",
-            confirmed->reason != NULL ? confirmed->reason : "it answered for another term");
+            confirmed->reason != NULL ? confirmed->reason
+                                      : "the voter responded for another Raft term");
 }
 
 static void take_not_yet(struct voter *v, const char *why)
@@ -116,7 +119,7 @@ static bool is_of_group(struct voter *v, const struct confirm *c,
     if (c->group == 0 || (confirmed->has_voters ? confirmed->voters == c->group : c->group == 1))
         return true;
     _cleanup_(freep) char *why =
-        xasprintf("it knows group %llu of voters, and this is group %llu",
+        xasprintf("the voter uses voter group %llu, but this host uses group %llu",
                   (unsigned long long)confirmed->voters, (unsigned long long)c->group);
     take_not_yet(v, why);
     return false;
@@ -239,9 +242,10 @@ int confirm_why(const struct confirm *c, enum confirm_outcome outcome, struct er
         if (v->said != SAID_YES)
             buf_addf(&who, "; %s: %s", v->host, v->said == SAID_NOTHING ? "no answer" : v->why.msg);
     }
-    int rc = err_set(err, outcome == CONFIRM_REFUSED ? ERR_STALE : ERR_TIMEOUT,
-                     "permit %s is confirmed by %zu of %zu voters, %zu are needed%s", c->permit->id,
-                     count(c, SAID_YES), c->n, c->n / 2 + 1, who.data != NULL ? who.data : "");
+    int rc =
+        err_set(err, outcome == CONFIRM_REFUSED ? ERR_STALE : ERR_TIMEOUT,
+                "permit %s is confirmed by %zu of %zu voters, but %zu are needed%s", c->permit->id,
+                count(c, SAID_YES), c->n, c->n / 2 + 1, who.data != NULL ? who.data : "");
     buf_done(&who);
     return rc;
 }

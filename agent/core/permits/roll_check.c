@@ -9,10 +9,11 @@ static int check_time(const struct step *s, const struct state *state,
 {
     const struct roll_terms *t = &roll->terms;
     if (s->now.wall >= roll->expires_at)
-        return err_set(err, ERR_EXPIRED, "the roll's signature has expired");
+        return err_set(err, ERR_EXPIRED, "the rolling update's signature has expired");
     if (!window_open(t->windows, t->n_windows, s->now.wall) &&
         !window_open(t->windows, t->n_windows, s->now.wall - OVERRUN_MS))
-        return err_set(err, ERR_UNAVAILABLE, "it is outside the roll's windows");
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the current time is outside the rolling update's time windows");
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return err_set(err, ERR_UNAVAILABLE, "the cluster is frozen");
     return 0;
@@ -23,15 +24,17 @@ static int check_empty(const struct step *s, const struct view *view, const stru
 {
     const struct view_host *own = view_find(view, s->conf->host);
     if (!admin_is_taken(state_admin(state), s->conf->host, id))
-        return err_set(err, ERR_CONFLICT, "it is not drained by this roll, as far as it knows");
+        return err_set(err, ERR_CONFLICT,
+                       "the host has no record of being drained by this rolling update");
     if (own == NULL || own->detail_mono == 0 || s->now.mono - own->detail_mono > FRESH_MS)
         return err_set(err, ERR_UNAVAILABLE,
-                       "its hypervisor does not report which VMs are running");
+                       "the host's hypervisor does not report which VMs are running");
     const Skein__VmDetail *vm = view_active_vm(own);
     if (vm != NULL)
         return err_set(err, ERR_CONFLICT, "VM %s runs there",
                        vm->name != NULL ? vm->name : "without a name");
-    return moves > 0 ? err_set(err, ERR_CONFLICT, "a move has not ended there") : 0;
+    return moves > 0 ? err_set(err, ERR_CONFLICT, "a migration is still in progress on the host")
+                     : 0;
 }
 
 /* Each signature lets the program run once: the roll's own, and those that resume it. */

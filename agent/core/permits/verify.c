@@ -24,7 +24,8 @@ static int check_permit_time(const struct step *s, const Skein__Permit *p, struc
         return err_set(err, ERR_EXPIRED, "permit %s expired %lld ms ago", p->id,
                        (long long)(wall - (msec)p->expires_at_ms));
     if ((msec)p->issued_at_ms - wall > s->conf->clock_skew_limit)
-        return err_set(err, ERR_DENIED, "permit %s was issued %lld ms in the future: clocks differ",
+        return err_set(err, ERR_DENIED,
+                       "permit %s was issued %lld ms in the future: the hosts' clocks differ",
                        p->id, (long long)((msec)p->issued_at_ms - wall));
     return 0;
 }
@@ -34,14 +35,18 @@ static int check_move(const struct plan_body *body, const char *digest, const Sk
 {
     if (strcmp(digest, p->digest) != 0 || strcmp(body->digest, p->digest) != 0 ||
         strcmp(body->id, p->plan) != 0)
-        return err_set(err, ERR_DENIED, "permit %s is for plan %s (%.12s), the body is plan %s's",
-                       p->id, p->plan, p->digest, body->id);
+        return err_set(
+            err, ERR_DENIED,
+            "permit %s is for plan %s (%.12s), which does not match the supplied plan %s", p->id,
+            p->plan, p->digest, body->id);
     const struct plan_move *move = plan_body_move(body, p->action);
     if (move == NULL)
         return err_set(err, ERR_DENIED, "plan %s has no action %s", body->id, p->action);
     if (!plan_move_permits(move, p->source, p->destination))
-        return err_set(err, ERR_DENIED, "permit %s is from %s to %s, the action from %s to %s",
-                       p->id, p->source, p->destination, move->from, move->to);
+        return err_set(
+            err, ERR_DENIED,
+            "permit %s allows a migration from %s to %s, but the action is from %s to %s", p->id,
+            p->source, p->destination, move->from, move->to);
     *ret = move;
     return 0;
 }
@@ -63,10 +68,10 @@ static int find_facts(const struct step *s, const struct plan_body *body,
         ret->vm = view_vm_on(known->view, s->conf->host, move->uuid);
     for (size_t i = 0; rules != NULL && ret->vm == NULL && i < rules->n; i++)
         if (rules->rules[i].n_tags > 0)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "plan %s: approval rule %s depends on the tags of a VM that this host "
-                           "does not know",
-                           body->id, rules->rules[i].name);
+            return err_set(
+                err, ERR_UNAVAILABLE,
+                "plan %s: approval rule %s depends on VM tags, but this host does not know the VM",
+                body->id, rules->rules[i].name);
     return 0;
 }
 
@@ -134,7 +139,8 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
         return rc;
     /* This host has not seen the log up to the permit, so the order may have been lifted before it.
      * The action does not start, and the host is asked again for as long as the permit lasts. */
-    return err_set(err, ERR_UNAVAILABLE, "%s (as far as %s knows; it is asked again)", err->msg,
+    return err_set(err, ERR_UNAVAILABLE,
+                   "%s (according to the state known to %s; the leader will retry)", err->msg,
                    s->conf->host);
 }
 

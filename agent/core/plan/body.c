@@ -101,7 +101,8 @@ static int read_names(const struct place *at, struct plan_move *m, struct err *e
     bool same = strcmp(m->from, m->to) == 0;
     if (same != plan_move_is_in_place(m))
         return err_set(err, ERR_INVALID, "%s: from and to are %s", at->path,
-                       same ? "the same host" : "two hosts, and the VM is to stay");
+                       same ? "the same host"
+                            : "different hosts, but this action does not move the VM");
     const char *reason = json_string_value(json_object_get(at->object, "reason"));
     m->reason = xstrdup(reason != NULL ? reason : "");
     return 0;
@@ -127,7 +128,7 @@ static int read_type(const struct place *at, struct plan_move *m, struct err *er
 
     const char *type = json_string_value(json_object_get(at->object, "type"));
     if (type == NULL)
-        return err_set(err, ERR_INVALID, "%s.type: text is missing", at->path);
+        return err_set(err, ERR_INVALID, "%s.type: a string is required", at->path);
     for (size_t i = 0; i < ARRAY_SIZE(types); i++)
         if (strcmp(type, plan_action_type_name(types[i])) == 0) {
             m->type = types[i];
@@ -150,7 +151,7 @@ static int read_move(const struct place *at, unsigned step, struct plan_move *m,
         get_object(at, "estimate", &estimate, err) < 0 || read_estimate(&estimate, m, err) < 0)
         return -(int)err->code;
     if ((m->type == PLAN_COPY_STORAGE) != (m->how.mode == MIGRATE_STORAGE))
-        return err_set(err, ERR_INVALID, "%s: type %s does not go with mode %s", at->path,
+        return err_set(err, ERR_INVALID, "%s: action type %s cannot be used with mode %s", at->path,
                        plan_action_type_name(m->type), migrate_mode_name(m->how.mode));
     return 0;
 }
@@ -161,7 +162,8 @@ static int check_unique(const struct plan_body *b, const struct place *at, struc
     for (size_t i = 0; i + 1 < b->n_moves; i++) {
         const struct plan_move *m = &b->moves[i];
         if (strcmp(m->id, last->id) == 0)
-            return err_set(err, ERR_INVALID, "%s.id: \"%s\" is there twice", at->path, last->id);
+            return err_set(err, ERR_INVALID, "%s.id: the action ID \"%s\" is used twice", at->path,
+                           last->id);
         if (m->step == last->step && plan_move_same_subject(m, last))
             return err_set(err, ERR_INVALID, "%s: %s %s %s twice in one step", at->path,
                            plan_move_what(last), last->vm,
@@ -265,7 +267,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
         read_asks(json_object_get(json, "approvals_required"), b, err) < 0)
         return -(int)err->code;
     if (!hash_from_hex(b->snapshot_digest, digest))
-        return err_set(err, ERR_INVALID, "plan.snapshot_digest: not a digest");
+        return err_set(err, ERR_INVALID, "plan.snapshot_digest: not a valid digest");
     size_t i, cap = 0;
     json_array_foreach(steps, i, step)
     {

@@ -146,7 +146,7 @@ static const struct entry {
      {NULL},
      {"no-longer-valid",
       "the cluster changed after the plan was made, so the action was not started",
-      "a policy plans again by itself; if you requested the migration, request it again"}},
+      "a policy replans automatically; if you requested the migration, request it again"}},
     {NULL,
      ERR_NOT_FOUND,
      {NULL},

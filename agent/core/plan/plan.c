@@ -128,8 +128,10 @@ int plan_new(const Skein__PlanPut *put, struct plan **ret, struct err *err)
     if (plan_body_parse(put->body.data, put->body.len, &p->body, err) < 0)
         return -(int)err->code;
     if (strcmp(p->body->digest, put->digest) != 0 || strcmp(p->body->id, put->id) != 0)
-        return err_set(err, ERR_INVALID, "plan %.12s: the digest is not the body's (%.12s)",
-                       put->digest, p->body->digest);
+        return err_set(
+            err, ERR_INVALID,
+            "plan %.12s: the digest does not match the digest of the plan's body (%.12s)",
+            put->digest, p->body->digest);
     p->put = (Skein__PlanPut *)codec_copy(&put->base);
     p->state = put->has_state ? put->state : SKEIN__PLAN_STATE__PLAN_DRAFT;
     p->reason = xstrdup("");
@@ -237,19 +239,24 @@ static int check_item(const struct plan *p, const struct plan_item *i, struct er
     Skein__ActionState s = plan_item_state(i);
     bool acted = i->permit != NULL || i->report != NULL;
     if (acted && (plan_never_ran & BIT(p->state)) != 0)
-        return err_set(err, ERR_INTERNAL, "action %s was begun in a plan that never ran", m->id);
+        return err_set(err, ERR_INTERNAL, "action %s was started, although its plan never ran",
+                       m->id);
     if (plan_state_ended(p->state) && (plan_never_ran & BIT(p->state)) == 0 && acted &&
         !plan_action_ended(s))
-        return err_set(err, ERR_INTERNAL, "action %s is open in a plan that ended", m->id);
+        return err_set(err, ERR_INTERNAL, "action %s is unfinished, although its plan has ended",
+                       m->id);
     if (acted && m->step > plan_step(p))
-        return err_set(err, ERR_INTERNAL, "action %s ran ahead of its step", m->id);
+        return err_set(err, ERR_INTERNAL,
+                       "action %s was started before the earlier steps of the plan had finished",
+                       m->id);
     if (i->permit == NULL)
         return 0;
     const Skein__Permit *permit = i->permit;
     if (strcmp(permit->plan, p->body->id) != 0 || strcmp(permit->action, m->id) != 0 ||
         strcmp(permit->digest, p->body->digest) != 0 ||
         !plan_move_permits(m, permit->source, permit->destination))
-        return err_set(err, ERR_INTERNAL, "action %s has a permit of something else", m->id);
+        return err_set(err, ERR_INTERNAL, "the permit of action %s does not match the action",
+                       m->id);
     return 0;
 }
 

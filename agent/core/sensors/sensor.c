@@ -58,7 +58,7 @@ static struct claim claim_of(struct sensor *s, const struct sensor_names *names)
     const struct chip_row *row = chips_find(s);
     s->place = row != NULL ? row->place : PLACE_NONE;
     if (row == NULL)
-        return (struct claim){RANK_LAST, 0, "measures nothing that Skein uses"};
+        return (struct claim){RANK_LAST, 0, "the sensor measures nothing that Skein uses"};
     return (struct claim){row->rank, row->flags, row->what};
 }
 
@@ -88,7 +88,7 @@ static const char *doubt(const struct sensor *s, const struct claim *claim)
     if (limit != QUANTITY_UNKNOWN && s->crit > limit)
         limit = s->crit; /* between the two it is hot, and works */
     if (s->value >= BOARD_MOST || (limit != QUANTITY_UNKNOWN && s->value > limit))
-        return "reads above its limit, which is typical of an unconnected input";
+        return "the sensor reads above its limit, which is typical of an unconnected input";
     return NULL;
 }
 

@@ -74,8 +74,8 @@ static int attach_rollback(struct state *st, struct plan *p, const Skein__Reques
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (!has_moved(of, &p->body->moves[i]))
             return err_set(err, ERR_DENIED,
-                           "plan %s is not a rollback of plan %s: moving VM %s to %s undoes none "
-                           "of that plan's migrations",
+                           "plan %s is not a rollback of plan %s: the original plan did not "
+                           "migrate VM %s away from %s",
                            p->body->id, of->body->id, p->body->moves[i].vm, p->body->moves[i].to);
     if (gate_rollback_names(st->conf->trust, st->conf->cluster_uuid, p->body, &r->vote->envelope, 1,
                             st->last.at, err) < 0)
@@ -133,8 +133,8 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
     if (!fits || !state_request_open(r))
         return err_set(err, ERR_DENIED, "plan %s has class %s, but %s", p->body->id, p->body->class,
                        r == NULL ? "no matching request exists"
-                       : !fits   ? "its request is for a different class of plan"
-                                 : "its request was already answered");
+                       : !fits   ? "the matching request is for a different class of plan"
+                                 : "the matching request was already answered");
     if (check_asked(st, p, r, err) < 0)
         return -(int)err->code;
     state_add_vote(p, (Skein__Vote *)codec_copy(&r->vote->base));

@@ -224,8 +224,9 @@ static bool spread(const struct choice *c, struct voters_change *ret)
         add = h;
         remove = old;
     }
-    return add != NULL && change(ret, add, remove,
-                                 "%.40s spreads the voters over more failure domains", add->name);
+    return add != NULL &&
+           change(ret, add, remove,
+                  "making %.40s a voter spreads the voters over more failure domains", add->name);
 }
 
 bool voters_choose(const struct voters_conf *conf, const struct voters_host *hosts, size_t n,

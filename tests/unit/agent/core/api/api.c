@@ -298,8 +298,8 @@ static void test_refused_commands(void **unused _unused_)
     assert_refused_here(w, approvals, "{}", 401, "UNAUTHENTICATED", "does not fit");
     assert_refused_here(w, approvals, viewer, 403, "DENIED", "vera has no role that may approve");
     assert_refused_here(w, approvals, large, 413, "LIMIT", "too large");
-    assert_refused_here(w, cancel, good, 400, "INVALID", "does not belong to");
-    assert_refused_here(w, "/v1/migrations", good, 400, "INVALID", "does not belong to");
+    assert_refused_here(w, cancel, good, 400, "INVALID", "cannot be sent to");
+    assert_refused_here(w, "/v1/migrations", good, 400, "INVALID", "cannot be sent to");
     assert_refused_here(w, "/v1/plans/abcdef/approvals", good, 400, "INVALID", "is for plan");
     assert_refused_here(w, "/v1/migrations", nowhere, 404, "NOT_FOUND", "is not on any known host");
     assert_refused_here(w, "/v1/migrations", no_host, 404, "NOT_FOUND", "no host \"hv9\"");
@@ -470,7 +470,7 @@ static void test_tokens(void **unused _unused_)
     assert_int_equal(
         json_integer_value(json_object_get(find_effect(w, EFFECT_AUDIT)->record, "untold")), 1);
     w->step.now.mono -= 60000;
-    assert_refused_here(w, "/v1/rules", create, 400, "INVALID", "does not belong to");
+    assert_refused_here(w, "/v1/rules", create, 400, "INVALID", "cannot be sent to");
     call(w, "POST", "/v1/tokens", NULL, create);
     commit_proposal(w);
     _cleanup_json_ json_t *made = answered(w, 200);

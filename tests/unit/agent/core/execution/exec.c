@@ -200,7 +200,7 @@ static void what_changed_by_the_move_is_told(void **state)
         if (days[i].end == EXEC_NEEDS_OPERATOR)
             assert_string_equal(
                 a->record->message,
-                "the VM is now only on hv3; it previously needed an operator: the "
+                "the VM is now only on hv3; the action previously needed an operator: the "
                 "VM was migrated, but its definition on the destination differs from the original");
         assert_int_equal(a->record->n_before, 0); /* it has served */
         world_done(&w);

@@ -237,9 +237,9 @@ static void silence_ends_with_an_operator(void **state)
     t.w.disk.place = HV_DISK_OLD;
     run(&t.w, 40000);
     assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
-    assert_non_null(strstr(
-        the_action(&t)->record->message,
-        "the disk is at its old location; it previously needed an operator: the hypervisor"));
+    assert_non_null(strstr(the_action(&t)->record->message,
+                           "the disk is at its old location; the action "
+                           "previously needed an operator: the hypervisor"));
     attempt_done(&t);
 }
 

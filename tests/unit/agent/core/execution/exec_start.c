@@ -403,7 +403,7 @@ static void a_minority_of_voters_is_not_enough(void **state)
     send_start(&t.w, 0, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
     t.w.leader = 0;
     run(&t.w, 12000);
-    assert_non_null(strstr(t.w.last_reply.msg, "1 of 3 voters, 2 are needed"));
+    assert_non_null(strstr(t.w.last_reply.msg, "1 of 3 voters, but 2 are needed"));
     refused(&t, ERR_TIMEOUT, "source");
 }
 

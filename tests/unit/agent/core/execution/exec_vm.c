@@ -135,7 +135,8 @@ static void a_vm_that_vanished_needs_an_operator_until_it_is_back(void **state)
     t.w.doms[0][1] = was;
     run(&t.w, 2 * EXEC_WATCH_EVERY);
     assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
-    assert_non_null(strstr(the_action(&t)->record->message, "it runs on; it previously needed"));
+    assert_non_null(
+        strstr(the_action(&t)->record->message, "it runs on; the action previously needed"));
     attempt_done(&t);
 }
 
@@ -219,7 +220,8 @@ static void bodies_name_one_host(void **state)
     char *to = memmem(t.body.data, t.body.len, "\"to\":\"hv1\",\"type\":\"suspend\"", 26);
     assert_non_null(to);
     to[8] = '3'; /* a VM that is suspended stays where it is */
-    assert_err(plan_body_parse(t.body.data, t.body.len, &b, &err), &err, ERR_INVALID, "is to stay");
+    assert_err(plan_body_parse(t.body.data, t.body.len, &b, &err), &err, ERR_INVALID,
+               "does not move the VM");
     attempt_done(&t);
 }
 

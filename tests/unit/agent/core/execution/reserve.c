@@ -203,7 +203,7 @@ static void no_room_is_said_in_numbers(void **state)
     run(&t.w, 1500);
     reserve_vm2(&t);
     assert_int_equal(t.w.last_reply.code, ERR_CAPACITY);
-    assert_non_null(strstr(t.w.last_reply.msg, "needs 5000 MiB, 5000 of 8192 MiB are taken"));
+    assert_non_null(strstr(t.w.last_reply.msg, "needs 5000 MiB, but 5000 of 8192 MiB are taken"));
     assert_int_equal(reserve_count(t.w.hosts[2].reserve), 0);
     attempt_done(&t);
 }
@@ -286,7 +286,7 @@ static void the_hosts_overcommit_counts(void **state)
     attempt_init(&t);
     t.w.hosts[2].own_summary.cpu_overcommit_milli = 1000; /* two cores, taken by vm4 */
     reserve_vm2(&t);
-    assert_string_equal(t.w.last_reply.msg, "vm2 needs 2 vCPUs, 2 of 2 are taken");
+    assert_string_equal(t.w.last_reply.msg, "vm2 needs 2 vCPUs, but 2 of 2 are taken");
     t.w.hosts[2].own_summary.cpu_overcommit_milli = 2000;
     reserve_vm2(&t);
     assert_int_equal(t.w.last_reply.code, ERR_OK);

@@ -63,7 +63,7 @@ static void a_plan_whose_reason_is_gone_goes(void **state)
     assert_int_equal(newest(&w)->state, S(PENDING_APPROVAL));
     w.n_wanted = 0;
     run_until(&w, S(SUPERSEDED), LEADER_STAND_MS + 15000);
-    assert_string_equal(newest(&w)->reason, "not needed any more: no host is hot");
+    assert_string_equal(newest(&w)->reason, "the plan is not needed any more: no host is hot");
 }
 
 static void another_plan_replaces_the_one_that_waits(void **state)
@@ -103,7 +103,8 @@ static void a_spike_moves_nothing(void **state)
     for (int spike = 0; spike < 3; spike++) { /* evaluations come every five seconds */
         want_one(&w);
         world_run(&w, 9000);
-        assert_non_null(strstr(leader_idle_reason(w.voters[0].d), " of 3 evaluations in a row"));
+        assert_non_null(strstr(leader_idle_reason(w.voters[0].d),
+                               " of the required 3 consecutive evaluations"));
         w.n_wanted = 0;
         world_run(&w, 11000);
     }

@@ -204,7 +204,7 @@ static void the_hour_is_one_for_all(void **state)
     assert_non_null(beta);
     assert_int_equal(plan_count(beta, SKEIN__ACTION_STATE__ACTION_PENDING), 2);
     assert_non_null(strstr(leader_idle_reason(w.voters[w.leader].d),
-                           "the cluster may move 3 VMs an hour: 2 migrations"));
+                           "the cluster may move 3 VMs an hour, and 2 migrations"));
     limit_hour(&w, 4);
     wait_for(&w, "beta", S(SUCCEEDED));
 }

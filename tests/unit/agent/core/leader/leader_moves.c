@@ -454,7 +454,7 @@ static void a_vm_that_somebody_moved_needs_no_operator(void **state)
         assert_int_equal(plan_item_state(first_item(&w)), gone ? A(NEEDS_OPERATOR) : A(FAILED));
         assert_string_equal(first_item(&w)->report->message,
                             gone ? "the VM is on neither host"
-                                 : "somebody has moved it: it runs on hv4");
+                                 : "the VM was moved outside this plan and runs on hv4");
         w.vm_at[0] = 3; /* at last */
         for (int h = 0; h < HOSTS; h++)
             show_host(&w, h);
@@ -474,7 +474,8 @@ static void a_vm_that_somebody_moved_ends_what_is_forgotten(void **state)
     w.vm_at[0] = 3;
     run_until(&w, S(FAILED), MINUTE);
     assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
-    assert_string_equal(first_item(&w)->report->message, "somebody has moved it: it runs on hv4");
+    assert_string_equal(first_item(&w)->report->message,
+                        "the VM was moved outside this plan and runs on hv4");
 }
 
 /* Its source, which was away for long, has forgotten it, and shows the VM. */
@@ -493,7 +494,7 @@ static void what_the_planner_gave_up_ends_when_it_is_seen(void **state)
     w.host_up[0] = true;
     world_run(&w, 2 * LEADER_REVISIT_MS);
     assert_int_equal(plan_item_state(first_item(&w)), A(FAILED));
-    assert_string_equal(first_item(&w)->report->message, "it runs on hv1, as before");
+    assert_string_equal(first_item(&w)->report->message, "the VM still runs on hv1, as before");
     assert_int_equal(first_item(&w)->report->ended_at_ms, ended); /* no new failure */
 }
 

@@ -183,7 +183,7 @@ static void a_thousand_notices_fit_into_one_message(void **state _unused_)
     assert_in_range(strlen(text_at(doc, "message")), 3000, 4096);
     assert_string_equal(text_at(doc, "title"),
                         "Skein dc1: a VM is running on two hosts, and 999 more");
-    assert_non_null(strstr(text_at(doc, "message"), "993 more are not shown"));
+    assert_non_null(strstr(text_at(doc, "message"), "993 more notifications are not shown"));
 
     _cleanup_(freep) char *whole = render("https://h/x", "db", 1000);
     _cleanup_json_ json_t *all = json_loads(whole, 0, NULL);

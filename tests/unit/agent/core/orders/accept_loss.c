@@ -12,7 +12,7 @@ static void no_standing_order_covers_an_accepted_loss(void **state _unused_)
         .policy = "balance", .class = "balance", .moves = &move, .n_moves = 1};
     assert_ok(order_covers(&order, &body, 0, &err), &err);
     move.how.accepted = inventory_bit(ITEM_SNAPSHOTS);
-    assert_err(order_covers(&order, &body, 0, &err), &err, ERR_DENIED, "accepts a loss");
+    assert_err(order_covers(&order, &body, 0, &err), &err, ERR_DENIED, "uses --accept-loss");
 }
 
 static void a_plan_cannot_accept_more_than_its_request(void **state _unused_)

@@ -71,12 +71,12 @@ static void orders_are_checked(void **state)
                "no role that may cordon");
     assert_err(said(&f, "olga", TRUST_OPERATOR, json_pack("{s:s}", "type", "drain")), &f.err,
                ERR_INVALID, "\"hosts\"");
-    assert_err(ordered(&f, "drain", "hv1/../x"), &f.err, ERR_INVALID, "not a host's name");
-    assert_err(ordered(&f, "drain", ""), &f.err, ERR_INVALID, "not a host's name");
+    assert_err(ordered(&f, "drain", "hv1/../x"), &f.err, ERR_INVALID, "not a valid host name");
+    assert_err(ordered(&f, "drain", ""), &f.err, ERR_INVALID, "not a valid host name");
     json_t *c = order("drain", "hv1");
     json_object_set_new(c, "fallback", json_string("kill"));
     assert_err(said(&f, "olga", TRUST_OPERATOR, c), &f.err, ERR_UNSUPPORTED,
-               "wait, skip, shutdown and suspend");
+               "wait, skip, shutdown or suspend");
     c = order("drain", "hv1");
     json_object_set_new(c, "concurrency", json_integer(-1));
     assert_err(said(&f, "olga", TRUST_OPERATOR, c), &f.err, ERR_INVALID, "concurrency");

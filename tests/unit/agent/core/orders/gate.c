@@ -155,9 +155,9 @@ static void a_persons_move_needs_the_person_and_another(void **state)
     (void)state;
     WITH_FIXTURE("", "user");
     say(&f, "anna", TRUST_APPROVER, test_vote("approve", f.digest));
-    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "without a valid request");
+    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "no valid signed request");
     say(&f, "olga", TRUST_ADMIN, test_request(2, "hv2"));
-    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "without a valid request");
+    assert_err(check(&f, NOW, &v, &err), &err, ERR_DENIED, "no valid signed request");
     say(&f, "olga", TRUST_ADMIN, test_request(1, "hv2"));
     assert_ok(check(&f, NOW, &v, &err), &err);
     assert_string_equal(v.author, "olga");
@@ -201,7 +201,7 @@ static void malformed_commands_are_refused(void **state)
         {"{}", "\"type\" is missing"},
         {"{\"type\":\"approve\"}", "\"plan\" is missing"},
         {"{\"type\":\"approve\",\"plan\":\"p\"}", "\"digest\" is missing"},
-        {"{\"type\":\"approve\",\"plan\":7,\"digest\":\"d\"}", "\"plan\" is not a text"},
+        {"{\"type\":\"approve\",\"plan\":7,\"digest\":\"d\"}", "\"plan\" is not a string"},
         {"{\"type\":\"approve\",\"plan\":\"0123456789abcdef\",\"digest\":\"d\"}", "longer than"},
         {"{\"type\":\"migrate\",\"uuid\":\"x\",\"to\":\"hv1\"}", "not a UUID"},
         {"{\"type\":\"migrate\",\"to\":\"hv1\"}", "\"uuid\" is missing"},

@@ -503,7 +503,7 @@ static void windows_open_and_run_over(void **state)
     assert_ok(vote(&f, "anna"), &f.err);
     assert_int_equal(f.p->state, SKEIN__PLAN_STATE__PLAN_APPROVED);
     assert_err(to(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err, ERR_UNAVAILABLE,
-               "approval rule night is outside its windows");
+               "outside the time windows of approval rule night");
     f.now = day + 1320 * MINUTE;
     assert_ok(to(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err);
     assert_ok(permits(&f, "s1-0"), &f.err);

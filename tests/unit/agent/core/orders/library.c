@@ -180,7 +180,7 @@ static void promoted_and_reverted(void **state)
     /* An approval was for the version before. */
     const struct plan *old = state_plan(leaders_state(&w), first);
     assert_int_equal(old->state, SKEIN__PLAN_STATE__PLAN_SUPERSEDED);
-    assert_non_null(strstr(old->reason, "policy alpha is version"));
+    assert_non_null(strstr(old->reason, "policy alpha has changed to version"));
     assert_string_equal(waiting(&w)->body->policy_digest, record(&w, "alpha")->active->digest);
     assert_string_equal(waiting(&w)->body->moves[0].to, "hv4");
     refused(&w, TRUST_OPERATOR, command("policy-revert", "alpha", "moves hv3", NULL),

@@ -92,9 +92,9 @@ static void test_does_not_cover(void **state)
         {"{\"policy\":\"q\"}", "is for policy q", TRUST_ADMIN, NOW},
         {"{\"policy_digest\":\"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb\"}",
          "another version", TRUST_ADMIN, NOW},
-        {"{\"classes\":[\"drain\"]}", "not for class", TRUST_ADMIN, NOW},
-        {"{\"hosts\":[\"hv1\"]}", "does not name hv2", TRUST_ADMIN, NOW},
-        {"{\"max_actions\":1}", "of 1 actions, not 2", TRUST_ADMIN, NOW},
+        {"{\"classes\":[\"drain\"]}", "does not cover plans of class", TRUST_ADMIN, NOW},
+        {"{\"hosts\":[\"hv1\"]}", "does not cover host hv2", TRUST_ADMIN, NOW},
+        {"{\"max_actions\":1}", "at most 1 actions, but this plan has 2", TRUST_ADMIN, NOW},
         {"{}", "no role that may order", TRUST_APPROVER | TRUST_OPERATOR, NOW},
         {"{}", "expired", TRUST_ADMIN, NOW + 61 * MINUTE},
         {"{\"only_on\":\"sundays\"}", "or is unknown to this version", TRUST_ADMIN, NOW},
@@ -118,7 +118,7 @@ static void test_does_not_cover(void **state)
     _cleanup_(freep) char *closed =
         xasprintf("{\"windows\":[\"%02d:00-%02d:00\"]}", (hour + 2) % 24, (hour + 3) % 24);
     assert_err(gate_with(closed, TRUST_ADMIN, "thermal", NOW, &v, &err), &err, ERR_DENIED,
-               "outside its window");
+               "outside its time windows");
 }
 
 /* ---- in the replicated state ---- */

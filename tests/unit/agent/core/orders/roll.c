@@ -229,7 +229,7 @@ static void a_host_runs_it_only_drained_empty_and_in_time(void **state _unused_)
     assert_ok(start(&f, "{}"), &f.err);
     Skein__RollAsk ask = question(&f);
     assert_ok(check(&f, &ask, 0, &task), &f.err);
-    assert_non_null(strstr(task.not_now.msg, "not drained"));
+    assert_non_null(strstr(task.not_now.msg, "no record of being drained"));
     bring(&f, "hv1", ROLL_STAGE(WORKS));
     assert_ok(check(&f, &ask, 1, &task), &f.err);
     assert_non_null(strstr(task.not_now.msg, "web1 runs"));

@@ -55,7 +55,7 @@ static void given_and_taken_back(void **state)
     assert_string_equal(list[1]->vote->person, "olga");
     assert_string_equal(list[1]->vote->reason, "licence");
     assert_non_null(strstr(w.audit.data, "rule.added"));
-    refused(&w, TRUST_ADMIN, add(APART), "already, by olga");
+    refused(&w, TRUST_ADMIN, add(APART), "it was added by olga");
     say(&w, "olga", TRUST_OPERATOR, take_back("db-apart"));
     assert_int_equal(rules(&w, &list), 1);
     assert_non_null(strstr(w.audit.data, "rule.removed"));
@@ -77,7 +77,7 @@ static void what_is_malformed_is_refused(void **state)
     refused(&w, TRUST_APPROVER, take_back("db-apart"), "no role");
     refused(&w, TRUST_ADMIN, add("{\"type\":\"keep\",\"vms\":[\"" VM_A "\"]}"), "\"name\"");
     refused(&w, TRUST_ADMIN, add("{\"name\":\"back-off: x\",\"type\":\"keep\",\"vms\":[]}"),
-            "rule's name");
+            "valid rule name");
     refused(&w, TRUST_ADMIN, add("{\"name\":\"n\",\"type\":\"keep\",\"vms\":[\"web1\"]}"),
             "rule.vms[0]");
     refused(&w, TRUST_ADMIN,

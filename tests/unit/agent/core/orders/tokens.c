@@ -142,7 +142,7 @@ static void what_is_malformed_is_refused(void **state _unused_)
         json_array_append_new(many, json_string("n"));
     refused(&w, TRUST_OPERATOR | TRUST_APPROVER, creation(&m, "hv9"), ERR_DENIED, "no role");
     refused(&w, TRUST_OPERATOR, taking_back(m.id), ERR_DENIED, "no role");
-    refused(&w, TRUST_ADMIN, creation(&m, "../hv9"), ERR_INVALID, "host's name");
+    refused(&w, TRUST_ADMIN, creation(&m, "../hv9"), ERR_INVALID, "valid host name");
     refused(&w, TRUST_ADMIN, creation(&m, ""), ERR_INVALID, "host");
     refused(&w, TRUST_ADMIN, changed(&m, "role", json_string("admin")), ERR_INVALID, "role");
     refused(&w, TRUST_ADMIN, changed(&m, "hash", json_string("ff")), ERR_INVALID, "hash");
@@ -203,7 +203,8 @@ static void no_more_than_are_remembered(void **state _unused_)
         if (i < TOKENS_MAX)
             assert_ok(tokens_apply(t, &c, &envelope, 1, &err), &err);
         else
-            assert_err(tokens_apply(t, &c, &envelope, 1, &err), &err, ERR_LIMIT, "not expired");
+            assert_err(tokens_apply(t, &c, &envelope, 1, &err), &err, ERR_LIMIT,
+                       "unexpired tokens");
     }
     Skein__Token *const *all;
     size_t n = tokens_all(t, &all);
@@ -216,7 +217,7 @@ static void no_more_than_are_remembered(void **state _unused_)
     struct tokens_command again = {
         .verb = TOKENS_CREATE, .expires_at = 5000, .hash = "zz", .id = "zz"};
     assert_ok(tokens_apply(t, &more, &envelope, 1001, &err), &err);
-    assert_err(tokens_apply(t, &again, &envelope, 999, &err), &err, ERR_LIMIT, "not expired");
+    assert_err(tokens_apply(t, &again, &envelope, 999, &err), &err, ERR_LIMIT, "unexpired tokens");
     n = tokens_all(t, &all);
     assert_int_equal(n, TOKENS_MAX);
     bool first = false, eighth = false;

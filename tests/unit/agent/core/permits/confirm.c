@@ -147,9 +147,9 @@ static void clocks_that_differ_are_no_word(void **state)
     say_at(&a, 4, "v5", true, 4, 500000);
     assert_int_equal(outcome(&a), CONFIRM_REFUSED);
     assert_int_equal(confirm_why(a.c, CONFIRM_REFUSED, &err), -ERR_STALE);
-    assert_non_null(
-        strstr(err.msg, "v3: its clock is 2001 ms ahead of ours; the limit is 2000 ms"));
-    assert_non_null(strstr(err.msg, "v4: its clock is 2001 ms behind ours"));
+    assert_non_null(strstr(
+        err.msg, "v3: the voter's clock is 2001 ms ahead of this host's; the limit is 2000 ms"));
+    assert_non_null(strstr(err.msg, "v4: the voter's clock is 2001 ms behind this host's"));
     asker_done(&a);
 }
 
@@ -185,7 +185,7 @@ static void refused_when_a_majority_cannot_come(void **state)
     }
     assert_int_equal(outcome(&a), CONFIRM_REFUSED);
     assert_err(confirm_why(a.c, CONFIRM_REFUSED, &err), &err, ERR_STALE,
-               "2 of 5 voters, 3 are needed; v3: because");
+               "2 of 5 voters, but 3 are needed; v3: because");
     asker_done(&a);
 }
 

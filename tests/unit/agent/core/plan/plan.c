@@ -68,7 +68,7 @@ static void bad_bodies_are_refused_by_place(void **state)
 {
     (void)state;
     expect_refusal("\"migrate\"", "\"resume\"", ERR_UNSUPPORTED, "steps[0].actions[0].type");
-    expect_refusal("\"migrate\"", "\"shutdown\"", ERR_INVALID, "the VM is to stay");
+    expect_refusal("\"migrate\"", "\"shutdown\"", ERR_INVALID, "does not move the VM");
     expect_refusal("\"precopy\"", "\"teleport\"", ERR_UNSUPPORTED, "parameters.mode");
     expect_refusal("\"precopy\"", "\"postcopy\",\"parallel\":4", ERR_UNSUPPORTED, "multifd");
     expect_refusal("\"mode\":", "\"copy_storage\":\"some\",\"mode\":", ERR_INVALID, "copy_storage");
@@ -80,14 +80,14 @@ static void bad_bodies_are_refused_by_place(void **state)
     expect_refusal("00000000-0000-4000-8000-000000000002", "00000000-0000-4000-8000-000000000001",
                    ERR_INVALID, "moves twice in one step");
     expect_refusal("00000000-0000-4000-8000-000000000002", "x", ERR_INVALID, "not a UUID");
-    expect_refusal("\"s1-1\"", "\"s1-0\"", ERR_INVALID, "there twice");
+    expect_refusal("\"s1-1\"", "\"s1-0\"", ERR_INVALID, "used twice");
     expect_refusal("\"to\":\"hv2\"", "\"to\":\"hv1\"", ERR_INVALID, "the same host");
     expect_refusal("\"ms\":4000", "\"ms\":-1", ERR_INVALID, "estimate.ms");
     expect_refusal("\"ms\":4000", "\"ms\":\"4\"", ERR_INVALID, "estimate.ms");
     expect_refusal("\"class\":\"safety\",", "", ERR_INVALID, "plan.class");
     expect_refusal("\"steps\":", "\"stairs\":", ERR_INVALID, "plan.steps");
     expect_refusal("\"snapshot_digest\":\"0", "\"snapshot_digest\":\"x", ERR_INVALID,
-                   "not a digest");
+                   "not a valid digest");
     expect_refusal("{", "{\"class\":\"a\",", ERR_INVALID, "plan:1:");
     expect_refusal("{", "[", ERR_INVALID, "plan:1:");
 }
@@ -114,7 +114,7 @@ static void a_put_with_another_digest_is_refused(void **state)
     _cleanup_(freep) char *body = test_body("p", "safety", 1, NULL, two_steps, 3, &len);
     _cleanup_(skein_entry_freep) Skein__Entry *e = test_put(NOW, body, len, NULL, NULL);
     e->plan->digest[20] = e->plan->digest[20] == '0' ? '1' : '0';
-    assert_err(plan_new(e->plan, &p, &err), &err, ERR_INVALID, "not the body's");
+    assert_err(plan_new(e->plan, &p, &err), &err, ERR_INVALID, "does not match the digest");
 }
 
 static void same_moves_in_any_order(void **state)

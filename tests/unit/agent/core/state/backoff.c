@@ -278,7 +278,8 @@ static void what_was_not_moved_or_not_signed_is_refused(void **state)
     assert_ok(said(&f, "olga", TRUST_OPERATOR, rollback(p, 1)), &f.err);
     assert_err(put_back(&f, "olga", never, 1), &f.err, ERR_DENIED, "is not a rollback");
     assert_err(put_back(&f, "olga", elsewhere, 1), &f.err, ERR_DENIED, "is not a rollback");
-    assert_err(put_back(&f, "olga", back, 2), &f.err, ERR_DENIED, "names all of its moves");
+    assert_err(put_back(&f, "olga", back, 2), &f.err, ERR_DENIED,
+               "covers all of the plan's migrations");
     assert_ok(put_back(&f, "olga", back, 1), &f.err); /* a part is a plan too */
 }
 
