@@ -105,8 +105,8 @@ check "it moves without an exception" eval 'move_by_plan db hv2 hv3 && guest_is 
 holds_lock() { lab exec "$1" sh -c 'ls -l "/proc/$(cat /run/virtlockd.pid)/fd"' | has /srv/shared/locks/; }
 check "its lock went with it" eval 'holds_lock hv2 && fails holds_lock hv1'
 not_to_hv3() {
-    move_by_plan db hv3 hv2 || return 1
-    skein_on hv2 plan show "$plan" -o json | jq -e 'any(.results[]; .message | contains("NO_DISK_LOCK"))' && guest_is db hv2
+    # shellcheck disable=SC2046
+    { skein_on hv2 migrate db hv3 $(as operator) 2>&1 || true; } | has LOCK_MANAGER && guest_is db hv2
 }
 check "a host that would not lock it does not take it" not_to_hv3
 
