@@ -110,6 +110,47 @@ static bool accepts(const struct disk_move *move, enum inventory_item item)
     return inventory_has(move->how->accepted, item);
 }
 
+/* ---- private secrets ---- */
+
+/* QEMU opens a disk that is not copied before a live migration ends, so a wrong value fails safely.
+ * A copy is instead encrypted with the destination's value, and an offline migration opens nothing.
+ */
+static bool trusts_secret(const struct disk_move *move, const char *of)
+{
+    if (move->how->mode == MIGRATE_OFFLINE)
+        return true;
+    for (size_t i = 0; i < move->vm->n_disks && move->how->mode != MIGRATE_STORAGE; i++) {
+        const Skein__DiskImage *disk = move->vm->disks[i];
+        if (equal(disk->target, of) && disk->encrypted && disk_is_copied(disk, move->how))
+            return true;
+    }
+    return false;
+}
+
+int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability *to,
+                       struct err *err)
+{
+    for (size_t i = 0; i < move->vm->n_needs && !accepts(move, ITEM_SECRETS); i++) {
+        const char *need = move->vm->needs[i], *at = strchr(need, '@'), *name = strchr(need, ':');
+        bool on_source = strncmp(need, "unverified@", 11) == 0;
+        if (name == NULL || (!on_source && (to == NULL || strncmp(need, "secret@", 7) != 0)))
+            continue;
+        _cleanup_(freep) char *of = xasprintf("%.*s", (int)(name - at - 1), at + 1);
+        _cleanup_(freep) char *offer = xasprintf("private%s", name);
+        if (!trusts_secret(move, of) || (!on_source && !hv_has(to->offers, to->n_offers, offer)))
+            continue;
+        return err_set_cause(err, ERR_INCOMPATIBLE, "SECRET",
+                             "SECRET: secret %s (%s of VM %s) is private, so Skein cannot compare "
+                             "its values, and with another value %s; make sure that both hosts "
+                             "have the same value, then use --accept-loss secrets",
+                             name + 1, of, text(move->vm->name),
+                             move->how->mode == MIGRATE_OFFLINE
+                                 ? "the VM would not start"
+                                 : "the copy would get another passphrase");
+    }
+    return 0;
+}
+
 /* ---- the source ---- */
 
 static int check_thin(const struct disk_move *move, const Skein__DiskImage *disk, uint64_t copy_mib,
@@ -175,7 +216,7 @@ int disk_check_source(const struct disk_move *move, struct err *err)
             (check_supported(move, disk, err) < 0 || check_losses(move, disk, err) < 0))
             return -(int)err->code;
     }
-    return 0;
+    return disk_check_secrets(move, NULL, err);
 }
 
 /* ---- the destination ---- */
@@ -359,7 +400,7 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
 int disk_check_move(const struct disk_move *move, const Skein__HostCapability *to,
                     Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
 {
-    if (disk_check_source(move, err) < 0)
+    if (disk_check_source(move, err) < 0 || disk_check_secrets(move, to, err) < 0)
         return -(int)err->code;
     if (to == NULL || move->vm->n_disks == 0) /* older agents and the simulator list no disks */
         return 0;

@@ -36,6 +36,10 @@ uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choi
 
 /* Refuses if a copy would lose something that the request does not accept. */
 int disk_check_source(const struct disk_move *move, struct err *err);
+/* Refuses a copy or offline migration that relies on a private secret, unless the request accepts
+ * that. If to is NULL, as in disk_check_source(), only the source's secrets count. */
+int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability *to,
+                       struct err *err);
 /* Refuses unless writing to the target destroys nothing but an old copy of this disk. */
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret,

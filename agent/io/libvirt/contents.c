@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/core/base/hv_needs.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/libvirt/state.h"
@@ -66,8 +67,27 @@ static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
     offer_all(cap, "segment", &digests);
 }
 
+/* libvirt never reveals the value of a private secret, so it has no digest. */
+static void offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap)
+{
+    virSecretPtr *list = NULL;
+    struct state_strings names = {0};
+    int n = virConnectListAllSecrets(conn, &list, VIR_CONNECT_LIST_SECRETS_PRIVATE);
+    for (int i = 0; i < n; i++) {
+        char uuid[VIR_UUID_STRING_BUFLEN];
+        if (virSecretGetUUIDString(list[i], uuid) == 0)
+            strings_add(&names.items, &names.n, uuid);
+        if (virSecretGetUsageType(list[i]) != VIR_SECRET_USAGE_TYPE_NONE)
+            strings_add(&names.items, &names.n, virSecretGetUsageID(list[i]));
+        virSecretFree(list[i]);
+    }
+    free(list);
+    offer_all(cap, "private", &names);
+}
+
 void contents_offer(virConnectPtr conn, Skein__HostCapability *cap)
 {
+    offer_private_secrets(conn, cap);
     offer_filters(conn, cap);
     offer_networks(conn, cap);
 }
@@ -282,6 +302,16 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
     }
 }
 
+/* Every host meets an "unverified" need. Only agent/core/fleet/disk_check.c acts on it. */
+static void mark_private(const Skein__HostCapability *home, const char *of, const char *name,
+                         Skein__VmDetail *vm)
+{
+    _cleanup_(freep) char *offer = xasprintf("private:%s", name);
+    _cleanup_(freep) char *need = xasprintf("unverified%s:%s", of, name);
+    if (hv_has(home->offers, home->n_offers, offer) && codec_text_ok(need, CODEC_NAME_MAX))
+        strings_add(&vm->needs, &vm->n_needs, need);
+}
+
 void contents_require(const Skein__HostCapability *home, Skein__VmDetail *vm)
 {
     static const struct {
@@ -300,6 +330,8 @@ void contents_require(const Skein__HostCapability *home, Skein__VmDetail *vm)
             _cleanup_(freep) char *of =
                 xasprintf("%.*s", (int)(colon - (need + kind)), need + kind);
             require(home, kinds[k].by_digest, of, colon + 1, vm);
+            if (strcmp(kinds[k].by_name, "secret") == 0)
+                mark_private(home, of, colon + 1, vm);
         }
     }
     for (size_t i = 0; i < vm->n_networks; i++)

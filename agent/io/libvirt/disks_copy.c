@@ -55,10 +55,12 @@ static void add_finding(struct hv_findings *f, const struct err *err)
 void disks_examine(struct subject *s, struct hv_findings *f)
 {
     static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
+    static const struct migration_choice offline = {.mode = MIGRATE_OFFLINE};
+    const struct disk_move move = {s->d.vm, s->d.active ? &full_copy : &offline, ""};
     struct err err;
     if (disks_verify_mounts(s->d.vm, &err) < 0)
         add_finding(f, &err);
-    if (s->d.active && disk_check_source(&(struct disk_move){s->d.vm, &full_copy, ""}, &err) < 0)
+    if (disk_check_source(&move, &err) < 0)
         add_finding(f, &err);
 }
 
@@ -74,9 +76,12 @@ static int record_file(const Skein__VmDetail *vm, const char *path, enum file_ki
     return file_record_put(&record, err);
 }
 
-static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk, struct err *err)
+static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
+                       inventory_set accepted, struct err *err)
 {
     const char *keep = "";
+    if (disk->encrypted && inventory_has(accepted, ITEM_SECRETS))
+        keep = "the copy may be encrypted with another passphrase";
     if (disk->snapshots > 0 || disk->bitmaps > 0)
         keep = "it holds internal snapshots or bitmaps that were not copied";
     for (size_t i = 0; i < disk->n_reads; i++)
@@ -99,7 +104,7 @@ int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
     close_earlier_records(move->uuid);
     for (size_t i = 0; i < s.d.vm->n_disks && rc == 0; i++)
         if (disk_is_copied(s.d.vm->disks[i], &move->how))
-            rc = record_disk(s.d.vm, s.d.vm->disks[i], err);
+            rc = record_disk(s.d.vm, s.d.vm->disks[i], move->how.accepted, err);
     leftovers_unlock();
     return rc;
 }
@@ -350,6 +355,8 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
                   const struct hv_move *move, struct err *err)
 {
     const struct disk_move check = {vm, &move->how, move->to};
+    if (disk_check_secrets(&check, cap, err) < 0)
+        return -(int)err->code;
     if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks == 0)
         return 0;
     bool complete = vm->name != NULL && vm->uuid != NULL;

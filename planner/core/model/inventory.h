@@ -84,9 +84,9 @@ enum inventory_handling {
       "its TPM state is on shared storage.",                                                       \
       "swtpm must be installed. A live migration replaces any old TPM state of the VM.")           \
     X(SECRETS, "secrets", "Secrets for disk encryption, storage authentication and the TPM",       \
-      VERIFIED, VERIFIED, VERIFIED, NONE, SECRET, false, "The secrets stay.",                      \
-      "Each secret must be defined on the destination host. A secret that is not private must "    \
-      "have the same value on both hosts.")                                                        \
+      VERIFIED, VERIFIED, VERIFIED, NONE, SECRET, true, "The secrets stay.",                       \
+      "Each secret must be defined with the same value. A private secret cannot be compared, so "  \
+      "a disk copy or offline migration must accept it. The old disk file is then kept.")          \
     X(NETWORK_FILTERS, "network-filters", "Network filters, including the filters they refer to",  \
       VERIFIED, VERIFIED, VERIFIED, NONE, NWFILTER_DIFFERS, true, "The filters stay.",             \
       "A filter of the same name must have the same rules. UUIDs are ignored.")                    \

@@ -192,6 +192,34 @@ static void space_is_what_the_copy_occupies(void **state)
     assert_int_equal(disk_copy_mib(&f.disk, &f.how), 15);
 }
 
+static void a_private_secret_must_be_accepted_where_nothing_tests_it(void **state)
+{
+    struct fixture f;
+    char *needs[] = {(char *)"secret@vda:key", (char *)"unverified@vda:key"};
+    (void)state;
+    init(&f);
+    f.disk.encrypted = 1;
+    f.vm.needs = needs;
+    f.vm.n_needs = 1;
+    assert_string_equal(check(&f), "");
+    f.offer = (char *)"private:key"; /* on the destination only */
+    f.to.n_offers = 1;
+    assert_string_equal(check(&f), "SECRET");
+    f.to.n_offers = 0;
+    f.vm.n_needs = 2; /* on the source only */
+    assert_string_equal(check(&f), "SECRET");
+    f.how.accepted = inventory_bit(ITEM_SECRETS);
+    assert_string_equal(check(&f), "");
+    assert_false(inventory_lifts(f.how.accepted, FIT_SECRET));
+    f.how = (struct migration_choice){.mode = MIGRATE_STORAGE, .disks = "vda", .pool = "fast"};
+    assert_string_equal(check(&f), "");
+    f.disk.shared = 1;
+    f.how = (struct migration_choice){.storage = MIGRATE_STORAGE_ALL};
+    assert_string_equal(check(&f), "");
+    f.how = (struct migration_choice){.mode = MIGRATE_OFFLINE};
+    assert_string_equal(check(&f), "SECRET");
+}
+
 static void pool_moves(void **state)
 {
     struct fixture f;
@@ -230,6 +258,7 @@ int main(void)
         cmocka_unit_test(each_loss_must_be_accepted_by_name),
         cmocka_unit_test(an_incremental_copy_needs_the_same_backing_file),
         cmocka_unit_test(space_is_what_the_copy_occupies),
+        cmocka_unit_test(a_private_secret_must_be_accepted_where_nothing_tests_it),
         cmocka_unit_test(pool_moves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
