@@ -314,8 +314,22 @@ static void describe_next_start(virDomainPtr dom, const Skein__HostCapability *h
     describe_next_hardware(next.vm, home, d->vm);
 }
 
-/* A shut-off VM can be edited before its next start, so most of its needs are only advice. Its
- * data depends on its secrets and its protection on its filters. Saved memory needs everything. */
+/* A cold start works with any version of the firmware, so its size does not matter. */
+static void require_start_file(const char *need, Skein__VmDetail *vm)
+{
+    const char *size = strrchr(need, ' ');
+    if (begins(need, "file/firmware@") && size != NULL) {
+        const char *of = strchr(need, '@');
+        _cleanup_(freep) char *present = xasprintf("present%.*s", (int)(size - of), of);
+        add_next_need(vm, present);
+    } else if (begins(need, "file") || begins(need, "present@") || begins(need, "sought@")) {
+        add_next_need(vm, need);
+    }
+}
+
+/* A shut-off VM can be edited before its next start, so its hardware needs are only advice. Its
+ * data depends on its secrets, its protection on its filters, and its start on files that would
+ * stay behind. Saved memory needs everything. */
 static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__HostCapability *home,
                               const struct host_pools *pools, struct domain_xml *d)
 {
@@ -332,6 +346,8 @@ static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__H
         const char *need = start->needs[i];
         if (saved || begins(need, "secret@") || begins(need, "filter:"))
             strings_add(&vm->needs, &vm->n_needs, need);
+        else if (matters_at_next_start(need, pools))
+            require_start_file(need, vm);
     }
     skein__vm_detail__free_unpacked(start, NULL);
 }

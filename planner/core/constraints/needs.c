@@ -209,6 +209,14 @@ enum fit_code needs_code(const struct model_need *need)
     return is_of_next_start(need) ? FIT_NEXT_START : find_kind(need->kind)->code;
 }
 
+/* Does the host list the path of this "file:PATH SIZE" need with another size? */
+static bool has_other_file(const struct model_need *need, const struct model_host *h)
+{
+    const char *size = strrchr(need->offer, ' ');
+    return strncmp(need->offer, "file:", 5) == 0 && size != NULL && size[1] >= '0' &&
+           size[1] <= '9' && has_other_digest(h, need->offer);
+}
+
 static enum fit_code refuse(const struct model_vm *vm, const struct model_host *h,
                             const struct model_need *need, struct fit_refusal *ret)
 {
@@ -226,13 +234,14 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     struct names names = {vm_label(vm), h->name, need->of + next, shown};
     if (ret == NULL)
         return code;
-    expand(kind->said, &names, said);
+    bool differs = has_other_file(need, h);
+    expand(differs ? find_kind("same")->said : kind->said, &names, said);
     names.vm = blocker_quote(names.vm, quoted);
     expand(next ? "provide the missing resource on {host}, change the persistent definition (virsh "
                   "edit {vm}), or use --accept-loss next-start"
                 : kind->remedy,
            &names, remedy);
-    fit_refuse(ret, code, "%s%s", next ? "the VM's next start would fail: " : "", said);
+    fit_refuse(ret, code, "%s%s", next && !differs ? "the VM's next start would fail: " : "", said);
     return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
 }
 

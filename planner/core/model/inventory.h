@@ -50,8 +50,8 @@ enum inventory_handling {
       "definition has another name, snapshots, checkpoints or a managed save image.")              \
     X(NEXT_START, "next-start",                                                                    \
       "Disks, networks, files and devices that only the persistent definition of a running VM "    \
-      "uses",                                                                                      \
-      VERIFIED, VERIFIED, NONE, NONE, NEXT_START, true,                                            \
+      "uses, and the local files that a shut-off VM needs to start, such as its kernel",           \
+      VERIFIED, VERIFIED, VERIFIED, NONE, NEXT_START, true,                                        \
       "The migration is refused if only the persistent definition uses a local disk or host "      \
       "device.",                                                                                   \
       "All other resources that the VM needs at its next start must exist on the destination "     \
