@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# quickstart --sim as an ordinary user: heat, a night, a drain and a planner's death; twice in a row in the long form,
+# quickstart --sim as an ordinary user: heat, a drain, a planner's death, wake tests and a night; twice in a row in the long form,
 # and nothing is left, also after an interruption.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -16,6 +16,7 @@ check "wrong usage is told" exits 2 quickstart --hosts 2
 for ((round = 1; round <= rounds; round++)); do
     check "round $round" quickstart --hosts 8
     check "round $round: all guests run" eval '[ "$(world | jq "[.guests[] | select(.running == 1)] | length")" = 80 ]'
+    check "round $round: a host is in standby" eval 'world | jq -e "any(.hosts[]; .power == \"standby\")"'
 done
 
 # once more over what still stands, and interrupted while agents start or work
