@@ -220,6 +220,8 @@ static int check_disks(const Skein__VmDetail *vm, const struct migration_choice 
                        const struct view_host *to, struct err *err)
 {
     const struct disk_move move = {vm, how, to->name};
+    if (disk_check_choice(&move, to->capability, err) < 0)
+        return -(int)err->code;
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 

@@ -413,6 +413,47 @@ int disk_check_move(const struct disk_move *move, const Skein__HostCapability *t
     return disk_check_backing(move, to, err);
 }
 
+static bool is_in_pool(const char *path, const Skein__HostCapability *host, const char *pool)
+{
+    _cleanup_(freep) char *start = xasprintf("directory:%s /", pool);
+    size_t n = strlen(start);
+    for (size_t i = 0; i < host->n_offers; i++)
+        if (strncmp(host->offers[i], start, n) == 0 &&
+            is_in_directory(path, host->offers[i] + n - 1))
+            return true;
+    return false;
+}
+
+int disk_check_choice(const struct disk_move *move, const Skein__HostCapability *to,
+                      struct err *err)
+{
+    static const struct migration_choice all = {.storage = MIGRATE_STORAGE_ALL};
+    const struct migration_choice *how = move->how;
+    size_t named = how->disks[0] != '\0', copied = 0;
+    for (const char *c = how->disks; *c != '\0'; c++)
+        named += *c == ',';
+    for (size_t i = 0; i < move->vm->n_disks; i++) {
+        const Skein__DiskImage *disk = move->vm->disks[i];
+        bool chosen = disk_is_copied(disk, how);
+        copied += chosen;
+        if (how->mode == MIGRATE_STORAGE && chosen && to != NULL &&
+            is_in_pool(text(disk->path), to, how->pool))
+            return err_set(err, ERR_CONFLICT, "disk %s of VM %s is already in pool %s", how->disks,
+                           text(move->vm->name), how->pool);
+        if (how->mode != MIGRATE_STORAGE && named > 0 && !chosen && disk_is_copied(disk, &all))
+            return err_set_cause(err, ERR_INCOMPATIBLE, "LOCAL_DISK",
+                                 "LOCAL_DISK: disk %s of VM %s is also on local storage; add it to "
+                                 "--disks, or omit --disks to copy all local disks",
+                                 text(disk->target), text(move->vm->name));
+    }
+    if (how->mode != MIGRATE_STORAGE && move->vm->n_disks > 0 && copied < named)
+        return err_set(
+            err, ERR_CONFLICT,
+            "--disks %s must name only local, writable disks of VM %s; try: virsh domblklist",
+            how->disks, text(move->vm->name));
+    return 0;
+}
+
 bool disk_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
     if (a == NULL || b == NULL || !b->checks_disks)

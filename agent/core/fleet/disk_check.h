@@ -50,6 +50,10 @@ int disk_check_backing(const struct disk_move *move, const Skein__HostCapability
 /* All of the above, from what the destination and its VMs last reported. to may be NULL. */
 int disk_check_move(const struct disk_move *move, const Skein__HostCapability *to,
                     Skein__VmDetail *const *vms, size_t n_vms, struct err *err);
+/* For a new request: refuses a list of disks that is not exactly the local ones, and a move into
+ * the disk's current pool. to may be NULL. */
+int disk_check_choice(const struct disk_move *move, const Skein__HostCapability *to,
+                      struct err *err);
 
 /* Has anything changed that these checks or the list of leftovers depend on? */
 bool disk_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b);

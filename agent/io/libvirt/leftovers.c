@@ -476,9 +476,14 @@ void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
     copy->n_disk_files = copy->n_leftovers = 0;
     skein__host_capability__free_unpacked(copy, NULL);
     cap->has_checks_disks = cap->checks_disks = 1;
-    for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
+    for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
         if (holds_files(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
             strings_add(&cap->pool_directories, &cap->n_pool_directories, p->xml.path);
+        _cleanup_(freep) char *offer =
+            holds_files(p) ? xasprintf("directory:%s %s", p->xml.name, p->xml.path) : NULL;
+        if (offer != NULL && codec_text_ok(offer, CODEC_NAME_MAX))
+            strings_add(&cap->offers, &cap->n_offers, offer);
+    }
     report_hung_storage(cap);
 }
 

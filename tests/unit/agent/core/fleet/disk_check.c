@@ -220,6 +220,34 @@ static void a_private_secret_must_be_accepted_where_nothing_tests_it(void **stat
     assert_string_equal(check(&f), "SECRET");
 }
 
+static void a_pointless_or_incomplete_choice_of_disks_is_refused(void **state)
+{
+    struct fixture f, second;
+    struct err err = {0};
+    (void)state;
+    init(&f);
+    init(&second);
+    second.disk.target = (char *)"vdb";
+    Skein__DiskImage *disks[] = {&f.disk, &second.disk};
+    f.vm.disks = disks;
+    f.vm.n_disks = 2;
+    const struct disk_move move = {&f.vm, &f.how, "hv2"};
+    assert_ok(disk_check_choice(&move, &f.to, &err), &err);
+    f.how = (struct migration_choice){.storage = MIGRATE_STORAGE_ALL, .disks = "vdb"};
+    assert_err(disk_check_choice(&move, &f.to, &err), &err, ERR_INCOMPATIBLE,
+               "LOCAL_DISK: disk vda");
+    f.disk.shared = 1;
+    assert_ok(disk_check_choice(&move, &f.to, &err), &err);
+    f.how = (struct migration_choice){.storage = MIGRATE_STORAGE_ALL, .disks = "vda,vdb"};
+    assert_err(disk_check_choice(&move, &f.to, &err), &err, ERR_CONFLICT, "only local");
+    f.how = (struct migration_choice){.mode = MIGRATE_STORAGE, .disks = "vda", .pool = "fast"};
+    f.to.n_offers = 1;
+    f.offer = (char *)"directory:fast /image";
+    assert_ok(disk_check_choice(&move, &f.to, &err), &err);
+    f.offer = (char *)"directory:fast /images";
+    assert_err(disk_check_choice(&move, &f.to, &err), &err, ERR_CONFLICT, "already in pool fast");
+}
+
 static void pool_moves(void **state)
 {
     struct fixture f;
@@ -259,6 +287,7 @@ int main(void)
         cmocka_unit_test(an_incremental_copy_needs_the_same_backing_file),
         cmocka_unit_test(space_is_what_the_copy_occupies),
         cmocka_unit_test(a_private_secret_must_be_accepted_where_nothing_tests_it),
+        cmocka_unit_test(a_pointless_or_incomplete_choice_of_disks_is_refused),
         cmocka_unit_test(pool_moves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
