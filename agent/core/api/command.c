@@ -205,6 +205,11 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
     if (how->mode == MIGRATE_OFFLINE && !stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is not shut off, so it cannot be migrated offline",
                        vm->name);
+    if (how->mode != MIGRATE_OFFLINE && stopped && vm->local_disk_mib > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is shut off and has a local disk; start the VM (virsh start --paused "
+                       "is enough) and use --copy-storage, or copy the disk and definition by hand",
+                       vm->name);
     if (how->mode != MIGRATE_OFFLINE && stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
     if (migrate_is_postcopy(how->mode) && !vm->postcopy_allowed)

@@ -149,7 +149,10 @@ static int copy_body(const struct evaluation *e, const struct model *model,
         ret->nothing =
             xasprintf("VM %s is not on %s, or is being migrated", vm_label(vm), host->name);
     else if (vm->state != VM_RUNNING)
-        ret->nothing = xasprintf("VM %s is not running", vm_label(vm));
+        ret->nothing = xasprintf(
+            "VM %s is %s, and only the disk of a running VM can move to another pool; %s",
+            vm_label(vm), vm->state == VM_PAUSED ? "paused" : "not running",
+            vm->state == VM_PAUSED ? "resume the VM first (virsh resume)" : "start the VM first");
     else if (!has_pool(host, how->pool))
         ret->nothing = xasprintf("host %s has no active pool %s", host->name, how->pool);
     if (ret->nothing != NULL)

@@ -280,10 +280,14 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
     if (!shared && disk->medium)
         return; /* a medium that the other host has, too, or lacks: the judge says it */
     if (!shared)
-        finding_add(f, "LOCAL_DISK",
-                    "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
-                    "migrate --copy-storage)",
-                    "disk %s (%s) is on this host only", target, disk_source(disk, name));
+        finding_add(
+            f, "LOCAL_DISK",
+            d->active
+                ? "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
+                  "migrate --copy-storage)"
+                : "start the VM (virsh start --paused is enough) and use skein migrate "
+                  "--copy-storage, or copy the disk and definition by hand",
+            "disk %s (%s) is on this host only", target, disk_source(disk, name));
     else if (!host_disk_locked(d, disk) && !move->unlocked)
         finding_add(
             f, "NO_DISK_LOCK", lock_remedy(disk),

@@ -389,6 +389,10 @@ static enum fit_code check_local_disk(const struct model_vm *vm, const struct mo
         return FIT_OK;
     if (!copy_storage) {
         enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
+        if (vm->state == VM_STOPPED)
+            return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
+                             "start the VM (virsh start --paused is enough) and use "
+                             "--copy-storage, or copy the disk and definition by hand");
         return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
                          "allow copying the disk of %s", vm_label(vm));
     }

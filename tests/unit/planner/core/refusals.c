@@ -336,6 +336,16 @@ static void a_file_of_another_size_is_not_called_missing(void **state _unused_)
                         "/boot/a, which v reads as kernel, has different contents on b");
 }
 
+static void a_shut_off_vm_must_be_started_for_a_disk_copy(void **state _unused_)
+{
+    struct fit_refusal why = {0};
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'v':{'state':'stopped','local_disk_mib':5}}");
+    assert_int_equal(fit_offline(m, model_find_vm(m, "v"), model_find_host(m, "b"), &why),
+                     FIT_LOCAL_DISK);
+    assert_non_null(strstr(why.relax, "start the VM"));
+}
+
 static void an_accepted_loss_lifts_only_its_own_refusal(void **state _unused_)
 {
     _cleanup_(model_freep) struct model *m =
@@ -372,6 +382,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_is_shut_off_wants_no_network),
         cmocka_unit_test(saved_memory_needs_its_cpu_and_networks),
         cmocka_unit_test(a_file_of_another_size_is_not_called_missing),
+        cmocka_unit_test(a_shut_off_vm_must_be_started_for_a_disk_copy),
         cmocka_unit_test(an_accepted_loss_lifts_only_its_own_refusal),
         cmocka_unit_test(accepted_losses_are_part_of_the_signed_parameters),
         cmocka_unit_test(two_cannot_change_places),
