@@ -46,10 +46,38 @@ end
 -- The CPU use that the host has had throughout that time.
 local function lasting(host, time) return math.min(host.cpu.util, host:history("cpu.util"):min(time) or 100) end
 
--- What to do: the hosts that are the reason, and the function that makes the objective.
+local function warmest(p, host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
+
+local function memory_limit(p, what) return what == "mem" and p.memory_limit or p.memory_high end
+
+local function excluded(p, host)
+    if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= p.pressure then
+        return reject("PRESSURE", "%s is under CPU or memory pressure itself", host.name)
+    elseif not settled(host, "temp.cpu", warmest(p, host), warmest(p, host) - 5, "10m") then
+        return reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
+    end
+end
+
+-- Can any VM leave these hosts within the limits? After 50,000 pairs of a VM and a host, the answer is assumed to be yes.
+local function can_relieve(c, hosts, what)
+    local p, pairs_left = c.params, 50000
+    local function can_leave(vm)
+        if not vm.movable or not vm.cpu.used or what ~= "mem" and vm.cpu.used == 0 then return false end
+        pairs_left = pairs_left - #c.hosts
+        return pairs_left < 0 or vm:destinations():any(function(host)
+            if host == vm.host or excluded(p, host) then return false end
+            local after = host:after(vm)
+            return (after.cpu.util or math.huge) <= p.cpu_limit and memory_use(after) <= memory_limit(p, what)
+                and (after.temp.cpu or 0) <= warmest(p, host)
+        end)
+    end
+    return hosts:any(function(host) return host.vms:any(can_leave) end)
+end
+
+-- The most urgent task that can make progress, and its reason. If none can, the most urgent one explains why.
 local task
 local function assess(c)
-    local p = c.params
+    local p, tasks = c.params, {}
     local hosts = c.hosts:where(function(h) return h.state == "up" and h.cpu.util ~= nil end)
     if #hosts < 2 then return nil, "fewer than two hosts with a known load" end
     local short = hosts:where(function(h) return waits(c, h, "mem") or memory_use(h) > p.memory_high end)
@@ -57,21 +85,29 @@ local function assess(c)
     local waiting = hosts:where(function(h) return waits(c, h, "cpu") end)
     local mean, deviation = hosts:mean("cpu.util"), hosts:deviation("cpu.util")
     c:note("deviation", deviation)
-    if #short > 0 and #short < #hosts and hosts:min(memory_use) < p.memory_limit and
-        (#full == 0 or short:any(function(h) return waits(c, h, "mem") end) or short:max(memory_use) >= full:max("cpu.util")) then
-        return { relieve = "mem", hosts = short }, "short of memory: " .. short:names()
-    end
     local most, busiest = hosts:max("cpu.util")
     local others = (mean * #hosts - most) / (#hosts - 1)
     local uneven = deviation >= p.threshold and hosts:max(function(h) return lasting(h, "1h") end) >= others + 4 * p.threshold
     local spread = ("the hosts' CPU use differs by %.1f %% on average; %s is the busiest at %.0f %%"):format(deviation, busiest.name, most)
     -- Hosts are relieved down to this level. Evening out stops at five times the threshold: 60 % by default.
     local level = math.min(uneven and math.max(mean + p.threshold, 5 * p.threshold) or 100, math.max(p.cpu_limit, mean))
-    if #full > 0 then return { level = level, hosts = hosts, contended = true }, "short of CPU: " .. full:names() end
-    if #waiting > 0 and #waiting < #hosts and not uneven then
-        return { relieve = "cpu", hosts = waiting }, "under pressure: " .. waiting:names()
+    if #full > 0 then
+        tasks[1] = { level = level, hosts = hosts, cause = full, contended = true, why = "short of CPU: " .. full:names() }
     end
-    return uneven and { level = level, hosts = hosts } or nil, spread
+    if #short > 0 and #short < #hosts and hosts:min(memory_use) < p.memory_limit then
+        local first = #full == 0 or short:any(function(h) return waits(c, h, "mem") end) or short:max(memory_use) >= full:max("cpu.util")
+        table.insert(tasks, first and 1 or 2, { relieve = "mem", hosts = short, why = "short of memory: " .. short:names() })
+    end
+    if uneven then
+        tasks[#tasks + 1] = { level = level, hosts = hosts, cause = hosts:where(function(h) return h.cpu.util > level end), why = spread }
+    end
+    if #waiting > 0 and #waiting < #hosts then
+        tasks[#tasks + 1] = { relieve = "cpu", hosts = waiting, why = "under pressure: " .. waiting:names() }
+    end
+    for _, t in ipairs(tasks) do
+        if #tasks == 1 or can_relieve(c, t.cause or t.hosts, t.relieve) then return t, t.why end
+    end
+    return tasks[1], tasks[1] and tasks[1].why or spread
 end
 
 function P.trigger(c)
@@ -98,19 +134,12 @@ end
 
 function P.objective(c)
     local p, what = c.params, task and task.relieve
-    local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
     local o = {
         max_moves = p.max_moves, no_return = duration("6h"),
         limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT" },
-                   { of = "mem.used", max = what == "mem" and p.memory_limit or p.memory_high, optional = true },
-                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
-        exclude = function(host)
-            if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= p.pressure then
-                return reject("PRESSURE", "%s is under CPU or memory pressure itself", host.name)
-            elseif not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m") then
-                return reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
-            end
-        end,
+                   { of = "mem.used", max = memory_limit(p, what), optional = true },
+                   { of = "temp", max = function(host) return warmest(p, host) end, code = "NO_HEADROOM", optional = true } },
+        exclude = function(host) return excluded(p, host) end,
     }
     if what then
         o.goal, o.resource = "relieve", relief(c, what)

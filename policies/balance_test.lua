@@ -184,3 +184,22 @@ test("no VM is sent to where it was hot a moment ago", function()
     expect.rejected("vm11", "h2", "RECOVERING")
     expect.allowed("vm11", "h3")
 end)
+
+test("a host that cannot be relieved does not delay the others", function()
+    local gpu, huge = { devices = { "gpu" } }, { memory_mib = 60000, memory_used_mib = 60000 }
+    local large = { memory_mib = 29000, memory_used_mib = 29000 }
+    for _, stuck in ipairs{ gpu, huge } do
+        given(fleet(4, 2)):with{
+            hosts = { h1 = { pressure = { memory = 20 } }, h2 = { cpu = { used_cores = 15.7 } } },
+            vms = { vm1 = stuck, vm2 = gpu, vm3 = { vcpus = 12, cpu_used_cores = 11.5 }, vm4 = { vcpus = 4, cpu_used_cores = 4 } },
+        }:run()
+        expect.reason("short of CPU: h2")
+        expect.move("vm4")
+    end
+    given(fleet(4, 2)):with{
+        hosts = { h1 = { cpu = { used_cores = 16 } }, h2 = { memory = { used_mib = 62000 } } },
+        vms = { vm1 = { vcpus = 16, cpu_used_cores = 15 }, vm2 = gpu, vm3 = large, vm4 = large },
+    }:run()
+    expect.reason("short of memory: h2")
+    expect.moves(1)
+end)
