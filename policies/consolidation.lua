@@ -17,6 +17,8 @@ local P = policy {
                      doc = "CPU pressure at which a host that is above cpu_high gives VMs away at once" },
         memory_target = { type = "percent", default = 90, min = 20, max = 100,
                           doc = "memory of a host given to VMs after a move, at most" },
+        memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
+                            doc = "memory pressure at which a host takes no VMs" },
         temperature = { type = "celsius", default = 72, min = 40, max = 110,
                         doc = "CPU temperature of a destination after the move, at most: below what thermal_relief calls hot" },
         temperature_margin = { type = "celsius", default = 10, min = 0, max = 40,
@@ -254,6 +256,7 @@ function P.objective(c)
         limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true },
                    { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
         exclude = function(host)
+            if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
             return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")
                 and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
         end,

@@ -9,6 +9,10 @@ local P = policy {
                       doc = "highest CPU use of a destination" },
         temperature_margin = { type = "celsius", default = 3, min = 0, max = 40,
                                doc = "a destination's CPU stays this far below its maximum temperature" },
+        temperature = { type = "celsius", default = 72, min = 40, max = 110,
+                        doc = "a host above this CPU temperature takes VMs only if the drain needs it" },
+        memory_pressure = { type = "percent", default = 10, min = 1, max = 100,
+                            doc = "a host at this memory pressure takes VMs only if the drain needs it" },
         replica_tag = { type = "string", default = "ha",
                         doc = "VMs with the same value of this tag stay apart if possible; empty: none" },
     },
@@ -28,13 +32,22 @@ end
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 
 -- The limits are optional: an unknown load or temperature must not stop a drain.
+-- Comfort limits keep VMs off unhealthy hosts, and give way if the sources cannot be emptied otherwise.
 function P.objective(c)
-    local function warmest(host) return host.temp.cpu_max and host.temp.cpu_max - c.params.temperature_margin end
-    return {
-        make_room = true,
-        limits = { { of = "cpu", max = c.params.cpu_limit, code = "CPU_LIMIT", optional = true },
-                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
-    }
+    local p = c.params
+    local function warmest(host) return host.temp.cpu_max and host.temp.cpu_max - p.temperature_margin end
+    local function is_hot(host) return host.state == "up" and (host.temp.cpu or 0) > p.temperature end
+    local function is_short(host) return host.state == "up" and (host.mem.psi or 0) >= p.memory_pressure end
+    local limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", optional = true },
+                     { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } }
+    if c.hosts:any(is_hot) then
+        limits[#limits + 1] = { of = "temp", max = p.temperature, code = "NO_HEADROOM", optional = true, comfort = true }
+    end
+    if c.hosts:any(is_short) then
+        limits[#limits + 1] = { of = "mem", max = function(host) return is_short(host) and 0 or nil end,
+                                code = "PRESSURE", optional = true, comfort = true }
+    end
+    return { make_room = true, limits = limits, urgent = #limits > 2 and P.sources(c) or nil }
 end
 
 return P

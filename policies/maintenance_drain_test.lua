@@ -56,6 +56,9 @@ test("a host that holds only a paused VM is drained too", function()
                                vms = { vm3 = { state = "paused" }, vm4 = { state = "stopped" } } }:run()
     expect.reason("draining h2")
     expect.rejected("vm3")
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" } },
+                               vms = { vm3 = { state = "paused", paused_by_user = true }, vm4 = { state = "stopped" } } }:run()
+    expect.move("vm3"):from("h2")
 end)
 
 test("the VMs are spread over the other hosts", function()
@@ -85,5 +88,23 @@ test("a should rule is broken only if the host cannot be emptied otherwise", fun
     expect.move("vm3"):to("h3")
     expect.move("vm4"):to("h3")
     drain("cordoned")
+    expect.move("vm3"):to("h1")
+end)
+
+test("a warm host, or one under memory pressure, takes VMs only if the drain needs it", function()
+    for _, unhealthy in ipairs{ { temperature = { cpu_celsius = 78 } }, { pressure = { memory = 40 } } } do
+        local world = given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = unhealthy } }
+        world:run()
+        expect.move("vm3"):to("h3")
+        expect.move("vm4"):to("h3")
+        world:with{ hosts = { h3 = { state = "cordoned" } } }:run()
+        expect.moves(2)
+    end
+end)
+
+test("a warm host is used before replicas share a host", function()
+    local db = { tags = { ha = "db" } }
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = { temperature = { cpu_celsius = 78 } } },
+                               vms = { vm3 = db, vm5 = db } }:run()
     expect.move("vm3"):to("h1")
 end)

@@ -258,3 +258,8 @@ test("by day it relieves a host that its own moves have overloaded", function()
     given("six-hosts"):at("2026-11-22T12:00:00Z"):with(full):with{ vms = { vm1 = { last_move = "2026-11-22T05:00:00Z" } } }:run()
     expect.moves(1)
 end)
+
+test("a host under memory pressure takes no VMs", function()
+    given("six-hosts"):with{ hosts = { h2 = { pressure = { memory = 40 } } } }:run()
+    expect.rejected("vm5", "h2", "PRESSURE")
+end)

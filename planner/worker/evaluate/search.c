@@ -5,6 +5,7 @@
 
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
+#include "planner/core/tiers.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/waiting.h"
@@ -171,6 +172,17 @@ static void set_bounds(const struct evaluation *e, struct planner_problem *p)
     p->max_moves_code = FIT_MOVES_PER_HOUR;
 }
 
+/* A drain of urgent hosts gives up its comfort limits before it breaks a should rule. */
+static bool comfort_gives_way_first(const struct evaluation *e)
+{
+    const struct objective *o = &e->objective;
+    bool all = o->goal == PLANNER_DRAIN && o->urgent != NULL && !e->emergency &&
+               e->n_firm_limits < e->n_limits;
+    for (int i = 0; all && i < e->n_sources; i++)
+        all = o->urgent[e->sources[i]];
+    return all;
+}
+
 void evaluation_problem(struct evaluation *e, struct planner_problem *p)
 {
     const struct objective *o = &e->objective;
@@ -219,6 +231,8 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .stop = stop_search,
                                   .stop_ctx = e};
     set_bounds(e, p);
+    if (comfort_gives_way_first(e))
+        p->should = tiers_first_pass(p);
     if (e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_SCORE] || e->policy.has[HOOK_PERMIT] ||
         (e->policy.has[HOOK_MIGRATION] && o->deadline_s > 0) || e->guards != NULL) {
         p->judge = judge;
@@ -391,6 +405,7 @@ static int keep_waiting(struct evaluation *e, struct err *err)
         return 0;
     evaluation_problem(e, &p);
     p.mode = PLANNER_MOVES;
+    p.should = PLANNER_SHOULD_AUTO;
     p.moves = moves;
     p.n_moves = n;
     int rc = planner_run(&p, &old, err);
