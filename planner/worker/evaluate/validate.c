@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "planner/core/constraints/lower.h"
+#include "planner/core/plan/rule_changes.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "proto/canon.h"
@@ -57,6 +59,57 @@ static bool find_move(const struct model *m, const json_t *o, struct planner_mov
            m->vms[ret->vm].host != ret->to;
 }
 
+/* The rules that the whole list changes. Only balancing and consolidation promise to keep should
+ * rules: any other plan may break one as a last resort. */
+static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, int first_tag_rule)
+{
+    const struct objective *o = &e->objective;
+    if (e->model->n_rules == first_tag_rule || o->weights.soft_rule > 0 ||
+        (o->goal != PLANNER_BALANCE && o->goal != PLANNER_CONSOLIDATE))
+        return NULL;
+    _cleanup_(freep) struct planner_action *actions =
+        xcalloc(json_array_size(list) + 1, sizeof *actions);
+    struct planner_result plan = {.actions = actions};
+    struct planner_move m;
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (find_move(e->model, json_array_get(list, i), &m))
+            actions[plan.n_actions++] =
+                (struct planner_action){.type = PLAN_MIGRATE, .vm = m.vm, .to = m.to};
+    return rule_changes_json(e->model, &plan);
+}
+
+static bool is_broken(const json_t *changes, const struct model_rule *rule)
+{
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        if (strcmp(json_string_value(json_object_get(change, "rule")), rule->name) == 0 &&
+            strcmp(json_string_value(json_object_get(change, "effect")), "breaks") == 0)
+            return true;
+    }
+    return false;
+}
+
+static void tag_rules_refuse(const struct model *model, int first_tag_rule, const json_t *changes,
+                             struct planner_move m, struct planner_verdict *ret)
+{
+    for (int i = first_tag_rule; json_array_size(changes) > 0 && i < model->n_rules; i++) {
+        const struct model_rule *r = &model->rules[i];
+        bool member = false;
+        for (int k = 0; k < r->n_vms; k++)
+            member = member || r->vms[k] == m.vm;
+        if (!member || !lower_rule_is_firm(r) || !is_broken(changes, r))
+            continue;
+        ret->reject = true;
+        snprintf(
+            ret->code, sizeof ret->code, "%s",
+            fit_code_name(r->type == RULE_AFFINITY ? FIT_RULE_AFFINITY : FIT_RULE_ANTI_AFFINITY));
+        sandbox_text(ret->message, sizeof ret->message,
+                     "the plan would now break the rule %s (%s), which applies to %s", r->name,
+                     rule_type_name(r->type), vm_label(&model->vms[m.vm]));
+        return;
+    }
+}
+
 int policy_validate(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                     struct err *err)
 {
@@ -65,9 +118,16 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
     if (req->moves == NULL)
         return err_set(err, ERR_INVALID, "the request names no migrations to validate");
     int rc = canon_parse(req->moves, strlen(req->moves), "moves", &list, err), n = 0;
-    if (rc < 0 || (rc = evaluation_load(&e, err)) < 0 ||
-        (rc = evaluation_prepare_may_move(&e, err)) < 0)
+    if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
         return rc;
+    int first_tag_rule = e.model->n_rules;
+    if ((rc = evaluation_prepare_may_move(&e, err)) < 0)
+        return rc;
+    /* Like the objective, the rules of a policy that is not triggered may fail. */
+    if ((rc = evaluation_add_rules(&e, &e.hooks, err)) < 0 &&
+        (e.triggered || (rc = evaluation_fail_if_spent(&e, err)) < 0))
+        return rc;
+    _cleanup_json_ json_t *changes = rule_changes_of(&e, list, first_tag_rule);
     _cleanup_(freep) struct planner_move *moves = xcalloc(json_array_size(list) + 1, sizeof *moves);
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *action = json_object_get(json_array_get(list, i), "action");
@@ -79,6 +139,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         bool later = json_is_true(json_object_get(json_array_get(list, i), "later"));
         if (judged && (rc = policy_refuses(&e, moves, n, later, &v, err)) < 0)
             return rc;
+        if (action != NULL && !v.reject)
+            tag_rules_refuse(e.model, first_tag_rule, changes, moves[n], &v);
         if (!v.reject) {
             take_room(&e, moves[n++]);
             continue;

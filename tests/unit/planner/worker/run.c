@@ -448,6 +448,46 @@ static void mangled_answers_do_no_harm(void **state)
     }
 }
 
+static void validation_checks_tag_rules(void **state)
+{
+    (void)state;
+#define HOST(name)                                                                                 \
+    "{\"name\":\"" name "\",\"state\":\"up\",\"cpu\":{\"cores\":8},\"memory\":{\"total_mib\":"     \
+                        "8192}}"
+#define VM(name, host)                                                                             \
+    "{\"name\":\"" name "\",\"host\":\"" host                                                      \
+    "\",\"state\":\"running\",\"vcpus\":1,\"memory_mib\":512,\"tags\":{\"ha\":\"db\"}}"
+#define MOVE(vm, to) "{\"vm\":\"" vm "\",\"to\":\"" to "\",\"action\":\"" vm "\"}"
+    static const char replicas[] =
+        "{\"schema\":\"skein.snapshot/1\",\"taken_at\":\"2026-11-22T01:30:00Z\",\"hosts\":[" HOST(
+            "a") "," HOST("b") "," HOST("c") "],\"vms\":[" VM("x", "a") "," VM("y", "b") "]}";
+
+    static const struct {
+        const char *goal, *moves;
+        size_t refused;
+    } cases[] = {{"balance", "[" MOVE("x", "b") "]", 1},
+                 {"balance", "[" MOVE("x", "c") "]", 0},
+                 {"balance", "[" MOVE("y", "c") "," MOVE("x", "b") "]", 0},
+                 {"drain", "[" MOVE("x", "b") "]", 0}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *policy =
+            xasprintf("local P = policy { name = 'p', api = 1, goal = '%s' }\n"
+                      "function P.trigger() return false end\n"
+                      "function P.rules() return { { type = 'anti-affinity', tag = 'ha' } } end\n",
+                      cases[i].goal);
+        struct worker_request req = request(policy);
+        _cleanup_(worker_result_done) struct worker_result r = {0};
+        struct err err = {0};
+        req.task = WORKER_VALIDATE;
+        req.snapshot = replicas;
+        req.snapshot_len = strlen(replicas);
+        req.moves = cases[i].moves;
+        assert_ok(worker_run(&req, &r, &err), &err);
+        assert_int_equal(json_array_size(r.pairs), cases[i].refused);
+    }
+}
+
 int main(int argc, char **argv)
 {
     worker_main_if_asked(argc, argv);
@@ -466,6 +506,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(parameters_come_with_the_snapshot),
         cmocka_unit_test(parameters_come_with_the_version),
         cmocka_unit_test(a_policy_says_how_strict_it_is),
+        cmocka_unit_test(validation_checks_tag_rules),
         cmocka_unit_test(false_answers_are_refused),
         cmocka_unit_test(too_many_values_are_refused),
         cmocka_unit_test(mangled_answers_do_no_harm),
