@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "planner/core/solve.h"
+#include "planner/core/tiers.h"
 #include "proto/base/util.h"
 
 #define RELIEF_STEPS 400
@@ -200,12 +201,15 @@ static void advise(const struct relief *r, int64_t missing, const char *unit,
             first = h->vms[i];
     if (r->n == 0)
         snprintf(more, sizeof more,
-                 "let VMs of %s move: the policy selected none, or each is refused", h->name);
+                 "no VM on %s is both selected by the policy and able to migrate", h->name);
     else if (left_out > 0)
         snprintf(more, sizeof more, "let more VMs of %s move: the policy did not select %s%s",
                  h->name, vm_label(&l->m->vms[first]), left_out > 1 ? " and others" : "");
     else
-        snprintf(more, sizeof more, "ask less of %s: its VMs that may move bring no more", h->name);
+        snprintf(more, sizeof more,
+                 "reduce the load on %s, or raise the policy's threshold: migrating all its "
+                 "movable VMs is not enough",
+                 h->name);
     int64_t room = MIN(homeless, missing);
     if (room == 0)
         fit_relax(why, FIT_NO_HOST, NULL, QUANTITY_UNKNOWN, NULL, "%s", more);
@@ -229,6 +233,42 @@ static void say_missing(struct relief *r, int64_t missing)
         advise(r, missing, unit, &why);
     solve_refuse(r->x, MODEL_NONE, r->source, fit_code_name(why.code))->why = why;
     r->x->relief_missing = sat_add(r->x->relief_missing, missing);
+}
+
+/* Move all VMs of the set to the host, or none. */
+static bool gather(struct solve *x, const struct inst_set *set, int host)
+{
+    _cleanup_(freep) int *was = xcalloc((size_t)set->n, sizeof *was);
+    int n = 0;
+    for (; n < set->n; n++) {
+        int vm = set->members[n];
+        was[n] = x->s->at[vm];
+        if (was[n] == host)
+            continue;
+        verdicts_enter(x->l->verdicts, x->s->at);
+        if (!solve_may_move(x, vm) || !solve_policy_accepts(x, vm, host) ||
+            solve_block_delta(x, vm, host) == STATE_INFEASIBLE)
+            break;
+        solve_move_block(x, vm, host);
+    }
+    for (int i = n - 1; n < set->n && i >= 0; i--)
+        solve_move_block(x, set->members[i], was[i]);
+    return n == set->n;
+}
+
+/* If a VM with a should-affinity leaves, the other VMs of the rule follow where they can. This
+ * comes last, so that it takes no moves or capacity from the relief of another host. */
+static void keep_together(struct solve *x)
+{
+    const struct instance *in = &x->l->in;
+    for (const struct inst_rule *r = in->rules; r < in->rules + in->n_rules; r++) {
+        const struct inst_set *set = &in->sets[r->set];
+        bool split = tiers_splits(x->l, r, x->s->at);
+        for (int i = 0; split && i < set->n; i++) {
+            int vm = set->members[i];
+            split = x->s->at[vm] == in->initial[vm] || !gather(x, set, x->s->at[vm]);
+        }
+    }
 }
 
 static void relieve_one(struct solve *x, int source, int64_t need)
@@ -272,6 +312,8 @@ void solve_relieve(struct solve *x)
         any = true;
         relieve_one(x, order[i], need);
     }
+    if (p->should == PLANNER_SHOULD_LAST_RESORT)
+        keep_together(x);
     if (!any)
         snprintf(x->reason, sizeof x->reason, "no host needs relief");
 }

@@ -31,10 +31,37 @@ static int64_t relief_of(const struct lower *l, const int *at, int source)
     return MIN(sum, MAX(l->p->host_relief[source], (int64_t)0));
 }
 
+bool tiers_splits(const struct lower *l, const struct inst_rule *r, const int *at)
+{
+    const struct inst_set *set = &l->in.sets[r->set];
+    const struct model_rule *origin = &l->m->rules[r->origin];
+    bool split = false;
+    if (origin->type != RULE_AFFINITY || set->scope != 0 || !lower_rule_is_firm(origin))
+        return false;
+    for (int i = 1; i < set->n; i++) {
+        if (l->in.initial[set->members[i]] != l->in.initial[set->members[0]])
+            return false;
+        split = split || at[set->members[i]] != at[set->members[0]];
+    }
+    return split;
+}
+
+static int count_splits(const struct lower *l, const struct sequence *q)
+{
+    _cleanup_(freep) int *at = destinations(l, q);
+    int n = 0;
+    for (int i = 0; i < l->in.n_rules; i++)
+        n += tiers_splits(l, &l->in.rules[i], at);
+    return n;
+}
+
 bool tiers_allow(const struct lower *l, const struct sequence *plan, const struct sequence *other)
 {
     const struct planner_problem *p = l->p;
     bool by_host = p->mode == PLANNER_RELIEVE && p->host_tier != NULL && p->host_relief != NULL;
+    if (p->mode == PLANNER_RELIEVE && p->should == PLANNER_SHOULD_LAST_RESORT &&
+        plan->n_moves > 0 && count_splits(l, other) > count_splits(l, plan))
+        return false;
     if (p->mode != PLANNER_DRAIN && !by_host)
         return true;
     _cleanup_(freep) int *a = destinations(l, plan), *b = destinations(l, other);

@@ -5,7 +5,12 @@
 
 #include "planner/core/plan/sequence.h"
 
-/* May `other` replace `plan`? Not if it serves the highest tier in which they differ worse. */
+/* Does the placement `at` split the VMs of this should-affinity rule, which shared a host before?
+ */
+bool tiers_splits(const struct lower *l, const struct inst_rule *r, const int *at);
+
+/* May `other` replace `plan`? Not if it serves the highest tier in which they differ worse, and not
+ * if it is a relief that splits more affinity groups. */
 bool tiers_allow(const struct lower *l, const struct sequence *plan, const struct sequence *other);
 
 /* How the first search for p treats should rules. */

@@ -89,6 +89,14 @@ is urgent "$arrivals" "h2:3"
 run urgent 3 '.vms[] += {last_move: "2026-11-22T00:00:00Z", previous_host: "h2"}' --param urgent=false
 is urgent "$arrivals" "h3:1"
 
+# A relief moves the VMs of an affinity rule together, although one move would be enough.
+write pairs relieve <<'END'
+function P.rules(c) return { { type = "affinity", tag = "pod" } } end
+function P.objective(c) return { resource = { unit = "VMs", load = function() return 1 end, relief = function() return 1 end } } end
+END
+run pairs 2 '.vms[0, 1].tags.pod = "a" | .vms[2, 3].tags.pod = "b" | .vms[4, 5].tags.pod = "c"'
+is pairs "$moved" "vm1 vm2"
+
 # The tag rules of a guard apply to other policies.
 write keeper enforce 'guards = true' <<<'function P.rules(c) return { { type = "anti-affinity", tag = "db" } } end'
 write fill drain <<<'function P.score(c, vm, host) return host.name == "h2" and 100 or 0 end'
