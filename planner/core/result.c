@@ -123,7 +123,7 @@ static void note_overrides(const struct lower *l, struct planner_action *a)
     a->over_cooldown = c == FIT_COOLDOWN;
     size_t n = strlen(a->reason);
     if (a->over_hold || a->over_cooldown)
-        snprintf(a->reason + n, sizeof a->reason - n, "; its %s does not bind this class",
+        snprintf(a->reason + n, sizeof a->reason - n, "; this plan overrides the VM's %s",
                  a->over_hold ? "hold" : "cooldown");
 }
 

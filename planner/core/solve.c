@@ -227,7 +227,8 @@ static void refuse_move(struct solve *x, int vm, int to)
     struct fit_refusal why;
     enum fit_code c = lower_explain(x->l, x->s, vm, to, code, &why);
     if (c == FIT_OK) {
-        c = fit_refuse(&why, FIT_RULE_AFFINITY, "%s moves only with those it must stay with",
+        c = fit_refuse(&why, FIT_RULE_AFFINITY,
+                       "%s can only migrate together with the VMs of its affinity rule",
                        vm_label(&x->l->m->vms[vm]));
         snprintf(code, sizeof code, "%s", fit_code_name(c));
     } else {

@@ -97,6 +97,11 @@ END
 run pairs 2 '.vms[0, 1].tags.pod = "a" | .vms[2, 3].tags.pod = "b" | .vms[4, 5].tags.pod = "c"'
 is pairs "$moved" "vm1 vm2"
 
+# A VM that is larger than a host is not advised to wait for free memory there.
+write large drain </dev/null
+run large 2 '.vms |= .[:1] | .vms[0].memory_mib = 70000 | .hosts[0].memory.total_mib = 131072'
+is large '.body.refused[0].relax.text' "add 4464 MiB of memory to h2, or make vm1 smaller"
+
 # The tag rules of a guard apply to other policies.
 write keeper enforce 'guards = true' <<<'function P.rules(c) return { { type = "anti-affinity", tag = "db" } } end'
 write fill drain <<<'function P.score(c, vm, host) return host.name == "h2" and 100 or 0 end'

@@ -38,7 +38,7 @@ safe
 plan '.body.class == "drain" and .body.reason == "draining: h1 h2"' --drain h1 h2
 safe
 # A hold does not bind a drain, and the plan says so.
-plan '.body.steps[0].actions[0] | .overrides == ["hold"] and (.reason | test("does not bind"))' --drain h2
+plan '.body.steps[0].actions[0] | .overrides == ["hold"] and (.reason | test("overrides the VM.s hold"))' --drain h2
 safe
 plan '[.body.steps[].actions[] | .from] | unique == ["h1"]' --drain h1,h3
 plan '[.body.steps[].actions[] | .to] | unique == ["h3"]' --drain-domain dc/r1

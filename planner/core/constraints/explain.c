@@ -7,6 +7,17 @@
 #include "planner/core/constraints/lower.h"
 #include "proto/base/util.h"
 
+/* The VM would not fit even if the host were empty. */
+static enum fit_code refuse_too_large(const char *vm, int64_t need, const char *host, int64_t whole,
+                                      int64_t lack, struct fit_refusal *ret)
+{
+    fit_refuse(ret, FIT_MEMORY,
+               "%s needs %" PRId64 " MiB, but %s has only %" PRId64 " MiB for VMs in total", vm,
+               need, host, whole);
+    return fit_relax(ret, FIT_MEMORY, "memory_mib", lack, NULL,
+                     "add %" PRId64 " MiB of memory to %s, or make %s smaller", lack, host, vm);
+}
+
 static enum fit_code explain_room(struct lower *l, const struct state *s, int vm, int host, int r,
                                   struct fit_refusal *ret)
 {
@@ -16,11 +27,14 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
     int64_t lack = need - room;
     const char *name = l->m->hosts[host].name, *who = vm_label(&l->m->vms[vm]);
     const char *unit = l->p->load_unit != NULL ? l->p->load_unit : "units of load";
+    int64_t whole = l->in.capacity[at] + l->promised[at];
     enum fit_code c;
     if (r >= l->first_limit)
         return lower_refuse_limit(l->m, &l->p->limits[r - l->first_limit], vm, host, room, ret);
     switch (r) {
     case LOWER_MEMORY:
+        if (need > whole)
+            return refuse_too_large(who, need, name, whole, lack, ret);
         c = fit_refuse(ret, FIT_MEMORY,
                        "%s needs %" PRId64 " MiB, %s has %" PRId64 " MiB left for VMs", who, need,
                        name, MAX(room, 0));

@@ -177,7 +177,7 @@ static void word_action(struct evaluation *e, struct planner_action *a)
     word_figures(e, goal, a);
     size_t n = strlen(a->reason);
     if (a->over_hold || a->over_cooldown)
-        sandbox_text(a->reason + n, sizeof a->reason - n, "; its %s does not bind this class",
+        sandbox_text(a->reason + n, sizeof a->reason - n, "; this plan overrides the VM's %s",
                      a->over_hold ? "hold" : "cooldown");
 }
 
