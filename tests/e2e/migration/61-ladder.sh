@@ -95,8 +95,8 @@ begin busy hv1
 check "a guest that writes as fast as the link carries moves" watch 150
 look
 check "it succeeded" test "$(jq -r .state "$WORK/plan.json")" = SUCCEEDED
-check "the pause was allowed in steps ($(sort -u "$WORK/phases" | grep -c pause) of them, up to $(highest_pause) ms)" \
-    test "$(sort -u "$WORK/phases" | grep -c pause)" -gt 1
+check "the pause was allowed in steps ($(sort -u "$WORK/phases" | grep -c downtime) of them, up to $(highest_pause) ms)" \
+    test "$(sort -u "$WORK/phases" | grep -c downtime)" -gt 1
 check "and never beyond the limit of $(limit) ms" test "$(highest_pause)" -le "$(limit)"
 note "longest time between two beats, throttled guest: $(heartbeat busy longest_gap_ms) ms" # it runs a hundredth of the time then
 check "and libvirt measured a pause within a second of it ($(result downtime_ms) ms)" \
