@@ -1,4 +1,5 @@
-/* rule_types.h - the types of rules, a row each; planner/README.md says how one is added. */
+/* rule_types.h - the types of rules, a row each; docs/development/extending.md says how one is
+ * added. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_RULE_TYPES_H
 #define SKEIN_PLANNER_CORE_MODEL_RULE_TYPES_H
 
