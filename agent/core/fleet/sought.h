@@ -6,8 +6,8 @@
 
 #include "agent/core/fleet/view.h"
 
-#define SOUGHT_MAX 128 /* paths; docs/reference/reason-codes.md says what becomes of further ones  \
-                        */
+/* The limit on paths; see docs/reference/reason-codes.md. */
+#define SOUGHT_MAX 128
 
 /* Those of all VMs that are known, each once, sorted. The caller frees it. */
 Skein__Sought *sought_gather(const struct view *view);

@@ -65,8 +65,8 @@ check "nothing was lost" unchanged $home books
 check "no transfer record is left" test -z "$(lab exec hv1 ls /var/lib/skein/transfers)"
 
 # ---- a suspended UEFI VM with autostart
-lab exec hv1 sh -c "head -c 128K /dev/zero | tr '\\0' '\\364' >/srv/shared/halt.fd && yes current | head -c 128K >$QEMU/nvram/desk.fd"
-lab exec hv2 sh -c "yes outdated | head -c 64K >$QEMU/nvram/desk.fd && echo outdated >$QEMU/save/desk.save"
+lab exec hv1 sh -c "head -c 128K /dev/zero | tr '\\0' '\\364' >/srv/shared/halt.fd && yes current | dd of=$QEMU/nvram/desk.fd bs=128K count=1 iflag=fullblock status=none"
+lab exec hv2 sh -c "yes outdated | dd of=$QEMU/nvram/desk.fd bs=64K count=1 iflag=fullblock status=none && echo outdated >$QEMU/save/desk.save"
 define desk "<loader readonly='yes' type='pflash'>/srv/shared/halt.fd</loader><nvram>$QEMU/nvram/desk.fd</nvram>"
 virsh_on hv1 "autostart desk; start desk; managedsave desk" >/dev/null
 wait_until 10 listed desk hv1 stopped >/dev/null

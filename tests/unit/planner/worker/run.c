@@ -453,7 +453,7 @@ static void validation_checks_tag_rules(void **state)
     (void)state;
 #define HOST(name)                                                                                 \
     "{\"name\":\"" name "\",\"state\":\"up\",\"cpu\":{\"cores\":8},\"memory\":{\"total_mib\":"     \
-                        "8192}}"
+    "8192}}"
 #define VM(name, host)                                                                             \
     "{\"name\":\"" name "\",\"host\":\"" host                                                      \
     "\",\"state\":\"running\",\"vcpus\":1,\"memory_mib\":512,\"tags\":{\"ha\":\"db\"}}"
