@@ -347,7 +347,7 @@ static int ask_permit(struct evaluation *e)
             json_array_append_new(e->approvals,
                                   json_pack("{s:s, s:s, s:I, s:s}", "action", id, "approvers",
                                             permit.approvers, "timeout_ms",
-                                            (json_int_t)(permit.timeout_s * 1000), "reason",
+                                            (json_int_t)permit.timeout_s * 1000, "reason",
                                             permit.reason));
         }
     }
