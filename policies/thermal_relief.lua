@@ -144,8 +144,8 @@ end
 local function discomfort(c, vm, host)
     local p, limit = c.params, limit_of(c, host)
     if hot_inlet(c, host) then return reject("HOT_INLET", hot_inlet(c, host)) end
-    if math.max(host.cpu.psi or 0, host.mem.psi or 0) >= PRESSURE_LIMIT then
-        return reject("PRESSURE", "%s is under CPU or memory pressure", host.name)
+    if (host.mem.psi or 0) >= PRESSURE_LIMIT then
+        return reject("PRESSURE", "%s is under memory pressure", host.name)
     end
     if not settled(host, "temp.cpu", limit - p.margin, limit - p.recover_below, p.recover_for) then
         return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
@@ -171,12 +171,14 @@ function P.filter(c, vm, host)
 end
 
 -- The coolest destination is the best. One beside a hot neighbour comes later, and a poor one comes last.
+-- CPU pressure only lowers the rank, because a busy fleet must still relieve its hot hosts.
 function P.score(c, vm, host)
     local after = host.state == "standby" and WOKEN_CELSIUS or host:after(vm).temp.cpu or 100
     local cool = math.max(30 - after / 4, 0)
     local n = warmest_neighbour(vm, host)
     local beside = n and n.celsius > n.limit - c.params.hot_neighbour
-    local rank = is_critical(vm.host) and discomfort(c, vm, host) and 0 or beside and 35 or 70
+    local poor = (host.cpu.psi or 0) >= PRESSURE_LIMIT or is_critical(vm.host) and discomfort(c, vm, host)
+    local rank = poor and 0 or beside and 35 or 70
     return rank + cool, "%.0f °C after the move%s", after, beside and ", beside a hot neighbour" or ""
 end
 

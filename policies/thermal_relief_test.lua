@@ -275,6 +275,14 @@ test("an overloaded or pressured host takes nothing, however cool it is", functi
     end
 end)
 
+test("a host under CPU pressure is the last choice, but is not refused", function()
+    local busy, cool, warm = { cpu = 40 }, { cpu_celsius = 40 }, { cpu_celsius = 48 }
+    hot{ hosts = { h2 = { temperature = warm }, h3 = { temperature = cool, pressure = busy } } }:run()
+    expect.move("vm1"):to("h2")
+    hot{ hosts = { h2 = { temperature = warm, pressure = busy }, h3 = { temperature = cool, pressure = busy } } }:run()
+    expect.move("vm1"):to("h3")
+end)
+
 test("a critical host gets more than four moves", function()
     local vms = { vm1 = unknown, vm2 = unknown }
     for i = 1, 16 do
