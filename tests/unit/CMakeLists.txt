@@ -46,3 +46,4 @@ target_link_libraries(test_agent_sim_server PRIVATE skein_agent_io)
 
 # Left out by tests/run --quick alone: many RSA keys, many random fleets.
 set_tests_properties(unit.test_agent_io_renewer unit.test_planner_survive PROPERTIES LABELS "unit;lengthy")
+set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # several minutes with the sanitizers
