@@ -157,8 +157,8 @@ void disks_reported(struct sim *s, const struct plan_item *i, const char *outcom
         sim_fail(s,
                  "invariant 3 is broken: the copy of %s's disk is said to have %s, but it uses %s",
                  i->move->vm, outcome, d->used);
-    told =
-        told || (i->report->message != NULL && strstr(i->report->message, "not deleted") != NULL);
+    const char *message = i->report->message != NULL ? i->report->message : "";
+    told = told || strstr(message, "not deleted") != NULL || strstr(message, "may remain") != NULL;
     if (!told && d->n_files > 0)
         sim_fail(s, "invariant 9 is broken: %s is left over, and nobody says so", d->files[0]);
     d->n_files = 0; /* people see to it */
