@@ -42,4 +42,5 @@ foreach(file ${released_tests})
 endforeach()
 set_tests_properties(${lua_tests} PROPERTIES LABELS lua)
 set_tests_properties(lua.hostile PROPERTIES LABELS "lua;lengthy")
-set_tests_properties(lua.backtest lua.promised lua.week PROPERTIES LABELS "lua;slow")
+set_tests_properties(lua.backtest lua.promised lua.week lua.released.balance lua.released.night_consolidation
+                     PROPERTIES LABELS "lua;slow")
