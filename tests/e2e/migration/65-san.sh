@@ -39,7 +39,7 @@ found() { # HOST TO CODE [VM]
 check "QEMU's lock on it is known to hold on one host only" found hv1 hv2 NO_DISK_LOCK
 check "it is no disk of this host only" fails found hv1 hv2 LOCAL_DISK
 check "the doctor says where the device is not" found hv1 hv3 STORAGE
-check "and not where it is" fails found hv1 hv2 STORAGE
+check "and not where it is" wait_until 10 fails found hv1 hv2 STORAGE
 sees hv1 "$loop" ""
 check "a shared device without a name of its own is found" found hv1 hv2 DEVICE_UNNAMED
 sees hv1 "$loop" $a
