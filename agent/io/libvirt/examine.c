@@ -89,10 +89,8 @@ static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
 static void examine_postcopy(virConnectPtr conn, struct hv_findings *f)
 {
     unsigned long libvirt = 0, qemu = 0;
-    int allowed = 1;
     FILE *file = fopen("/proc/sys/vm/unprivileged_userfaultfd", "re");
-    if (file != NULL && fscanf(file, "%d", &allowed) != 1)
-        allowed = 1;
+    bool allowed = file == NULL || fgetc(file) != '0';
     if (file != NULL)
         fclose(file);
     virConnectGetLibVersion(conn, &libvirt);
