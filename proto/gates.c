@@ -47,7 +47,7 @@ static int read_text(const json_t *o, const char *key, char **ret, struct err *e
                        GATES_TEXT_MAX);
     for (const char *c = text; *c != '\0'; c++)
         if ((unsigned char)*c < 0x20 || *c == 0x7f)
-            return err_set(err, ERR_INVALID, "\"%s\" has a control character", key);
+            return err_set(err, ERR_INVALID, "\"%s\" contains a control character", key);
     *ret = xstrdup(text);
     return 0;
 }
@@ -191,7 +191,8 @@ static int read_hook(const json_t *o, struct gate_rule *r, struct err *err)
                     err) < 0)
         return -(int)err->code;
     if (r->hook != NULL && !hook_ok(r->hook))
-        return err_set(err, ERR_INVALID, "\"hook\" is neither a program's name nor an http(s) URL");
+        return err_set(err, ERR_INVALID,
+                       "\"hook\" must be the name of a program, or an http or https URL");
     if (r->hook == NULL && json_object_get(o, "hook_seconds") != NULL)
         return err_set(err, ERR_INVALID, "\"hook_seconds\" without \"hook\"");
     r->notice = notice * 1000;

@@ -129,7 +129,7 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
     if (text(vm->json, "manager")[0] != '\0')
         return "another manager controls the VM";
     if (world_is_blocked(vm))
-        return "the VM has a migration blocker";
+        return "the VM has a device or setting that prevents migration";
     if (!offline && has_fixed_device(vm->json))
         return "the VM has a device that cannot be migrated";
     if (in_flight(c, v))
@@ -210,7 +210,7 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     struct w_vm *vm = &c->w.vms[v];
     const char *state = text(vm->json, "state");
     if (vm->counts || (strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0))
-        find(c, id, FIT_PLACE, "%s is not known to be stopped", name);
+        find(c, id, FIT_PLACE, "the snapshot does not confirm that %s has stopped", name);
     if (vm->counts || c->to[v] >= 0)
         return;
     if (c->standby[to])
@@ -236,8 +236,9 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
     int v = world_vm(&c->w, name, uuid);
     int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
     if (v < 0 || from < 0 || from != to || c->w.vms[v].at != from) {
-        find(c, id, FIT_PLACE, "the action does not match a VM %s on host %s", name,
-             text(a, "from"));
+        find(c, id, FIT_PLACE,
+             "the action names VM %s on host %s, but the snapshot has no such VM on that host",
+             name, text(a, "from"));
         return;
     }
     const char *state = c->w.hosts[from].state, *own = text(c->w.vms[v].json, "drain_fallback");
@@ -264,8 +265,9 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
     bool found = false;
     size_t i;
     if (v < 0 || at < 0 || at != world_host(&c->w, text(a, "to")) || c->w.vms[v].at != at) {
-        find(c, id, FIT_PLACE, "the action does not match a VM %s on host %s", name,
-             text(a, "from"));
+        find(c, id, FIT_PLACE,
+             "the action names VM %s on host %s, but the snapshot has no such VM on that host",
+             name, text(a, "from"));
         return;
     }
     json_array_foreach(json_object_get(c->w.hosts[at].json, "storage"), i, pool)
@@ -280,7 +282,7 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
     if (strcmp(text(c->body, "class"), "user") != 0)
-        find(c, id, FIT_ORDER, "no user requested a pool move for %s", name);
+        find(c, id, FIT_ORDER, "no user requested that a disk of %s move to another pool", name);
 }
 
 static bool is_empty(const struct checker *c, int host)

@@ -52,8 +52,10 @@ static void add_refused(struct solve *x, struct planner_action *a, int host)
             a->n_alternatives--; /* one of those that move with it is refused */
             return;
         }
-        fit_refuse(&why, FIT_NO_ORDER, "with %s on %s, no safe order of as few moves does as much",
-                   vm_label(&x->l->m->vms[a->vm]), x->l->m->hosts[host].name);
+        fit_refuse(
+            &why, FIT_NO_ORDER,
+            "placing %s on %s would need more migrations for the same result, or has no safe order",
+            vm_label(&x->l->m->vms[a->vm]), x->l->m->hosts[host].name);
         snprintf(o->code, sizeof o->code, "%s", fit_code_name(why.code));
     }
     snprintf(o->message, sizeof o->message, "%s", why.message);

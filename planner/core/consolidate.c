@@ -333,9 +333,12 @@ static void say_why_not(struct solve *x, const struct donors *d)
                  "no host can be emptied with %" PRId64 " moves: the least needs %d",
                  x->p->max_moves, fewest);
     } else if (d->most == 0) {
-        snprintf(x->reason, sizeof x->reason,
-                 d->n == 0 ? "no host can be emptied at a gain"
-                           : "no host's VMs fit on the others that are in use");
+        snprintf(
+            x->reason, sizeof x->reason,
+            d->n == 0
+                ? "no host can be emptied with a benefit that outweighs the cost of the migrations"
+                : "no host can be emptied, because its VMs do not fit on the other hosts that are "
+                  "in use");
     }
 }
 

@@ -49,7 +49,8 @@ static int check_loads(const struct planner_problem *p, struct err *err)
     if (p->mode == PLANNER_RESTART && p->copy_storage)
         return err_set(err, ERR_INVALID, "planner: the disks of a lost host cannot be copied");
     if (p->mode == PLANNER_RELIEVE && p->vm_load == NULL)
-        return err_set(err, ERR_INVALID, "planner: relief needs the VMs' loads");
+        return err_set(err, ERR_INVALID,
+                       "planner: the goal \"relieve\" requires a load value for each VM");
     for (int v = 0; p->vm_load != NULL && v < p->model->n_vms; v++)
         if (p->vm_load[v] != QUANTITY_UNKNOWN &&
             (p->vm_load[v] < 0 || p->vm_load[v] > (int64_t)1 << 40))
@@ -76,8 +77,9 @@ static void say_nothing_to_do(const struct solve *x, struct planner_result *r)
         snprintf(r->reason, sizeof r->reason, "nothing can be moved: %.200s",
                  r->refusals[r->n_refusals - 1].why.message);
     else
-        snprintf(r->reason, sizeof r->reason,
-                 "nothing better was found among the moves that room and rules allow");
+        snprintf(
+            r->reason, sizeof r->reason,
+            "no migration within the capacity limits and placement rules improves the placement");
 }
 
 static void solve_mode(struct solve *x)

@@ -227,7 +227,8 @@ static void add_wakes(const struct model *m, const bool *wake, struct planner_re
         a->estimate.ms = host->wake_seconds == QUANTITY_UNKNOWN ? 0 : host->wake_seconds * 1000;
         longest = MAX(longest, a->estimate.ms);
         snprintf(a->reason, sizeof a->reason,
-                 asked ? "%s is wanted awake" : "%s is needed: without it VMs find no host",
+                 asked ? "%s is wanted awake"
+                       : "%s is needed, because the VMs do not fit on the other hosts",
                  host->name);
     }
     if (r->n_actions == n) { /* none was needed after all */

@@ -215,7 +215,7 @@ static void advise(const struct relief *r, int64_t missing, const char *unit,
         fit_relax(why, FIT_NO_HOST, NULL, QUANTITY_UNKNOWN, NULL, "%s", more);
     else
         fit_relax(why, FIT_NO_HOST, "load", room, h->name,
-                  "make room for %.1f %s on other hosts%s%s", (double)room / 1000, unit,
+                  "free %.1f %s of headroom on other hosts%s%s", (double)room / 1000, unit,
                   room < missing ? ", and " : "", room < missing ? more : "");
 }
 
@@ -226,8 +226,8 @@ static void say_missing(struct relief *r, int64_t missing)
     int64_t need = r->x->relief_asked != NULL ? r->x->relief_asked[r->source] : r->need;
     struct fit_refusal why;
     fit_refuse(&why, r->limited ? solve_limit_code(r->x) : FIT_NO_HOST,
-               "%s needs a relief of %.1f %s, and gets %.1f%s", name, (double)need / 1000, unit,
-               (double)(need - missing) / 1000,
+               "the load of %s must fall by %.1f %s, but falls by only %.1f%s", name,
+               (double)need / 1000, unit, (double)(need - missing) / 1000,
                r->limited ? " with the moves that are allowed" : "");
     if (!r->limited)
         advise(r, missing, unit, &why);
@@ -315,5 +315,5 @@ void solve_relieve(struct solve *x)
     if (p->should == PLANNER_SHOULD_LAST_RESORT)
         keep_together(x);
     if (!any)
-        snprintf(x->reason, sizeof x->reason, "no host needs relief");
+        snprintf(x->reason, sizeof x->reason, "no host needs to reduce its load");
 }

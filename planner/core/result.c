@@ -101,14 +101,15 @@ static void describe(const struct lower *l, const struct sequence_move *move,
     const struct planner_verdict *v = verdicts_known(l->verdicts, move->vm, move->to);
     a->parking = move->parking;
     if (move->parking)
-        snprintf(a->reason, sizeof a->reason, "waits on %s, so that another VM can come to %s", to,
-                 from);
+        snprintf(a->reason, sizeof a->reason,
+                 "moves to %s temporarily, to free capacity for another VM on %s", to, from);
     else if (v != NULL && v->reason[0] != '\0')
         snprintf(a->reason, sizeof a->reason, "%s: %s", planner_mode_name(l->p->mode), v->reason);
     else if (l->p->mode == PLANNER_MOVES)
         snprintf(a->reason, sizeof a->reason, "%s was asked for", to);
     else
-        snprintf(a->reason, sizeof a->reason, "%s: %s is the best of the hosts that can take it",
+        snprintf(a->reason, sizeof a->reason,
+                 "%s: %s is the best destination among the hosts that can accept the VM",
                  planner_mode_name(l->p->mode), to);
 }
 

@@ -3,7 +3,7 @@
 #include "planner/core/planner.h"
 #include "proto/canon.h"
 
-#define RULE_NAME PLANNER_ROLL_RULE "not to hosts that are yet to be emptied"
+#define RULE_NAME PLANNER_ROLL_RULE "the destination will itself be drained later"
 /* Outweighs the whole range of a policy's score, which counts as five should rules. */
 #define RULE_WEIGHT 6
 
@@ -103,7 +103,8 @@ static void read_result(json_t *wave, const struct model *m, const struct planne
     json_object_set_new(wave, "ms", json_integer(MAX(r->makespan_ms, (int64_t)0)));
     if (r->n_plus_kept < r->n_plus) {
         _cleanup_(freep) char *why = xasprintf(
-            "without it, the others could not bear the loss of %lld more", (long long)r->n_plus);
+            "without this host, the remaining hosts could not tolerate the failure of %lld more",
+            (long long)r->n_plus);
         block(wave, json_string_value(json_array_get(hosts, 0)), NULL, "N_PLUS", why);
     }
     for (int v = 0; v < m->n_vms; v++)
@@ -162,7 +163,7 @@ static int try_hosts(const json_t *snapshot, const struct round_ask *ask, json_t
     read_result(*ret, m, r);
     if (!voters_remain(m, hosts))
         block(*ret, m->hosts[sources[0]].name, NULL, "VOTERS",
-              "without it, too few voters would be left for a majority");
+              "without this host, the remaining voters would have no quorum");
     return 0;
 }
 

@@ -128,8 +128,11 @@ static void bring_home(struct secure *q, bool only_where_it_holds)
 static void refuse(struct solve *x, int64_t k)
 {
     struct fit_refusal why;
-    fit_refuse(&why, FIT_N_PLUS, "no few moves make room for the loss of %" PRId64 " host%s", k,
-               k == 1 ? "" : "s");
+    fit_refuse(
+        &why, FIT_N_PLUS,
+        "no small set of migrations frees enough capacity to tolerate the failure of %" PRId64
+        " host%s",
+        k, k == 1 ? "" : "s");
     solve_refuse(x, MODEL_NONE, MODEL_NONE, fit_code_name(why.code))->why = why;
 }
 
@@ -138,7 +141,8 @@ void solve_secure(struct solve *x)
     const struct instance *in = x->s->in;
     int64_t k = MIN(lower_n_plus(x->p), (int64_t)in->n_hosts);
     if (k <= 0) {
-        snprintf(x->reason, sizeof x->reason, "no host's loss is to be survived");
+        snprintf(x->reason, sizeof x->reason,
+                 "no spare capacity for host failures is required (n_plus = 0)");
         return;
     }
     struct secure q = {.x = x,
@@ -147,8 +151,10 @@ void solve_secure(struct solve *x)
                        .near = xcalloc((size_t)in->n_hosts, sizeof *q.near)};
     int64_t missing = lack(&q);
     if (missing == 0)
-        snprintf(x->reason, sizeof x->reason, "there is room for the loss of %" PRId64 " host%s", k,
-                 k == 1 ? "" : "s");
+        snprintf(x->reason, sizeof x->reason,
+                 "the cluster has enough spare capacity to tolerate the failure of %" PRId64
+                 " host%s",
+                 k, k == 1 ? "" : "s");
     for (bool better = missing > 0; better && missing > 0;) {
         look_around(&q);
         better = shift_one(&q, &missing) || shift_two(&q, &missing);

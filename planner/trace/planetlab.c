@@ -108,10 +108,10 @@ static int create(int n_vms, enum cloudsim_start start, int *ret_host, struct er
             least = MIN(least, cost);
         }
         if (ret_host[v] < 0)
-            return err_set(err, ERR_INVALID,
-                           "CloudSim's %d hosts cannot hold %d VMs: take fewer files, or leave "
-                           "--cloudsim out",
-                           PLANETLAB_HOSTS, n_vms);
+            return err_set(
+                err, ERR_INVALID,
+                "CloudSim's %d hosts cannot hold %d VMs: use fewer trace files, or omit --cloudsim",
+                PLANETLAB_HOSTS, n_vms);
         taken[ret_host[v]].mips += vm->mips;
         taken[ret_host[v]].mb += vm->mb;
     }

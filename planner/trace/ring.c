@@ -18,7 +18,7 @@ struct head {
     uint8_t sum[SUM_SIZE];
 };
 
-_Static_assert(sizeof(struct head) == 32, "the head has no holes");
+_Static_assert(sizeof(struct head) == 32, "the file header must not contain padding");
 
 void ring_writer_done(struct ring_writer *w)
 {
@@ -63,7 +63,7 @@ int ring_pack(struct ring_writer *w, msec at, const char *text, size_t len, stru
               struct err *err)
 {
     if (len == 0 || len > RING_TEXT_MAX)
-        return err_set(err, ERR_LIMIT, "a snapshot of %zu bytes is not recorded", len);
+        return err_set(err, ERR_LIMIT, "a snapshot of %zu bytes is too large to record", len);
     size_t cap = ZSTD_compressBound(len);
     _cleanup_(freep) char *packed = xmalloc(cap);
     size_t n = compress(w, text, len, packed, cap);

@@ -26,10 +26,10 @@ static const struct request_header *map_request(size_t *ret_len)
 {
     struct stat st;
     if (fstat(WORKER_FD_REQUEST, &st) < 0 || st.st_size < (off_t)sizeof(struct request_header))
-        fail("no request; it is started by skein itself");
+        fail("no request was received; this program is internal and must be started by skein");
     void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, WORKER_FD_REQUEST, 0);
     if (p == MAP_FAILED)
-        fail("cannot map the request");
+        fail("cannot map the request into memory");
     *ret_len = (size_t)st.st_size;
     return p;
 }
@@ -39,7 +39,7 @@ static struct sandbox_clock *map_clock(void)
     void *p = mmap(NULL, sizeof(struct sandbox_clock), PROT_READ | PROT_WRITE, MAP_SHARED,
                    WORKER_FD_CLOCK, 0);
     if (p == MAP_FAILED)
-        fail("cannot map the clock");
+        fail("cannot map the shared clock into memory");
     return p;
 }
 
@@ -53,13 +53,13 @@ static void find_texts(const struct request_header *h, size_t len, const char **
         if (h->len[i] == TEXT_ABSENT)
             continue;
         if (h->len[i] >= room)
-            fail("the request is not one");
+            fail("the request is malformed");
         texts[i] = p;
         p += h->len[i] + 1;
         room -= h->len[i] + 1;
     }
     if (h->magic != WORKER_MAGIC || room != 0 || texts[TEXT_POLICY] == NULL)
-        fail("the request is not one");
+        fail("the request is malformed");
 }
 
 static void read_request(const struct request_header *h, size_t len, struct worker_request *ret)
@@ -169,7 +169,7 @@ static bool receive_files(void)
     const struct cmsghdr *c = n == 1 ? CMSG_FIRSTHDR(&m) : NULL;
     if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof expected) ||
         memcmp(CMSG_DATA(c), expected, sizeof expected) != 0)
-        fail("it is started by skein itself");
+        fail("this program is internal and must be started by skein");
     return true;
 }
 
@@ -187,7 +187,7 @@ static _Noreturn void stem_main(void)
         if (pid == 0)
             run();
         if (pid < 0 || send(WORKER_FD_CONTROL, &pid, sizeof pid, MSG_NOSIGNAL) < 0)
-            fail("no process for a run");
+            fail("cannot create a process for the policy evaluation");
         for (int fd = WORKER_FD_REPLY; fd <= WORKER_FD_CLOCK; fd++)
             close(fd);
     }

@@ -112,7 +112,7 @@ static int filter_calls(struct err *err)
 {
     scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_KILL_PROCESS);
     if (ctx == NULL)
-        return err_set(err, ERR_IO, "seccomp: no memory for the filter");
+        return err_set(err, ERR_IO, "seccomp: not enough memory to create the filter");
     int rc = load_filter(ctx);
     seccomp_release(ctx);
     if (rc < 0)

@@ -110,7 +110,7 @@ static int start(struct fork_server *s, struct err *err)
 {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-        return err_set(err, ERR_IO, "starting the policy worker: %s", strerror(errno));
+        return err_set(err, ERR_IO, "cannot start the policy worker: %s", strerror(errno));
     int theirs = fcntl(pair[1], F_DUPFD_CLOEXEC, FD_FROM);
     int rc = theirs < 0 ? errno : spawn(theirs, &s->pid);
     close(pair[1]);
@@ -119,7 +119,7 @@ static int start(struct fork_server *s, struct err *err)
     if (rc != 0) {
         close(pair[0]);
         s->pid = 0;
-        return err_set(err, ERR_IO, "starting the policy worker: %s", strerror(rc));
+        return err_set(err, ERR_IO, "cannot start the policy worker: %s", strerror(rc));
     }
     s->control = pair[0];
     return 0;
@@ -159,7 +159,7 @@ int fork_server_begin(struct fork_server *s, const int files[FORK_SERVER_FILES],
         if (start(s, err) < 0)
             return -(int)err->code;
         if (send_files(s->control, files) < 0)
-            return err_set(err, ERR_IO, "starting the policy worker: %s", strerror(errno));
+            return err_set(err, ERR_IO, "cannot start the policy worker: %s", strerror(errno));
         s->busy = true;
     }
     s->run = 0;

@@ -24,7 +24,7 @@ static int count_values(const char *s, size_t len, struct err *err)
             values++;
     }
     if (values > VALUES_MAX)
-        return err_set(err, ERR_LIMIT, "the worker's answer holds too many values");
+        return err_set(err, ERR_LIMIT, "the policy worker's response contains too many values");
     return 0;
 }
 
@@ -79,7 +79,7 @@ static int reported_error(const json_t *e, struct err *err)
     const char *code = json_string_value(json_object_get(e, "code"));
     const char *message = json_string_value(json_object_get(e, "message"));
     if (code == NULL || message == NULL || message[0] == '\0')
-        return err_set(err, ERR_POLICY, "the worker's answer has an error without a message");
+        return err_set(err, ERR_POLICY, "the policy worker reported an error without a message");
     enum err_code c = err_from_name(code);
     if (c != ERR_INVALID && c != ERR_LIMIT && c != ERR_NO_MEMORY && c != ERR_INTERNAL)
         c = ERR_POLICY;
@@ -92,7 +92,8 @@ static int take_field(json_t *doc, const char *name, json_type type, json_t **re
     if (v == NULL)
         return 0;
     if (json_typeof(v) != type)
-        return err_set(err, ERR_POLICY, "the worker's answer has a \"%s\" of the wrong type", name);
+        return err_set(err, ERR_POLICY,
+                       "the field \"%s\" in the policy worker's response has the wrong type", name);
     *ret = json_incref(v);
     json_object_del(doc, name);
     return 0;
@@ -102,7 +103,8 @@ static int check_texts(const json_t *array, struct err *err)
 {
     for (size_t i = 0; i < json_array_size(array); i++)
         if (!json_is_string(json_array_get(array, i)))
-            return err_set(err, ERR_POLICY, "the worker's warnings or lines are not texts");
+            return err_set(err, ERR_POLICY,
+                           "the policy worker's warnings or output lines are not strings");
     return 0;
 }
 
@@ -119,7 +121,7 @@ static int take_fields(json_t *doc, struct worker_result *r, struct err *err)
         check_texts(r->warnings, err) < 0 || check_texts(r->log, err) < 0)
         return -(int)err->code;
     if (json_object_size(doc) > 0)
-        return err_set(err, ERR_POLICY, "the worker's answer has a field of no known name");
+        return err_set(err, ERR_POLICY, "the policy worker's response has an unknown field");
     return 0;
 }
 
@@ -127,13 +129,21 @@ static int take_fields(json_t *doc, struct worker_result *r, struct err *err)
 static int check_body(const struct worker_result *r, enum worker_task task, struct err *err)
 {
     if (task == WORKER_TEST)
-        return r->tests != NULL ? 0 : err_set(err, ERR_POLICY, "the worker ran no tests");
+        return r->tests != NULL ? 0
+                                : err_set(err, ERR_POLICY,
+                                          "the policy worker's response contains no test results");
     if (task == WORKER_VALIDATE)
-        return r->pairs != NULL ? 0 : err_set(err, ERR_POLICY, "the worker validated no moves");
+        return r->pairs != NULL
+                   ? 0
+                   : err_set(err, ERR_POLICY,
+                             "the policy worker's response contains no validation results");
     if (task == WORKER_CHECK)
-        return r->manifest != NULL ? 0 : err_set(err, ERR_POLICY, "the worker described no policy");
+        return r->manifest != NULL
+                   ? 0
+                   : err_set(err, ERR_POLICY,
+                             "the policy worker's response contains no policy description");
     if (r->body == NULL)
-        return err_set(err, ERR_POLICY, "the worker's answer holds no plan");
+        return err_set(err, ERR_POLICY, "the policy worker's response contains no plan");
     _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
     if (plan_doc_from_json(r->body, &plan, err) < 0)
         return err_wrap(err, "the worker's plan");
@@ -150,9 +160,9 @@ int reply_parse(const char *text, size_t len, enum worker_task task, struct work
     if (count_values(text, len, err) < 0)
         return -(int)err->code;
     if (canon_parse(text, len, "the worker's answer", &doc, err) < 0)
-        return err_set(err, ERR_POLICY, "the worker's answer is not JSON");
+        return err_set(err, ERR_POLICY, "the policy worker's response is not JSON");
     if (!json_is_object(doc) || !value_is_plain(doc, 0))
-        return err_set(err, ERR_POLICY, "the worker's answer is malformed");
+        return err_set(err, ERR_POLICY, "the policy worker's response is malformed");
     json_t *failure = json_object_get(doc, "error");
     if (failure != NULL)
         return reported_error(failure, err);

@@ -145,7 +145,8 @@ static int write_request(const struct worker_request *req, const struct worker_l
     _cleanup_(closep) int fd = memory_file("skein-policy-request");
     if (fd < 0 || write_all(fd, &h, sizeof h) < 0 || write_texts(fd, texts) < 0 ||
         fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-        return err_set(err, ERR_IO, "request for the policy worker: %s", strerror(errno));
+        return err_set(err, ERR_IO, "cannot create the request for the policy worker: %s",
+                       strerror(errno));
     *ret_fd = fd;
     fd = -1;
     return 0;
@@ -157,10 +158,12 @@ static int make_clock(struct sandbox_clock **ret, int *ret_fd, struct err *err)
     _cleanup_(closep) int fd = memory_file("skein-policy-clock");
     if (fd < 0 || ftruncate(fd, sizeof(struct sandbox_clock)) < 0 ||
         fcntl(fd, F_ADD_SEALS, F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-        return err_set(err, ERR_IO, "clock of the policy worker: %s", strerror(errno));
+        return err_set(err, ERR_IO, "cannot create the shared clock for the policy worker: %s",
+                       strerror(errno));
     void *p = mmap(NULL, sizeof **ret, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (p == MAP_FAILED)
-        return err_set(err, ERR_IO, "clock of the policy worker: %s", strerror(errno));
+        return err_set(err, ERR_IO, "cannot create the shared clock for the policy worker: %s",
+                       strerror(errno));
     *ret = p;
     *ret_fd = fd;
     fd = -1;
@@ -254,7 +257,7 @@ enum worker_progress worker_read(struct worker *w)
         }
         buf_add(&w->reply, chunk, (size_t)n);
         if (w->reply.len > w->limits.reply_bytes)
-            worker_kill(w, "its answer is too large");
+            worker_kill(w, "its response is too large");
     }
     return w->ended ? WORKER_ENDED : WORKER_RUNS;
 }
@@ -312,11 +315,14 @@ static int blame(const struct worker *w, int status, struct err *err)
     if (status < 0)
         return err_set(err, ERR_IO, "%s: the policy worker did not start", policy);
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
-        return err_set(err, ERR_POLICY, "%s: it tried a forbidden system call", policy);
+        return err_set(err, ERR_POLICY,
+                       "%s: the policy worker was stopped because it made a forbidden system call",
+                       policy);
     if (WIFSIGNALED(status))
         return err_set(err, ERR_POLICY, "%s: the worker was ended by signal %d (%s)", policy,
                        WTERMSIG(status), strsignal(WTERMSIG(status)));
-    return err_set(err, ERR_POLICY, "%s: the worker ended with status %d and no answer", policy,
+    return err_set(err, ERR_POLICY,
+                   "%s: the policy worker exited with status %d without a response", policy,
                    WEXITSTATUS(status));
 }
 

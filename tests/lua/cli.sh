@@ -121,7 +121,7 @@ printf 'local P = policy { name = "a", api = 1, schedule = { from = "1:00", to =
 says 1 "a.lua:1: schedule: days names no day" policy check "$tmp/a.lua"
 
 printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) return c.hosts:where{ state = "draining" } end\nfunction P.score() return 1 end' >"$tmp/a.lua"
-says 1 "a.lua:2: 'trigger' returned a list; true or false is expected" policy check "$tmp/a.lua"
+says 1 "a.lua:2: 'trigger' returned a list; return true or false" policy check "$tmp/a.lua"
 
 # Each hook is asked once, so that what only shows when it runs is found before it does.
 with_hook() { # HOOK: a policy of it, and a trigger that finds nothing to do
@@ -156,7 +156,7 @@ function P.migration(c, move) return { deadline_s = 0 } end|1|migration: deadlin
 function P.migration(c, move) return { deadline_s = 604801 } end|1|migration: the deadline must be at most 7 days
 function P.migration(c, move) return { deadline_s = 300 } end|0|a.lua: ok
 function P.migration(c, move) return { answers = "web:443" } end|1|migration: answers: "web:443" is not an address and port
-function P.migration(c, move) return { answers = { 443 } } end|1|migration: answers are texts
+function P.migration(c, move) return { answers = { 443 } } end|1|migration: answers must be strings
 function P.migration(c, move) return { answers = { "192.0.2.7:443", "[2001:db8::7]:443" } } end|0|a.lua: ok
 function P.score(c, vm, host) return vm.tags.weight + 1 end|0|a.lua:3: attempt to perform arithmetic
 function P.score(c, vm, host) return 1 end|0|a.lua: ok
@@ -208,7 +208,7 @@ is told '.[0].params.b' 300
 
 # What is declared and has no effect is said.
 printf 'local P = policy { name = "a", api = 1, schedule = { from = "1:00", to = "2:00" } }\nfunction P.trigger(c) return true end\nfunction P.score() return 1 end' >"$tmp/a.lua"
-says 0 "a.lua: it has a schedule and never asks for c.window: it acts at any time" policy check "$tmp/a.lua"
+says 0 "a.lua: the policy has a schedule but never reads c.window" policy check "$tmp/a.lua"
 printf 'local P = policy { name = "a", api = 1, needs = { "host.temp" } }\nfunction P.trigger(c) return true end\nfunction P.score() return 1 end' >"$tmp/a.lua"
 says 1 "needs: 'host.temp' is not one value, as host.temp.cpu is" policy check "$tmp/a.lua"
 

@@ -66,7 +66,7 @@ sed -i 's/^function P.filter.*/&&/' "$tmp/keeper.lua"
 guarded broken .
 make broken "$tmp/packer.lua" "$tmp/broken.snapshot"
 is broken "$moves" ""
-[[ $(get broken "$why") == "GUARD_BROKEN: keeper guards, but does not load: keeper:6:"* ]] ||
+[[ $(get broken "$why") == "GUARD_BROKEN: the guard policy keeper cannot be loaded: keeper:6:"* ]] ||
     fail "a guard that does not load: $(get broken "$why")"
 sed 's/goal = "drain", /&class = "thermal", /' "$tmp/packer.lua" >"$tmp/cooler.lua"
 make cooler "$tmp/cooler.lua" "$tmp/broken.snapshot"

@@ -166,7 +166,8 @@ static int read_present(const json_t *present, struct join_request *r, struct er
         n++;
     }
     if (present != NULL && (!json_is_object(present) || json_object_size(present) != n))
-        return err_set(err, ERR_INVALID, "present: expected the strings agent, libvirt and qemu");
+        return err_set(err, ERR_INVALID,
+                       "the field \"present\" must contain the strings agent, libvirt and qemu");
     return 0;
 }
 

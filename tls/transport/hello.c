@@ -89,7 +89,8 @@ int hello_unpack(const uint8_t *bytes, size_t len, struct hello *ret, struct err
     _cleanup_(hello_freep) Skein__Hello *m = NULL;
     struct hello h = {0};
     if (len > HELLO_MAX)
-        return err_set(err, ERR_LIMIT, "hello message: larger than %d bytes", HELLO_MAX);
+        return err_set(err, ERR_LIMIT, "the peer's hello message is larger than %d bytes",
+                       HELLO_MAX);
     int rc =
         codec_unpack(&skein__hello__descriptor, "hello", bytes, len, (ProtobufCMessage **)&m, err);
     if (rc < 0 || (rc = take_texts(m, &h, err)) < 0)

@@ -43,8 +43,9 @@ static char *describe(const struct automation *a)
     if (a->state == AUTOMATION_EXPIRED)
         return xasprintf("expired at %s, so %s", at, effect);
     if (a->certificate_expires)
-        return xasprintf("ends early, because the certificate of %s expires within 14 days",
-                         a->vote->person);
+        return xasprintf(
+            "will stop working early, because the certificate of %s expires within 14 days",
+            a->vote->person);
     return xasprintf("expires at %s; after that, %s", at, effect);
 }
 

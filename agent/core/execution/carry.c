@@ -156,10 +156,11 @@ static void ended(struct action *a, struct step *s, const Skein__Carried *said)
     a->carry.ended = true;
     a->carry.done = said->phase == SKEIN__CARRY_PHASE__CARRY_DONE;
     if (!a->carry.done && a->outcome.code == ERR_OK)
-        err_set_cause(&a->outcome, code_of(said->code), CAUSE_MANAGER, "%s",
-                      said->message != NULL
-                          ? said->message
-                          : "the credential holder has no record of the migration");
+        err_set_cause(
+            &a->outcome, code_of(said->code), CAUSE_MANAGER, "%s",
+            said->message != NULL
+                ? said->message
+                : "the host that holds the manager's credentials has no record of the migration");
     if (a->carry.done && a->progress.transferred_mib > 0) {
         a->record->has_transferred_mib = 1;
         a->record->transferred_mib = a->progress.transferred_mib + a->progress.remaining_mib;

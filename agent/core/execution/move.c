@@ -256,7 +256,7 @@ static void start(struct exec *e, struct action *a, struct step *s)
     a->record->started_at_ms = (uint64_t)s->now.wall;
     a->record->has_started_mono_ms = 1;
     a->record->started_mono_ms = (uint64_t)s->now.mono;
-    action_goto(a, s, EXEC_RUNNING, "the destination has reserved");
+    action_goto(a, s, EXEC_RUNNING, "the destination has reserved capacity for the VM");
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
     budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
     action_audit(a, s, "move.started");

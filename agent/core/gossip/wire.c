@@ -168,9 +168,12 @@ static int get_verdict(const Skein__GossipVerdict *v, enum gossip_kind kind,
 {
     if (!v->has_by || !v->has_host || v->by == 0 || v->host == 0 || !v->has_incarnation)
         return err_set(err, ERR_INVALID,
-                       "a gossip verdict lacks its author, its subject or its incarnation");
+                       "a gossip report about a failed host lacks the reporting host, the failed "
+                       "host or its incarnation number");
     if (v->n_voters > GOSSIP_VOTERS_MAX || v->epoch > GOSSIP_EPOCH_MAX)
-        return err_set(err, ERR_LIMIT, "a gossip verdict has too many voters or an invalid epoch");
+        return err_set(
+            err, ERR_LIMIT,
+            "a gossip report about a failed host lists too many voters or has an invalid epoch");
     if (kind == GOSSIP_LEFT && v->by != v->host)
         return err_set(err, ERR_INVALID, "a host announced the departure of another host");
     struct gossip_item *item = gossip_item_new(kind, v->by, v->host);

@@ -266,7 +266,8 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
         e->disagreed = 0;
         text = xasprintf("plan %s stands", waiting->body->id);
     } else if (waiting != NULL && !contradicted(e, s, state, waiting)) {
-        text = xasprintf("plan %s may have to be replaced", waiting->body->id);
+        text = xasprintf("plan %s is being checked against the current state, and may be replaced",
+                         waiting->body->id);
     } else if (waiting != NULL || (text = leader_held(d, s, e, answer, body->class)) == NULL) {
         e->disagreed = 0;
         leader_unwanted(e);

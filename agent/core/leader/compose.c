@@ -54,8 +54,8 @@ char *leader_gives_way(const struct state *state, const struct plan_body *body,
             continue;
         _cleanup_(freep) char *why = common(body, p->body);
         if (why != NULL)
-            return xasprintf("this plan gives way to plan %s (%s): %s", p->body->id, p->body->class,
-                             why);
+            return xasprintf("this plan is postponed, because plan %s (%s) has priority: %s",
+                             p->body->id, p->body->class, why);
     }
     return NULL;
 }

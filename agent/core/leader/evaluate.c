@@ -314,7 +314,7 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
     const struct plan *plan = settling(s, state, e->policy);
     if (plan != NULL)
         return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"
-                                                       : "plan %s is under way",
+                                                       : "plan %s is running",
                          plan->body->id);
     const struct plan_move *moved = unseen(s, view, state);
     if (moved != NULL)

@@ -173,7 +173,7 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     if (!is_there(v, host))
         snprintf(ret, size, "the host's agent or hypervisor is not responding");
     else if (runs != NULL)
-        snprintf(ret, size, "plan %s is under way", runs->body->id);
+        snprintf(ret, size, "plan %s is running", runs->body->id);
     else if (vm != NULL && waits != NULL)
         snprintf(ret, size, "plan %s waits for an approval", waits->body->id);
     else if (vm != NULL)
@@ -191,7 +191,8 @@ static void tend_draining(const struct rolling *v, Skein__RollHost *h, struct ro
     else if (!is_occupied(v, h->host, w->message, sizeof w->message))
         advance(v, h, ROLL_STAGE(WORKS), "");
     else if (now - w->began >= v->terms->timeout || now - MAX(w->heard, w->began) >= v->terms->away)
-        stop(v, h, false, "is not empty in time (see skein drain --dry-run)", w->message);
+        stop(v, h, false, "could not be drained before the timeout (see skein drain --dry-run)",
+             w->message);
 }
 
 static void tend_working(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)

@@ -97,7 +97,7 @@ int command_text(const json_t *command, const char *key, bool required, char *re
         return err_set(err, ERR_LIMIT, "command: \"%s\" is longer than %zu bytes", key, size - 1);
     for (const char *c = text; *c != '\0'; c++)
         if ((unsigned char)*c < 0x20 || *c == 0x7f)
-            return err_set(err, ERR_INVALID, "command: \"%s\" has a control character", key);
+            return err_set(err, ERR_INVALID, "command: \"%s\" contains a control character", key);
     memcpy(ret, text, strlen(text) + 1);
     return 0;
 }

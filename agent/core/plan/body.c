@@ -184,7 +184,8 @@ static int read_step(struct plan_body *b, size_t *cap, const json_t *step, unsig
     json_array_foreach(actions, i, action)
     {
         if (b->n_moves == PLAN_MOVES_MAX)
-            return err_set(err, ERR_LIMIT, "plan: more than %d actions", PLAN_MOVES_MAX);
+            return err_set(err, ERR_LIMIT, "the plan has more than %d actions, which is the limit",
+                           PLAN_MOVES_MAX);
         struct place here = {.object = action};
         snprintf(here.path, sizeof here.path, "plan: steps[%u].actions[%zu]", index, i);
         ARRAY_RESERVE(b->moves, *cap, b->n_moves + 1);

@@ -31,11 +31,13 @@ uint8_t *voter_history_pack(const Skein__VoterGroups *lineage, size_t *ret_len)
 static int check_vouchers(const Skein__VoterGroup *g, struct err *err)
 {
     if (g->n_vouchers > VOUCHERS_MAX)
-        return err_set(err, ERR_LIMIT, "a voter group has too many vouchers (%zu)", g->n_vouchers);
+        return err_set(err, ERR_LIMIT, "a voter group has too many signed confirmations (%zu)",
+                       g->n_vouchers);
     for (size_t i = 0; i < g->n_vouchers; i++) {
         const Skein__Voucher *v = g->vouchers[i];
         if (v->host == NULL || !v->has_document || v->document.len > VOUCHER_MAX)
-            return err_set(err, ERR_INVALID, "a voucher must contain a host and a document");
+            return err_set(err, ERR_INVALID,
+                           "a voter's signed confirmation must contain a host and a document");
     }
     return 0;
 }

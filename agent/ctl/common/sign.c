@@ -192,7 +192,7 @@ int sign_by_name(int argc, char **argv, const char *command, const char *help, c
         return rc;
     json_t *order = json_pack("{s:s, s:s}", "type", type, key, cli.operands[0]);
     if (order == NULL)
-        return cli_usage(&cli, "the name is not UTF-8");
+        return cli_usage(&cli, "the name is not valid UTF-8 text");
     if (sign_command(&cli, &sign, order, path, &answer, &err) < 0)
         return cli_failed(&err);
     if (cli.format == CLI_JSON)

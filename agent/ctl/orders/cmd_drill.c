@@ -29,7 +29,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         return rc;
     json_t *command = json_pack("{s:s, s:s}", "type", "drill", "host", cli->operands[0]);
     if (command == NULL)
-        return err_set(err, ERR_INVALID, "the host's name is not UTF-8");
+        return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     return sign_post(cli, signer, command, "/v1/drills", ret, err);
 }
 

@@ -77,7 +77,7 @@ int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t 
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (command == NULL)
-        return err_set(err, ERR_INVALID, "a host's name is not UTF-8");
+        return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
     int rc = sign_open(cli, sign, &signer, err);
     if (rc < 0) {
         json_decref(command);

@@ -173,7 +173,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
     json_t *command = json_pack("{s:s, s:s, s:s, s:s}", "type", "migrate", "vm",
                                 text_or(vm, "name", ""), "uuid", text_or(vm, "uuid", ""), "to", to);
     if (command == NULL)
-        return err_set(err, ERR_INVALID, "the host's name is not UTF-8");
+        return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (how != NULL)
         json_object_set(command, "parameters", how);
     return sign_post(cli, signer, command, "/v1/migrations", ret, err);

@@ -42,8 +42,9 @@ static void explain_staying(int64_t cost, bool first)
     if (cost >= 0)
         printf("%snot moving %+lld", first ? "          would cost: " : ", ", (long long)cost);
     else
-        printf("%sthe move costs %lld more than not moving, but the goal requires it",
-               first ? "          " : "; ", -(long long)cost);
+        printf(
+            "%sthe move raises the planner's cost by %lld, but the plan's goal requires the move",
+            first ? "          " : "; ", -(long long)cost);
 }
 
 /* "would cost: h3 +120, not moving +5000"; "h4: MEMORY: ..." */

@@ -101,7 +101,8 @@ int cmd_plan_verify(int argc, char **argv)
         return rc;
     if (a.cli.n_operands != 1)
         return cli_usage(&a.cli, "%s",
-                         a.cli.n_operands == 0 ? "the plan is missing" : "specify only one plan");
+                         a.cli.n_operands == 0 ? "no plan file was given"
+                                               : "specify only one plan");
     rc = verify(&a, &err);
     return rc < 0 ? cli_failed(&err) : rc;
 }

@@ -19,9 +19,11 @@ static int keep(const struct cli *cli, const struct month_args *a)
 {
     struct err err = {0};
     if (a->given || cli->n_operands > 0 || a->recorded[0] != NULL || cli->format != CLI_TABLE)
-        return cli_usage(cli, "--keep can only be combined with --kept");
+        return cli_usage(cli, "--keep only saves report data, so the only other option that it "
+                              "accepts is --kept DIR");
     if (a->kept == NULL && !asks_own_agent(cli))
-        return cli_usage(cli, "with --socket or --url, --keep requires --kept DIR");
+        return cli_usage(cli, "with --socket or --url, --keep requires a directory for the report "
+                              "data: add --kept DIR");
     const char *folder = a->kept != NULL ? a->kept : MONTH_KEPT;
     return month_keep(cli, folder, args_now(), &err) < 0 ? cli_failed(&err) : 0;
 }

@@ -81,7 +81,7 @@ static void show_stage(const char *stage)
 static void show_assessed(size_t done, size_t of)
 {
     _cleanup_(freep) char *stage =
-        xasprintf("Checking failure and drain: host %zu of %zu", done + 1, of);
+        xasprintf("Simulating host failures and drains: host %zu of %zu", done + 1, of);
     show_stage(stage);
 }
 
@@ -173,7 +173,7 @@ static int make_advice(const struct options *o, const struct survey_input *in, j
     const struct advice_hooks hooks = {.drain = survey_drain, .progress = show_assessed};
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
     int rc;
-    show_stage("Checking failure and drain");
+    show_stage("Simulating host failures and drains");
     if ((rc = advice_make(in->model, &hooks, &advice, err)) < 0)
         return rc;
     show_stage("Evaluating the policy balance");
@@ -304,7 +304,8 @@ static int check_usage(const struct cli *cli, const struct options *o)
     if (o->every != NULL && (o->page != NULL || o->save != NULL || o->policy != NULL))
         return cli_usage(cli, "--every cannot be combined with --page, --save or --policy");
     if (o->policy != NULL && cli->format == CLI_JSON && o->page == NULL)
-        return cli_usage(cli, "-o json prints only the snapshot; with --policy, use -o advice");
+        return cli_usage(cli, "-o json prints only the snapshot; to get the result of --policy as "
+                              "JSON, use -o advice");
     return 0;
 }
 

@@ -312,7 +312,7 @@ static bool give_up(struct consensus *c)
     if (c->waiting != NULL && !is_ready_leader(c)) {
         bool ended = c->failed || c->closing;
         give_up_waiting(c, ended ? ERR_UNAVAILABLE : ERR_NOT_LEADER,
-                        ended ? "consensus has stopped on this host" : "leadership was lost");
+                        ended ? "Raft consensus has stopped on this host" : "leadership was lost");
         return true;
     }
     return false;
@@ -359,7 +359,7 @@ int consensus_receive(struct consensus *c, const char *from_host, const uint8_t 
                       struct err *err)
 {
     if (c->failed || c->closing)
-        return err_set(err, ERR_IO, "consensus has stopped on this host");
+        return err_set(err, ERR_IO, "Raft consensus has stopped on this host");
     consensus_enter(c);
     int rv = raft_backend_receive(c->backend, from_host, bytes, len, err);
     consensus_leave(c);
@@ -384,7 +384,7 @@ static int not_leader(const struct consensus *c, struct err *err)
 static int check_proposal(const struct consensus *c, size_t len, struct err *err)
 {
     if (c->failed || c->closing)
-        return err_set(err, ERR_IO, "consensus has stopped on this host");
+        return err_set(err, ERR_IO, "Raft consensus has stopped on this host");
     if (len == 0 || len > CONSENSUS_ENTRY_MAX)
         return err_set(err, ERR_INVALID, "invalid log entry size of %zu bytes: expected 1 to %u",
                        len, CONSENSUS_ENTRY_MAX);

@@ -469,7 +469,7 @@ int raft_backend_receive(struct raft_backend *b, const char *from_host, const ui
                      "received a Raft message from %s, which is not one of the other voters",
                      from_host);
     else if (!b->started || b->closing || b->failure.code != ERR_OK)
-        return err_set(err, ERR_IO, "consensus has stopped on this host");
+        return err_set(err, ERR_IO, "Raft consensus has stopped on this host");
     else
         rv = receive_bytes(b, peer, bytes, len, false, err);
     b->refused += rv < 0;

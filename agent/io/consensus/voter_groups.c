@@ -141,7 +141,7 @@ void voter_groups_vouch(struct voter_groups *c)
     voter_history_newest(c->lineage, &newest);
     group_digest(&newest, digest);
     if (c->cb.vouch(c->cb.arg, digest, &document, &len, &err) < 0) {
-        log_err(&err, "cannot sign the attestation for voter group %llu",
+        log_err(&err, "cannot sign this host's confirmation of the new voter set (group %llu)",
                 (unsigned long long)newest.number);
         return;
     }

@@ -370,7 +370,7 @@ int disk_xml_parse(const char *text, const char *target, struct disk_xml *ret, s
             ret->mirror = xstrdup("?"); /* somewhere */
         return 0;
     }
-    return err_set(err, ERR_NOT_FOUND, "the VM has no disk %.64s", target);
+    return err_set(err, ERR_NOT_FOUND, "the VM has no disk named %.64s", target);
 }
 
 void disk_xml_done(struct disk_xml *d)

@@ -82,8 +82,8 @@ static void read_interface(struct domain_xml *d, node_t n)
     }
     if (xml_attr_is(xml_child(n, "model"), "type", "usb-net"))
         xml_add_blocker(d->vm, "DEVICE",
-                        "use a virtio network card (virsh edit {vm}), and restart it",
-                        "it has a network card of model usb-net");
+                        "use a virtio network card (virsh edit {vm}), and restart the VM",
+                        "the VM has a network card of model usb-net");
 }
 
 /* ---- shared folders and memory ---- */
@@ -118,25 +118,25 @@ struct unmoved {
 };
 
 static const struct unmoved unmoved[] = {
-    {"sound", "", "model", "usb", "it has a USB sound card",
+    {"sound", "", "model", "usb", "the VM has a USB sound card",
      "use another model, such as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
-    {"sound", "", "model", "virtio", "it has a virtio sound card",
+    {"sound", "", "model", "virtio", "the VM has a virtio sound card",
      "use another model, such as <sound model='ich9'/> (virsh edit {vm}), and restart it"},
     {"input", "", "type", "passthrough", "an input device of this host is passed through",
-     "detach it (virsh detach-device {vm})"},
+     "detach the device (virsh detach-device {vm})"},
     {"input", "", "type", "evdev", "an input device of this host is passed through",
-     "remove it (virsh edit {vm}), and restart the VM"},
-    {"serial", "target", "type", "usb-serial", "it has a USB serial port",
-     "use an isa-serial port (virsh edit {vm}), and restart it"},
-    {"controller", "", "type", "nvme", "it has an NVMe controller",
-     "put its disks on virtio (virsh edit {vm}), and restart it"},
-    {"crypto", "", "model", "virtio", "it has a virtio crypto device",
+     "remove the device (virsh edit {vm}), and restart the VM"},
+    {"serial", "target", "type", "usb-serial", "the VM has a USB serial port",
+     "use an isa-serial port (virsh edit {vm}), and restart the VM"},
+    {"controller", "", "type", "nvme", "the VM has an NVMe controller",
+     "attach the disks to a virtio bus (virsh edit {vm}), and restart the VM"},
+    {"crypto", "", "model", "virtio", "the VM has a virtio crypto device",
      "remove <crypto> (virsh edit {vm}), and restart it"},
-    {"iommu", "", "model", "amd", "it has an AMD IOMMU",
+    {"iommu", "", "model", "amd", "the VM has an AMD IOMMU",
      "remove <iommu> (virsh edit {vm}), and restart it"},
-    {"tpm", "backend", "type", "passthrough", "it uses this host's own TPM",
-     "use an emulated TPM (virsh edit {vm}), and restart it"},
-    {"memory", "", "model", "sgx-epc", "it has SGX memory",
+    {"tpm", "backend", "type", "passthrough", "the VM uses this host's physical TPM",
+     "use an emulated TPM (virsh edit {vm}), and restart the VM"},
+    {"memory", "", "model", "sgx-epc", "the VM has SGX memory",
      "remove that <memory> (virsh edit {vm}), and restart it"},
 };
 
@@ -154,14 +154,15 @@ static void read_emulated(struct domain_xml *d, node_t devices)
             xml_add_doubted(
                 d, "DEVICE",
                 "remove <channel type='qemu-vdagent'> (virsh edit {vm}), and restart it",
-                "it shares its clipboard by qemu-vdagent, which this QEMU cannot migrate");
+                "the VM shares its clipboard through qemu-vdagent, which this QEMU version cannot "
+                "migrate");
     foreach (n, devices, "video") {
         node_t model = xml_child(n, "model");
         if (xml_attr_is(xml_child(model, "acceleration"), "accel3d", "yes") &&
             xml_attr_is(model, "type", "virtio"))
             xml_add_blocker(d->vm, "DEVICE",
                             "set <acceleration accel3d='no'/> (virsh edit {vm}), and restart it",
-                            "its display has 3D acceleration, which QEMU cannot migrate");
+                            "the VM's display has 3D acceleration, which QEMU cannot migrate");
     }
 }
 
@@ -202,5 +203,5 @@ void xml_read_devices(struct domain_xml *d, node_t root)
         xml_add_doubted(d, "DEVICE",
                         "set <hyperv mode='custom'> with the required features (virsh edit {vm}), "
                         "and restart it",
-                        "it uses Hyper-V passthrough");
+                        "the VM uses Hyper-V passthrough");
 }

@@ -371,7 +371,7 @@ static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_mo
 static int sim_no_repair(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     (void)hv;
-    return err_set(err, ERR_UNSUPPORTED, "the simulated world cannot repair VM %s", uuid);
+    return err_set(err, ERR_UNSUPPORTED, "the simulator cannot repair VM %s", uuid);
 }
 
 /* Its guests keep their definition wherever they are. */

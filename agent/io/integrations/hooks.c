@@ -90,7 +90,7 @@ static int ask(const char *directory, const json_t *one, struct err *err)
     msec patience = json_integer_value(json_object_get(one, "seconds")) * 1000;
     _cleanup_(freep) char *text = json_dumps(question, JSON_COMPACT | JSON_SORT_KEYS);
     if (hook == NULL || rule == NULL || text == NULL)
-        return err_set(err, ERR_INTERNAL, "a hook request is incomplete");
+        return err_set(err, ERR_INTERNAL, "the request to an approval hook is incomplete");
     return webhook_url_ok(hook) ? ask_url(hook, rule, patience, text, err)
                                 : ask_program(directory, hook, rule, patience, text, err);
 }

@@ -333,9 +333,9 @@ static void describe_devices(virDomainPtr dom, const struct host_pools *pools, s
         explained = explained || !device->migratable;
     }
     if (reason != NULL && !explained)
-        xml_add_blocker(vm, "BLOCKED", "remove the cause (virsh edit {vm}), and restart it",
-                        "QEMU cannot migrate it: %.*s",
-                        (int)MIN(strcspn(reason, ";\n"), (size_t)150), reason);
+        xml_add_blocker(
+            vm, "BLOCKED", "remove that device or setting (virsh edit {vm}), and restart the VM",
+            "QEMU cannot migrate it: %.*s", (int)MIN(strcspn(reason, ";\n"), (size_t)150), reason);
 }
 
 /* An address from qemu.conf, a card out of a network's pool: a running VM's definition shows them

@@ -522,8 +522,8 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     vm->vcpus = k->vcpus;
     vm->memory_mib = k->memory_mib;
     xml_add_blocker(vm, "BLOCKED", "check the definition (virsh dumpxml {vm})",
-                    "its definition cannot be read (%s)",
-                    why[0] != '\0' ? why : "no answer from libvirt");
+                    "the VM's definition cannot be read (%s)",
+                    why[0] != '\0' ? why : "libvirt is not responding");
     return vm;
 }
 
@@ -547,7 +547,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     if (vm->manager == NULL && hv_has(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
     if (vm->manager != NULL) { /* so that older agents leave it alone, too */
-        _cleanup_(freep) char *text = xasprintf("it is managed by %s", vm->manager);
+        _cleanup_(freep) char *text = xasprintf("the VM is managed by %s", vm->manager);
         strings_add(&vm->blockers, &vm->n_blockers, text);
     }
     contents_require(o->current, vm);

@@ -151,7 +151,7 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
         return;
     add_item(d->vm, ITEM_SNAPSHOTS);
     if (read_snapshot_files(dom, &files, &err) < 0) {
-        xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "its snapshots cannot be checked (%.80s)",
+        xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "the VM's snapshots cannot be checked (%.80s)",
                         err.msg);
         return;
     }
@@ -169,8 +169,8 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
     if (local == NULL)
         return;
     _cleanup_(freep) char *label = text_label(local, CODEC_NAME_MAX);
-    xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "it has snapshots, and %s is not on shared storage",
-                    label);
+    xml_add_blocker(d->vm, "SNAPSHOTS", remedy,
+                    "the VM has snapshots, and %s is not on shared storage", label);
 }
 
 /* ---- the next start ---- */
@@ -258,9 +258,10 @@ static void describe_next_disk(const struct host_pools *pools, struct domain_dis
     if (shared && storage[0] != '\0')
         add_next_value(vm, "storage", target, storage);
     else if (!shared && !disk->medium)
-        xml_add_blocker(vm, "NEXT_START", NEXT_START_REMEDY,
-                        "its next start needs disk %s (%s), which is on its current host only",
-                        target, disk->path != NULL ? disk->path : storage);
+        xml_add_blocker(
+            vm, "NEXT_START", NEXT_START_REMEDY,
+            "at its next start, the VM needs disk %s (%s), which exists only on its current host",
+            target, disk->path != NULL ? disk->path : storage);
 }
 
 static size_t count_devices(const Skein__VmDetail *vm, const char *type)
@@ -287,7 +288,8 @@ static void describe_next_hardware(const Skein__VmDetail *next, const Skein__Hos
         const char *type = next->devices[i]->type;
         if (begins(type, "hostdev") && count_devices(next, type) > count_devices(vm, type))
             xml_add_blocker(vm, "NEXT_START", NEXT_START_REMEDY,
-                            "its next start needs a device of its current host (%s)", type);
+                            "at its next start, the VM needs a device of its current host (%s)",
+                            type);
     }
 }
 

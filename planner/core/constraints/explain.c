@@ -52,9 +52,9 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "milli_cores", lack, NULL, "unload %s by %" PRId64 " milli-cores",
                          name, lack);
     case LOWER_LOAD:
-        c = fit_refuse(ret, FIT_LOAD, "%s adds %.1f %s, but %s has room for only %.1f", who,
+        c = fit_refuse(ret, FIT_LOAD, "%s adds %.1f %s, but %s has headroom for only %.1f", who,
                        (double)need / 1000, unit, name, (double)MAX(room, 0) / 1000);
-        return fit_relax(ret, c, "load", lack, NULL, "make room for %.1f %s on %s",
+        return fit_relax(ret, c, "load", lack, NULL, "free %.1f %s of headroom on %s",
                          (double)lack / 1000, unit, name);
     case LOWER_DISK:
         c = fit_refuse(ret, FIT_STORAGE_SPACE,

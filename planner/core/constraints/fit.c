@@ -277,9 +277,10 @@ static enum fit_code check_host_state(const struct model_host *h, struct fit_ref
     if (h->implausible != NULL)
         return fit_refuse(ret, FIT_HOST_IMPLAUSIBLE, "%s: %s", h->name, h->implausible);
     if (host_memory_for_vms_mib(h) == QUANTITY_UNKNOWN)
-        return fit_refuse(ret, FIT_UNKNOWN_MEMORY, "the memory of %s is not known", h->name);
+        return fit_refuse(ret, FIT_UNKNOWN_MEMORY, "the memory size of %s is not known", h->name);
     if (h->cores == QUANTITY_UNKNOWN)
-        return fit_refuse(ret, FIT_UNKNOWN_CPU, "the cores of %s are not known", h->name);
+        return fit_refuse(ret, FIT_UNKNOWN_CPU, "the number of CPU cores of %s is not known",
+                          h->name);
     return FIT_OK;
 }
 
@@ -331,7 +332,7 @@ static enum fit_code check_machine(const struct model_vm *vm, const struct model
                           h->name);
     if (contains(&h->machines, vm->machine))
         return FIT_OK;
-    enum fit_code c = fit_refuse(ret, FIT_MACHINE, "%s lacks machine type %s, which %s has",
+    enum fit_code c = fit_refuse(ret, FIT_MACHINE, "%s lacks machine type %s, which %s uses",
                                  h->name, vm->machine, vm_label(vm));
     return fit_relax(ret, c, "machine", QUANTITY_UNKNOWN, vm->machine, "upgrade QEMU on %s",
                      h->name);
@@ -464,8 +465,8 @@ static enum fit_code check_numa(const struct model_vm *vm, const struct model_ho
     for (int i = 0; i < h->n_numa; i++) {
         const struct model_numa *n = &h->numa[i];
         if (n->cores == QUANTITY_UNKNOWN || n->free_mib == QUANTITY_UNKNOWN)
-            return fit_refuse(ret, FIT_UNKNOWN_NUMA, "NUMA node %d of %s is not fully known", i,
-                              h->name);
+            return fit_refuse(ret, FIT_UNKNOWN_NUMA,
+                              "the CPUs or memory of NUMA node %d of %s are not known", i, h->name);
         fitting += sat_mul(n->cores, vm->numa_nodes) >= sat_mul(vm->vcpus, 1000) &&
                    sat_mul(n->free_mib, vm->numa_nodes) >= vm->memory_mib;
     }

@@ -110,7 +110,7 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
     survive_free(x);
     for (int h = 0; h < m->n_hosts; h++) {
         int r = -1;
-        c->answer->full[h] = !c->suits[h] ? "it cannot run them"
+        c->answer->full[h] = !c->suits[h] ? "the host cannot run VMs of this kind"
                              : n == 0 || state_has_room(s, m->n_vms - 1, h, &r) ? ""
                              : r == LOWER_MEMORY                                ? "memory"
                              : r == LOWER_VCPUS                                 ? "vcpus"

@@ -109,7 +109,7 @@ const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
     if (v->judge == NULL || v->deferred)
         return NULL;
     static const struct planner_verdict not_asked = {
-        .reject = true, .code = "NOT_ASKED", .message = "the policy was not asked about it"};
+        .reject = true, .code = "NOT_ASKED", .message = "the policy did not evaluate this move"};
     if (slot->verdict == NULL && v->closed)
         return &not_asked;
     if (slot->verdict == NULL) {

@@ -28,10 +28,10 @@ static const char *const features[] = {
 #undef X
 };
 
-static const char one_mode[] = "a migration has one mode only";
-static const char no_memory[] = "an offline migration sends no memory";
-static const char no_move[] = "a pool move sends no memory";
-static const char one_disk[] = "a pool move always copies one whole disk";
+static const char one_mode[] = "a migration can use only one mode";
+static const char no_memory[] = "an offline migration does not transfer memory";
+static const char no_move[] = "moving a disk to another pool does not transfer memory";
+static const char one_disk[] = "moving a disk to another pool always copies the whole disk";
 static const char no_multifd[] = "QEMU does not support post-copy over parallel connections";
 static const char no_mirror[] = "a network failure after the switch to post-copy would leave disks "
                                 "and memory on different hosts";
@@ -165,11 +165,16 @@ static int check_pool(const struct migration_choice *c, struct err *err)
 {
     bool alone = c->mode == MIGRATE_STORAGE;
     if (!alone && c->pool[0] != '\0')
-        return err_set(err, ERR_INVALID, "a pool can be given only for a pool move");
+        return err_set(
+            err, ERR_INVALID,
+            "a pool can be specified only when moving a disk to another pool (--storage)");
     if (alone && (c->pool[0] == '\0' || c->disks[0] == '\0' || strchr(c->disks, ',') != NULL))
-        return err_set(err, ERR_INVALID, "a pool move requires exactly one disk and a pool");
+        return err_set(err, ERR_INVALID,
+                       "moving a disk to another pool requires exactly one disk and one pool "
+                       "(--storage DISK=POOL)");
     if (alone && c->deadline_s > 0)
-        return err_set(err, ERR_UNSUPPORTED, "a pool move cannot have a deadline");
+        return err_set(err, ERR_UNSUPPORTED,
+                       "moving a disk to another pool does not support a deadline");
     return 0;
 }
 

@@ -33,7 +33,7 @@ static int read_word(const char *word, struct migration_choice *c, bool *has_mod
     } else if (migrate_mode_find(word, &mode) &&
                (mode == MIGRATE_PRECOPY || migrate_is_postcopy(mode))) {
         if (*has_mode && mode != c->mode)
-            return err_set(err, ERR_INVALID, "\"%s\": a migration has one mode only", word);
+            return err_set(err, ERR_INVALID, "\"%s\": a migration can use only one mode", word);
         *has_mode = true;
         c->mode = mode;
     } else {

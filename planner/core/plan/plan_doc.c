@@ -284,7 +284,7 @@ int plan_body_new(const struct model *m, const struct planner_result *r,
                   const struct plan_origin *origin, json_t **ret, struct err *err)
 {
     if (origin->class == NULL)
-        return err_set(err, ERR_INTERNAL, "a plan needs a class");
+        return err_set(err, ERR_INTERNAL, "the plan has no class");
     json_t *body = json_object(), *policy = json_object();
     put(policy, "name", text_or_null(origin->policy_name));
     put(policy, "digest", text_or_null(origin->policy_digest));
@@ -467,12 +467,14 @@ static int read_step(struct plan_doc *d, const json_t *step, int number, size_t 
     const json_t *actions = json_object_get(step, "actions"), *o;
     size_t i;
     if (!json_is_array(actions) || json_array_size(actions) == 0)
-        return err_set(err, ERR_INVALID, "plan: body.steps[%d].actions: must be a list, not empty",
+        return err_set(err, ERR_INVALID,
+                       "plan: body.steps[%d].actions: must be a list with at least one action",
                        number);
     json_array_foreach(actions, i, o)
     {
         if (d->n_actions >= ACTIONS_MAX)
-            return err_set(err, ERR_LIMIT, "plan: more than %d actions", ACTIONS_MAX);
+            return err_set(err, ERR_LIMIT, "the plan has more than %d actions, which is the limit",
+                           ACTIONS_MAX);
         ARRAY_RESERVE(d->actions, *cap, (size_t)d->n_actions + 1);
         struct plan_action *a = &d->actions[d->n_actions++];
         *a = (struct plan_action){.step = number};
@@ -500,7 +502,7 @@ static int check_ids(const struct plan_doc *d, struct err *err)
         qsort(ids, n, sizeof *ids, by_id);
     for (size_t i = 1; i < n; i++)
         if (strcmp(ids[i - 1], ids[i]) == 0)
-            return err_set(err, ERR_INVALID, "plan: the action id \"%s\" stands twice", ids[i]);
+            return err_set(err, ERR_INVALID, "plan: the action ID \"%s\" is used twice", ids[i]);
     return 0;
 }
 
@@ -542,9 +544,9 @@ static int check_envelope(const struct plan_doc *d, struct err *err)
     if (rc == 0)
         rc = get_text(&r, d->json, "id", true, &id);
     if (rc == 0 && strcmp(digest, d->digest) != 0)
-        rc = bad(&r, "digest", "is not the body's");
+        rc = bad(&r, "digest", "does not match the plan's body");
     if (rc == 0 && strcmp(id, d->id) != 0)
-        rc = bad(&r, "id", "is not the body's");
+        rc = bad(&r, "id", "does not match the plan's body");
     return rc;
 }
 

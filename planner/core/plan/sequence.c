@@ -206,8 +206,9 @@ static void refuse_order(struct fit_refusal *why, enum fit_code now, const char 
                          const char *host)
 {
     struct fit_refusal first = *why;
-    fit_refuse(why, FIT_NO_ORDER, "no safe order of moves brings %s to %s%s%.150s", name, host,
-               now != FIT_OK ? ": " : "", now != FIT_OK ? first.message : "");
+    fit_refuse(why, FIT_NO_ORDER,
+               "%s cannot move to %s, because no order of the migrations is safe%s%.150s", name,
+               host, now != FIT_OK ? ": " : "", now != FIT_OK ? first.message : "");
     if (now == FIT_OK)
         return;
     first.code = FIT_NO_ORDER;
@@ -224,12 +225,15 @@ static void explain_left_out(struct worker *w, int b)
     enum fit_code c = lower_explain(w->l, w->s, vm, to, code, &why);
     const struct model_limits *k = w->limits;
     if (k->total <= 0 || k->inflow_per_host <= 0 || k->outflow_per_host <= 0)
-        fit_refuse(&why, FIT_LIMIT, "a limit of 0 moves holds %s where it is", name);
+        fit_refuse(&why, FIT_LIMIT,
+                   "%s cannot move, because a concurrency limit is set to 0 migrations", name);
     else if (!step_in_time(&w->step, b, to))
-        fit_refuse(&why, FIT_DEADLINE, "%s would not arrive on %s in time", name, host);
+        fit_refuse(&why, FIT_DEADLINE,
+                   "the migration of %s to %s would not finish before the deadline", name, host);
     else if (c == FIT_OK && w->l->m->vms[vm].numa_nodes > 0)
-        fit_refuse(&why, FIT_NUMA, "the NUMA nodes of %s do not hold %s with what comes there too",
-                   host, name);
+        fit_refuse(&why, FIT_NUMA,
+                   "the NUMA nodes of %s cannot hold %s together with the other incoming VMs", host,
+                   name);
     else
         refuse_order(&why, c, name, host);
     leave_out(w, b, &why);

@@ -65,10 +65,12 @@ static int l_refuse(lua_State *L)
     struct api *a = api_of(L);
     struct api_refusal r = {.vm = api_vm_at(a, 2), .host = api_host_at(a, 2)};
     if (r.vm == MODEL_NONE && r.host == MODEL_NONE)
-        return luaL_error(L, "c:refuse wants a host or a VM first, then reject(...)");
+        return luaL_error(L, "c:refuse requires a host or a VM as its first argument, and "
+                             "reject(...) as its second");
     lua_rawgeti(L, LUA_REGISTRYINDEX, a->policy->ref_reject);
     if (!lua_getmetatable(L, 3) || !lua_rawequal(L, -1, -2))
-        return luaL_error(L, "c:refuse wants what reject(code, message) gives as its second");
+        return luaL_error(
+            L, "the second argument of c:refuse must be the result of reject(code, message)");
     size_t len;
     lua_rawgeti(L, 3, 1);
     const char *s = lua_tolstring(L, -1, &len);
@@ -108,7 +110,7 @@ static int l_survives(lua_State *L)
         return luaL_error(L, "called on c: c:survives(n)");
     lua_Integer n = luaL_optinteger(L, 2, (lua_Integer)a->model->limits.n_plus);
     if (n < 0 || n >= (lua_Integer)ARRAY_SIZE(a->survives))
-        return luaL_error(L, "c:survives wants a number of hosts from 0 to %d",
+        return luaL_error(L, "c:survives requires a number of hosts from 0 to %d",
                           (int)ARRAY_SIZE(a->survives) - 1);
     int8_t otherwise = 0, *known = o.view == API_SNAPSHOT ? &a->survives[n] : &otherwise;
     if (*known == 0)
@@ -124,7 +126,7 @@ int l_destinations(lua_State *L)
     struct api *a = api_of(L);
     struct object o = object_of(sandbox_identity(L, 1));
     if (o.kind != KIND_VM)
-        return luaL_error(L, "destinations is called on a VM: vm:destinations()");
+        return luaL_error(L, "destinations must be called on a VM, as in vm:destinations()");
     if (a->places == NULL)
         a->places = places_new(
             &(struct planner_problem){.model = a->model,
@@ -153,7 +155,8 @@ int l_seconds_to(lua_State *L)
     struct migration_choice how;
     struct planner_estimate estimate;
     if (vm.kind != KIND_VM || to.kind != KIND_HOST)
-        return luaL_error(L, "seconds_to is called on a VM, with a host: vm:seconds_to(host)");
+        return luaL_error(L, "seconds_to must be called on a VM with a host as its argument, as in "
+                             "vm:seconds_to(host)");
     int from = m->vms[vm.index].host;
     if (from == MODEL_NONE || m->vms[vm.index].memory_mib == QUANTITY_UNKNOWN) {
         lua_pushnil(L);
@@ -201,13 +204,14 @@ static int l_date(lua_State *L)
 {
     int64_t offset_s;
     if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
-        return luaL_error(L, "date is called on c: c:date(\"Europe/Berlin\")");
+        return luaL_error(L, "date must be called on the cluster, as in c:date(\"Europe/Berlin\")");
     const char *zone = luaL_optstring(L, 2, "UTC");
     lua_Number at = luaL_optnumber(L, 3, (lua_Number)api_of(L)->now / 1000);
     if (!(at >= 86400 && at <= 2e11))
-        return luaL_error(L, "c:date takes a time like c.now + duration(\"48h\")");
+        return luaL_error(L, "c:date requires a time such as c.now + duration(\"48h\")");
     if (!zone_offset(zone, (int64_t)at, &offset_s))
-        return luaL_error(L, "c:date: there is no zone '%s'; one is \"Europe/Berlin\"", zone);
+        return luaL_error(
+            L, "c:date: there is no time zone '%s'; use a name such as \"Europe/Berlin\"", zone);
     l_push_date(L, (msec)at * 1000, offset_s);
     return 1;
 }

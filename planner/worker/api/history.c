@@ -62,7 +62,8 @@ int l_history(lua_State *L)
     struct api *a = api_of(L);
     struct object o = object_of(sandbox_identity(L, 1));
     if (o.kind != KIND_HOST && o.kind != KIND_VM)
-        return luaL_error(L, "history is called on a host or VM: host:history(\"temp.inlet\")");
+        return luaL_error(
+            L, "history must be called on a host or VM, as in host:history(\"temp.inlet\")");
     bool host = o.kind == KIND_HOST;
     const char *key = luaL_checkstring(L, 2);
     const char *const *names = host ? api_host_series : api_vm_series;
@@ -133,7 +134,7 @@ int l_usual(lua_State *L)
     l_check_context(L, "usual");
     lua_Number ahead = lua_isnil(L, 2) ? 0 : l_seconds(L, a, 2);
     if (!(ahead >= 0 && ahead <= 7 * 86400))
-        return luaL_error(L, "c:usual takes a time ahead of at most 7 days, like \"45m\"");
+        return luaL_error(L, "c:usual requires a duration of at most 7 days, such as \"45m\"");
     api_push_milli(L, profile_at(week_of(a), a->now + (msec)(ahead * 1000)));
     return 1;
 }

@@ -64,7 +64,8 @@ static int l_trigger(lua_State *L)
     l_hook_begin(L, c);
     lua_call(L, 1, 2);
     if (lua_istable(L, -2) && sandbox_identity(L, -2) == 0) /* true also when nothing is in it */
-        return luaL_error(L, "'trigger' returned a %s; true or false is expected: #hosts > 0",
+        return luaL_error(L,
+                          "'trigger' returned a %s; return true or false, for example #hosts > 0",
                           l_tostring(L, -2, NULL));
     /* "return #hosts" means none by 0, which is true in Lua */
     c->yes = lua_toboolean(L, -2) && !(lua_type(L, -2) == LUA_TNUMBER && lua_tonumber(L, -2) == 0);
@@ -284,7 +285,7 @@ static void l_take_evenness(lua_State *L, struct call *c)
         const char *name = lua_type(L, -1) == LUA_TSTRING ? lua_tostring(L, -1) : "";
         bool cpu = strcmp(name, "cpu") == 0;
         if (!cpu && strcmp(name, "mem") != 0)
-            luaL_error(L, "objective: even must be \"cpu\" or \"mem\"; without it both count");
+            luaL_error(L, "objective: even must be \"cpu\" or \"mem\"; omit it to balance both");
         c->objective->even = cpu ? PLANNER_EVEN_CPU : PLANNER_EVEN_MEMORY;
     }
     lua_pop(L, 1);
@@ -397,7 +398,7 @@ static int l_vm_numbers(lua_State *L)
         c->numbers[i] = l_take_milli(L);
         if (c->numbers[i] != QUANTITY_UNKNOWN &&
             (c->numbers[i] < 0 || c->numbers[i] > LOAD_MAX_MILLI))
-            luaL_error(L, "objective: the number of %s is not from 0 to %d",
+            luaL_error(L, "objective: the value for %s must be between 0 and %d",
                        vm_label(&c->k->model->vms[i]), (int)(LOAD_MAX_MILLI / 1000));
     }
     return 0;

@@ -36,7 +36,9 @@ static int l_take_filter(lua_State *L)
         return 0;
     if (!hooks_has_class(L, -1, c->k->policy->ref_reject)) {
         if (type != LUA_TBOOLEAN)
-            luaL_error(L, "'filter' returned a %s; nil accepts, reject(...) refuses",
+            luaL_error(L,
+                       "'filter' returned a %s; return nil to accept the move, or reject(...) to "
+                       "refuse it",
                        luaL_typename(L, -1));
         snprintf(v->code, sizeof v->code, "POLICY");
         snprintf(v->message, sizeof v->message, "%s says no", c->k->policy->name);

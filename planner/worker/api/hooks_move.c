@@ -152,7 +152,8 @@ static int l_permit(lua_State *L)
     } else if (lua_isboolean(L, -1) && !lua_toboolean(L, -1)) {
         r->answer = PERMIT_DENY;
         r->denied = (struct planner_verdict){.reject = true, .code = "POLICY"};
-        sandbox_text(r->denied.message, sizeof r->denied.message, "%s does not permit it", p->name);
+        sandbox_text(r->denied.message, sizeof r->denied.message,
+                     "%s does not permit the migration", p->name);
     } else if (!lua_isnil(L, -1) && !lua_isboolean(L, -1)) {
         lua_rawgeti(L, LUA_REGISTRYINDEX, p->ref_allow);
         if (!lua_rawequal(L, -1, -2))
@@ -194,7 +195,7 @@ static void l_lower(lua_State *L, const char *field, uint32_t *to)
 static const char *l_word(lua_State *L, const char *field)
 {
     if (lua_type(L, -1) != LUA_TSTRING)
-        luaL_error(L, "migration: %s must be a text", field);
+        luaL_error(L, "migration: %s must be a string", field);
     return lua_tostring(L, -1);
 }
 
@@ -217,8 +218,8 @@ static void l_choose_mode(lua_State *L, struct migration_choice *p)
     if (lua_getfield(L, -1, "mode") != LUA_TNIL &&
         (!migrate_mode_find(l_word(L, "mode"), &mode) || mode == MIGRATE_OFFLINE ||
          mode == MIGRATE_STORAGE))
-        luaL_error(L, "migration: mode is \"precopy\", \"postcopy\" or "
-                      "\"postcopy-after-precopy\"");
+        luaL_error(
+            L, "migration: mode must be \"precopy\", \"postcopy\" or \"postcopy-after-precopy\"");
     lua_pop(L, 1);
     if (migrate_is_postcopy(mode) && !migrate_is_postcopy(p->mode))
         p->parallel = 0;
@@ -231,7 +232,7 @@ static void l_add_answer(lua_State *L, struct migration_choice *p)
 {
     struct err err;
     if (lua_type(L, -1) != LUA_TSTRING)
-        luaL_error(L, "migration: answers are texts like \"192.0.2.7:443\"");
+        luaL_error(L, "migration: answers must be strings such as \"192.0.2.7:443\"");
     if (migration_add_answer(p, lua_tostring(L, -1), &err) < 0)
         luaL_error(L, "migration: answers: %s", err.msg);
 }
@@ -273,7 +274,7 @@ static int l_migration(lua_State *L)
     l_choose_mode(L, &p);
     if (lua_getfield(L, -1, "compression") != LUA_TNIL) {
         if (strcmp(l_word(L, "compression"), "xbzrle") != 0)
-            return luaL_error(L, "migration: compression is \"xbzrle\" or absent");
+            return luaL_error(L, "migration: compression must be \"xbzrle\" or omitted");
         p.xbzrle = true;
         p.parallel = 0;
     }
@@ -356,15 +357,16 @@ static int l_verify(lua_State *L)
     if (lua_isnil(L, -1))
         return 0;
     if (!lua_istable(L, -1))
-        return luaL_error(L, "'verify' returned a %s; figures like { watts = 12 } are expected",
-                          luaL_typename(L, -1));
+        return luaL_error(
+            L, "'verify' returned a %s; return a table of numbers such as { watts = 12 }",
+            luaL_typename(L, -1));
     int n = 0;
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
         double v = lua_tonumber(L, -1);
         if (lua_type(L, -2) != LUA_TSTRING || lua_type(L, -1) != LUA_TNUMBER || !isfinite(v))
-            return luaL_error(L, "'verify': figures are numbers under names");
+            return luaL_error(L, "'verify' must return a table with string keys and number values");
         if (++n > FIGURES_MAX)
-            return luaL_error(L, "'verify': more than %d figures", FIGURES_MAX);
+            return luaL_error(L, "'verify' returned more than %d values", FIGURES_MAX);
         size_t len;
         const char *name = lua_tolstring(L, -2, &len);
         char *clean = sandbox_clean_text(name, MIN(len, (size_t)64)); /* nothing below raises */

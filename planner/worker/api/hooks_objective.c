@@ -81,7 +81,7 @@ static void l_take_limit(lua_State *L, struct objective_limit *limit)
         snprintf(limit->code, sizeof limit->code, "%s", fit_code_name(FIT_LOAD));
     if (limit->code[0] < 'A' || limit->code[0] > 'Z' ||
         limit->code[strspn(limit->code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_")] != '\0')
-        luaL_error(L, "objective: a limit's code must be like \"CPU_LIMIT\"");
+        luaL_error(L, "objective: a limit's code must be an upper-case name such as \"CPU_LIMIT\"");
 }
 
 void l_take_limits(lua_State *L, struct objective *o)

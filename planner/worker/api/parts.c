@@ -166,9 +166,9 @@ static uintptr_t l_check_pair(lua_State *L, const char *name)
     struct object o = object_of(sandbox_identity(L, 1));
     int vm = api_vm_at(api_of(L), 2);
     if (o.kind != KIND_HOST)
-        luaL_error(L, "%s is called on a host: host:%s(vm)", name, name);
+        luaL_error(L, "%s must be called on a host, as in host:%s(vm)", name, name);
     if (vm == MODEL_NONE)
-        luaL_error(L, "host:%s(vm) wants a VM, not a %s", name, luaL_typename(L, 2));
+        luaL_error(L, "host:%s(vm) requires a VM, not a %s", name, luaL_typename(L, 2));
     return projection_of(o.view, o.index, vm);
 }
 

@@ -87,10 +87,11 @@ void allowance_say(const struct allowance *a, const struct policy *p, struct fit
 {
     char again[TIME_TEXT_SIZE];
     enum fit_code c = fit_refuse(
-        ret, FIT_MOVES_PER_HOUR, "%s may move %lld VMs an hour%s: %lld moved in the last one, %s",
-        a->own ? p->name : "the cluster", (long long)a->most, a->own ? " by its own bound" : "",
+        ret, FIT_MOVES_PER_HOUR, "%s may move %lld VMs an hour%s; %lld moved in the last hour, %s",
+        a->own ? p->name : "the cluster", (long long)a->most, a->own ? " under its own limit" : "",
         (long long)a->made,
-        a->left > 0 ? "and more are wanted than are left" : "no more begin now");
+        a->left > 0 ? "and the plan needs more migrations than the limit still allows"
+                    : "so no further migration can start now");
     if (a->left > 0 || a->again == 0) {
         fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "raise moves_per_hour");
         return;

@@ -19,10 +19,10 @@ static json_t *asked_pairs(struct evaluation *e, struct err *err)
     if (req->explain_vm == NULL)
         return NULL;
     if ((vm = model_find_vm(e->model, req->explain_vm)) == MODEL_NONE)
-        err_set(err, ERR_NOT_FOUND, "no VM \"%s\" in the snapshot", req->explain_vm);
+        err_set(err, ERR_NOT_FOUND, "the snapshot has no VM \"%s\"", req->explain_vm);
     else if (req->explain_host != NULL &&
              (host = model_find_host(e->model, req->explain_host)) == MODEL_NONE)
-        err_set(err, ERR_NOT_FOUND, "no host \"%s\" in the snapshot", req->explain_host);
+        err_set(err, ERR_NOT_FOUND, "the snapshot has no host \"%s\"", req->explain_host);
     return err->code != ERR_OK ? NULL : evaluation_pairs(e, vm, host);
 }
 
@@ -70,7 +70,7 @@ char *worker_answer(const struct worker_request *req, struct sandbox_clock *cloc
     struct err err = {0};
     char *text = NULL;
     if (answer == NULL)
-        err_set(&err, ERR_INTERNAL, "the answer could not be written");
+        err_set(&err, ERR_INTERNAL, "the policy worker could not write its response");
     else if (canon_dump(answer, &text, ret_len, &err) == 0)
         return text;
     _cleanup_json_ json_t *failure = error_answer(&err);

@@ -235,8 +235,9 @@ static void warn_of_endless(const struct evaluation *e, json_t *list)
             "%s writes memory too fast for a migration at up to %u MiB/s with a downtime of %u "
             "ms: %s; raise these limits, or allow post-copy",
             vm_label(&e->model->vms[a->vm]), a->how.bandwidth_mib_s, a->how.downtime_ms,
-            a->how.auto_converge ? "the migration finishes only by slowing the guest down"
-                                 : "the migration may never finish");
+            a->how.auto_converge
+                ? "the migration can finish only if auto-converge throttles the guest"
+                : "the migration may never finish");
         json_array_append_new(list, json_string(text));
     }
 }

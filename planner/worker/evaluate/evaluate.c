@@ -300,8 +300,9 @@ static bool data_is_implausible(const struct evaluation *e, char *why, size_t si
         }
     if (policy_overrides_holds(&e->policy) || n < 2 || n * IMPLAUSIBLE_SHARE <= m->n_hosts)
         return false;
-    snprintf(why, size, "the data of %d of %d hosts cannot be true (%s: %.100s): nothing is begun",
-             n, m->n_hosts, m->hosts[first].name, m->hosts[first].implausible);
+    snprintf(why, size,
+             "%d of %d hosts report implausible data (%s: %.100s), so no migration is planned", n,
+             m->n_hosts, m->hosts[first].name, m->hosts[first].implausible);
     return true;
 }
 

@@ -57,7 +57,7 @@ static void set_reason(const struct evaluation *e, int vm, const char *reason, j
     char text[2 * FIT_TEXT_MAX];
     const struct model_vm *v = &e->model->vms[vm];
     if (reason[0] == '\0')
-        reason = "the host would do";
+        reason = "the host is a suitable destination";
     if (e->candidate == NULL || e->candidate[vm] || !e->is_source[v->host]) {
         set_text(o, "reason", reason);
         return;

@@ -97,8 +97,8 @@ void guards_load(struct evaluation *e)
             continue;
         }
         if (rc < 0 && optimises && e->unguarded[0] == '\0' && says_it_guards(text))
-            sandbox_text(e->unguarded, sizeof e->unguarded, "%s guards, but does not load: %.180s",
-                         name, err.msg);
+            sandbox_text(e->unguarded, sizeof e->unguarded,
+                         "the guard policy %s cannot be loaded: %.180s", name, err.msg);
         guards_free(g);
     }
 }

@@ -137,10 +137,11 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
     if (p != NULL) {
         *ret = p->verdict;
     } else if (sandbox_is_spent(e->sandbox)) {
-        refuse(ret, FIT_POLICY_ERROR, "the policy's time was over");
+        refuse(ret, FIT_POLICY_ERROR, "the policy reached its time limit");
     } else if (!has_budget(e)) {
         e->policy.pairs_not_asked++;
-        refuse(ret, FIT_NOT_ASKED, "the policy was asked about as many pairs as one run allows");
+        refuse(ret, FIT_NOT_ASKED,
+               "the policy reached the limit of VM and host pairs that one run may evaluate");
     } else {
         ask(e, vm, host, ret);
     }
@@ -288,7 +289,9 @@ static void refuse_late(struct evaluation *e, const struct planner_action *a)
 {
     char text[FIT_TEXT_MAX];
     struct pair p = {.vm = a->vm, .host = a->to};
-    sandbox_text(text, sizeof text, "%s would not arrive on %s in time, moved as `migration` says",
+    sandbox_text(text, sizeof text,
+                 "with the settings from the `migration` hook, the migration of %s to %s would not "
+                 "finish before the deadline",
                  vm_label(&e->model->vms[a->vm]), e->model->hosts[a->to].name);
     refuse(&p.verdict, FIT_DEADLINE, text);
     evaluation_refuse(e, &p);
@@ -465,7 +468,7 @@ static int prune(struct evaluation *e, struct err *err)
             return MIN(rc, 0);
     }
     return evaluation_propose_nothing(
-        e, "the policy refuses the moves in the states in which they would happen", err);
+        e, "the policy's filter rejects each move once the plan's earlier moves are applied", err);
 }
 
 static int search_rounds(struct evaluation *e, const struct planner_problem *p, struct err *err)

@@ -196,7 +196,8 @@ static void check_deterministic(struct testing *t, const json_t *body)
     _cleanup_json_ json_t *again = run_once(t, t->snapshot);
     t->checks++;
     if (!json_equal(json_object_get(again, "body"), body))
-        add_failure(t, "deterministic", "the same snapshot gave another plan");
+        add_failure(t, "deterministic",
+                    "a second run on the same snapshot produced a different plan");
 }
 
 /* The independent checker agrees. */
@@ -283,7 +284,7 @@ static int l_run(lua_State *L)
     json_decref(t->snapshot);
     t->snapshot = to_json(L, t, 1, 0);
     if (t->snapshot == NULL)
-        return luaL_error(L, "the snapshot holds something that is no JSON");
+        return luaL_error(L, "the snapshot contains a value that cannot be represented as JSON");
     json_decref(t->answer);
     t->answer = run_once(t, t->snapshot);
     json_t *body = json_object_get(t->answer, "body");

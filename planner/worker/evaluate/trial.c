@@ -9,7 +9,8 @@
 enum { TRIAL_VM = 0, TRIAL_FROM = 0, TRIAL_TO = 2 };
 
 #define WHICH_FLEET                                                                                \
-    " (each hook is asked once, whatever the trigger says, about a small fleet without tags)"
+    " (the check calls each hook once on a small cluster without tags, even if the trigger "       \
+    "returns false)"
 
 /* What the search asks. */
 static void try_choice(struct evaluation *e)
@@ -98,10 +99,11 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
         json_array_append_new(warnings, json_sprintf("%s" WHICH_FLEET, message));
     }
     if (never_looks_at_window(&e))
-        json_array_append_new(warnings,
-                              json_sprintf("%s: it has a schedule and never asks for c.window: it "
-                                           "acts at any time",
-                                           req->policy_name));
+        json_array_append_new(
+            warnings,
+            json_sprintf(
+                "%s: the policy has a schedule but never reads c.window, so it can act at any time",
+                req->policy_name));
     json_t *manifest = policy_manifest(&e.policy);
     json_object_set_new(manifest, "parameters", policy_parameters(&e.policy));
     *ret = json_pack("{s:o, s:O}", "manifest", manifest, "warnings", warnings);

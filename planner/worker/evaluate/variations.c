@@ -161,8 +161,10 @@ bool variation_moves_again(const json_t *body, const json_t *next, bool back, ch
             bool home = json_equal(json_object_get(a, "from"), json_object_get(b, "to"));
             if (!same || (back && !home) || found)
                 continue;
-            snprintf(text, size, "%.60s went from %.60s to %.60s and then would go to %.60s",
-                     text_of(a, "vm"), text_of(a, "from"), text_of(a, "to"), text_of(b, "to"));
+            snprintf(
+                text, size,
+                "%.60s moved from %.60s to %.60s, and the next run would move it again to %.60s",
+                text_of(a, "vm"), text_of(a, "from"), text_of(a, "to"), text_of(b, "to"));
             found = true;
         }
     }

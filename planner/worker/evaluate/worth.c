@@ -37,7 +37,8 @@ static double gain_of(const struct evaluation *e)
 /* "save 2.7 times what they cost, 3.0 is asked for" */
 static void say_worth(const struct evaluation *e, const char *who, char *ret, size_t size)
 {
-    sandbox_text(ret, size, "%.200s save %.1f times what they cost, %.1f is asked for", who,
+    sandbox_text(ret, size,
+                 "%.200s save %.1f times their cost, but the policy requires at least %.1f", who,
                  gain_of(e), (double)evaluation_min_gain(e) / 1000);
 }
 

@@ -121,7 +121,7 @@ static int l_format(lua_State *L)
     for (const char *p = strchr(fmt, '%'); p != NULL; p = strchr(p, '%')) {
         p += 1 + strspn(p + 1, "-+ #0123456789.");
         if (*p == 'p')
-            return luaL_error(L, "string.format: %%p is not offered to policies, because "
+            return luaL_error(L, "string.format: %%p is not available to policies, because "
                                  "addresses differ between runs");
         p += *p != '\0';
     }

@@ -70,7 +70,7 @@ check "a medium that only one host has is named, with the command that ejects it
 check "so is an address that only one host has" wait_until 30 named 'one-address listens at 10.77.0.2'
 check "and what only QEMU knows" wait_until 30 named 'QEMU cannot migrate it: non-migratable device'
 check "a processor that is asked for past libvirt" wait_until 30 named 'option -cpu asks for invtsc'
-check "a clipboard that QEMU does not move" wait_until 30 named 'clipboard by qemu-vdagent'
+check "a clipboard that QEMU does not move" wait_until 30 named 'clipboard through qemu-vdagent'
 check "a link to shared storage that only one host has" wait_until 30 named 'images/mine leads to no shared storage on hv1'
 check "a file outside the usual folders that only one host has" wait_until 30 named 'hv1 lacks /var/lib/libvirt/elsewhere/start.ign'
 check "a folder for its log that only one host has" wait_until 30 named 'hv1 lacks /var/lib/libvirt/elsewhere/logs'

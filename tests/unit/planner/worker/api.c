@@ -135,10 +135,10 @@ static void mistakes_are_told(void **state)
     check_error("c.hosts[1] = nil", "list is read-only");
     check_error("table.insert(c.hosts, hv1)", "list is read-only");
     check_error("table.sort(c.hosts)", "use :sort_by()");
-    check_error("return hv1:after(hv2)", "wants a VM");
+    check_error("return hv1:after(hv2)", "requires a VM");
     check_error("return hv1.after(a)", "called on a host");
     check_error("return c.hosts:sort_by('cpu.util', 'up')", "\"asc\" or \"desc\"");
-    check_error("c:refuse(hv1, 'no')", "what reject(code, message) gives");
+    check_error("c:refuse(hv1, 'no')", "the result of reject(code, message)");
     check_error("return reject('lower case')", "the code must be like");
     check_error("return nowhere", "'nowhere' is not defined");
 }

@@ -83,7 +83,8 @@ static void what_optimises_gives_way(void **state)
     wish(0, 0, "hv1", "hv3");
     wait_for(&w, "alpha", S(PENDING_APPROVAL));
     wait_for(&w, "beta", S(SUPERSEDED));
-    assert_non_null(strstr(plan_of(&w, "beta", S(SUPERSEDED))->reason, "gives way to plan"));
+    assert_non_null(
+        strstr(plan_of(&w, "beta", S(SUPERSEDED))->reason, "is postponed, because plan"));
     assert_non_null(strstr(plan_of(&w, "beta", S(SUPERSEDED))->reason, "VM vm0 is part of both"));
     world_run(&w, 60000);
     assert_null(plan_of(&w, "beta", S(PENDING_APPROVAL)));
