@@ -417,8 +417,8 @@ is wearier "[.body.refused[] | select(.vm == \"$name\" and .code == \"COOLDOWN\"
 # Where many hosts say what cannot be, what only improves waits; a drain goes on.
 edit hot-host absurd '.hosts |= map(if .name != "hv1" then .memory.used_mib = .memory.total_mib * 2 else . end)'
 make absurd "$tmp/c.lua" "$tmp/absurd.snapshot"
-is absurd '.body.reason | test("cannot be true")' true
+is absurd '.body.reason | test("report implausible data")' true
 is absurd '.body.steps | length' 0
 make drained "$tmp/f.lua" "$tmp/absurd.snapshot"
-is drained '.body.reason | test("cannot be true")' false
+is drained '.body.reason | test("report implausible data")' false
 exit $failed

@@ -119,7 +119,7 @@ plan 'true' --drain h1
 out=$("$skein" plan explain "$tmp/p.json") || fail "explain"
 grep -q "step 1  a  h1 -> h3" <<<"$out" || fail "explain: $out"
 grep -q "h2: RULE_ANTI_AFFINITY: rule apart" <<<"$out" || fail "no refused host: $out"
-grep -q "not moving" <<<"$out" || fail "no cost of not moving: $out"
+grep -q "raises the planner.s cost by" <<<"$out" || fail "no cost of not moving: $out"
 "$skein" plan explain "$tmp/p.json" -o json |
     jq -e '.steps[0].actions[] | select(.vm == "b") | .alternatives[] | select(.host == "h3") | .cost | type == "number"' \
         >/dev/null || fail "no cost of another host"

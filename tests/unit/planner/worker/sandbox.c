@@ -84,8 +84,8 @@ static void no_addresses_show(void **state)
     (void)state;
     check("return tostring({}) .. tostring(pairs) .. string.format('%s', {})",
           "tablefunctiontable");
-    check_error("return string.format('%5p', {})", "%p is not offered");
-    check_error("return string.format('%-5p', 'x')", "%p is not offered");
+    check_error("return string.format('%5p', {})", "%p is not available");
+    check_error("return string.format('%-5p', 'x')", "%p is not available");
     check("return string.format('%%p %5.1f|%-3d|%q', 2.25, 7, 'a')", "%p   2.2|7  |\"a\"");
 }
 
