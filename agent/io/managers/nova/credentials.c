@@ -1,45 +1,32 @@
-/* credentials.c - both forms are brought to {cloud: {key: text}}, with the keys of clouds.yaml; an
- * openrc is one cloud without a name. Of YAML the block form with a value a line is read, which is
- * what Horizon, Kolla and DevStack write: the agent does without a YAML library. */
+/* credentials.c - converts both file formats to {cloud: {key: text}}, with the keys of clouds.yaml.
+ * An openrc is one cloud without a name. */
 #include "agent/io/managers/nova/credentials.h"
 
 #include <ctype.h>
 #include <strings.h>
 
 #include "agent/io/managers/nova/member.h"
+#include "agent/setup/yaml_json.h"
 
 #define BLANKS " \t"
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
-/* The character after p stands for itself. */
-static bool is_escape(const char *p, char quote, bool shell)
-{
-    if (quote == '"')
-        return p[0] == '\\' && p[1] != '\0' && strchr("\"\\$`", p[1]) != NULL;
-    return !shell && quote == '\'' && p[0] == '\'' && p[1] == '\'';
-}
-
-/* The value that begins at p, without quotes and comment. JSON's null: it would take a shell, or
- * all of YAML, to say what it is. */
-static json_t *value_at(const char *p, bool shell)
+/* The shell word that begins at p, without its quotes. Returns JSON's null if only a shell could
+ * evaluate the word. */
+static json_t *shell_word(const char *p)
 {
     _cleanup_(buf_done) struct buf value = {0};
     char quote = *p == '"' || *p == '\'' ? *p++ : '\0';
     bool plain = quote == '\0';
-    if (plain && !shell && *p != '\0' && strchr("&*|>!{[", *p) != NULL)
-        return json_null();
     for (; *p != '\0'; p++) {
-        if (is_escape(p, quote, shell))
+        if (quote == '"' && p[0] == '\\' && p[1] != '\0' && strchr("\"\\$`", p[1]) != NULL)
             p++;
-        else if (*p == quote || (plain && shell && strchr(BLANKS ";", *p) != NULL) ||
-                 (plain && *p == '#' && strchr(BLANKS, p[-1]) != NULL))
+        else if (*p == quote || (plain && strchr(BLANKS ";", *p) != NULL))
             break;
-        else if (shell && quote != '\'' && strchr("$`", *p) != NULL)
+        else if (quote != '\'' && strchr("$`", *p) != NULL)
             return json_null();
         buf_add(&value, p, 1);
     }
-    while (plain && value.len > 0 && strchr(BLANKS, value.data[value.len - 1]) != NULL)
-        value.len--;
     json_t *text =
         plain || *p == quote ? json_stringn(value.len > 0 ? value.data : "", value.len) : NULL;
     return text != NULL ? text : json_null();
@@ -53,7 +40,7 @@ static void read_assignment(char *line, json_t *clouds)
     size_t n = strspn(line, WORD);
     if (strncmp(line, "OS_", 3) != 0 || line[n] != '=')
         return;
-    json_t *value = value_at(line + n + 1, true);
+    json_t *value = shell_word(line + n + 1);
     line[n] = '\0';
     for (char *p = line; *p != '\0'; p++)
         *p = (char)tolower((unsigned char)*p);
@@ -62,51 +49,54 @@ static void read_assignment(char *line, json_t *clouds)
     json_object_set_new(json_object_get(clouds, ""), line + 3, value);
 }
 
-struct place {
-    bool in_clouds;
-    size_t indent; /* of the clouds' names; 0: none was seen */
-    json_t *cloud; /* borrowed */
-};
-
-/* key: value. What stands below a cloud's name belongs to it at any depth, so `auth` is no level.
- */
-static void read_pair(char *line, size_t indent, struct place *at, json_t *clouds)
+static void read_openrc(const char *text, json_t *clouds)
 {
-    char *colon = strchr(line, ':');
-    if (colon == NULL || line[0] == '-')
-        return;
-    *colon = '\0';
-    line += strspn(line, "\"'");
-    line[strcspn(line, "\"'")] = '\0';
-    if (indent == 0) {
-        *at = (struct place){.in_clouds = strcmp(line, "clouds") == 0};
-    } else if (at->in_clouds && (at->indent == 0 || indent <= at->indent)) {
-        at->indent = indent;
-        json_object_set_new(clouds, line, json_object());
-        at->cloud = json_object_get(clouds, line);
-    } else if (at->cloud != NULL) {
-        json_object_set_new(at->cloud, line,
-                            value_at(colon + 1 + strspn(colon + 1, BLANKS), false));
-    }
-}
-
-static json_t *clouds_of(const char *text)
-{
-    json_t *clouds = json_object();
-    struct place at = {0};
     _cleanup_(freep) char *copy = xstrdup(text);
     char *rest = NULL;
-    for (char *line = strtok_r(copy, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest)) {
-        size_t indent = strspn(line, BLANKS);
-        line += indent;
-        if (line[0] == '#')
-            continue;
-        if (line[strcspn(line, ":=")] == '=')
-            read_assignment(line, clouds);
-        else
-            read_pair(line, indent, &at, clouds);
+    for (char *line = strtok_r(copy, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
+        read_assignment(line + strspn(line, BLANKS), clouds);
+}
+
+/* Copies the settings of one level. Keys under `auth` take precedence over keys beside `auth`. */
+static void add_settings(json_t *to, json_t *level)
+{
+    json_t *const parts[] = {level, json_object_get(level, "auth")}, *value;
+    const char *key;
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        json_object_foreach(parts[i], key, value)
+        {
+            if (!json_is_null(value))
+                json_object_set(to, key, value);
+        }
+}
+
+/* As in openstacksdk, the `values` of a region apply only if region_name selects that region. */
+static json_t *settings_of(json_t *cloud)
+{
+    json_t *settings = json_object(), *region;
+    size_t i;
+    add_settings(settings, cloud);
+    json_array_foreach(json_object_get(cloud, "regions"), i, region)
+    {
+        if (member_is(region, "name", member_text(cloud, "region_name")))
+            add_settings(settings, json_object_get(region, "values"));
     }
-    return clouds;
+    return settings;
+}
+
+static int read_clouds_yaml(const char *text, json_t *clouds, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    const char *name;
+    json_t *cloud;
+    if (yaml_json_read(text, "clouds.yaml", &doc, err) < 0)
+        return -(int)err->code;
+    json_object_foreach(json_object_get(doc, "clouds"), name, cloud)
+    {
+        if (json_is_object(cloud))
+            json_object_set_new(clouds, name, settings_of(cloud));
+    }
+    return 0;
 }
 
 static int choose(json_t *clouds, const char *name, const json_t **ret, struct err *err)
@@ -125,7 +115,7 @@ static int choose(json_t *clouds, const char *name, const json_t **ret, struct e
     }
     if (names.len == 0)
         return err_set(err, ERR_INVALID,
-                       "the file is neither a clouds.yaml (`clouds:`, then one key per line) nor "
+                       "the file is neither a clouds.yaml (with the key `clouds:`) nor "
                        "an openrc (`export OS_AUTH_URL=...`)");
     if (named)
         return err_set(err, ERR_INVALID, "the file has no cloud \"%.40s\"; it has %s", name,
@@ -153,11 +143,11 @@ static int take(const json_t *cloud, struct nova_credentials *c, struct err *err
 
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         const char *value = member_text(cloud, keys[i].key);
-        if (json_is_null(json_object_get(cloud, keys[i].key)))
-            return err_set(
-                err, ERR_INVALID,
-                "%s must be a plain string on one line; write the literal value in the file",
-                keys[i].key);
+        const json_t *given = json_object_get(cloud, keys[i].key);
+        if (given != NULL && !json_is_string(given))
+            return err_set(err, ERR_INVALID,
+                           "%s must be a plain string; write the literal value in the file",
+                           keys[i].key);
         if (value[0] == '\0' && keys[i].needed)
             return err_set(err, ERR_INVALID,
                            "the file has no %s%s: create a credential with `openstack application "
@@ -173,9 +163,12 @@ static int take(const json_t *cloud, struct nova_credentials *c, struct err *err
 int nova_credentials_read(const char *text, const char *cloud, struct nova_credentials *ret,
                           struct err *err)
 {
-    _cleanup_json_ json_t *clouds = clouds_of(text);
+    _cleanup_json_ json_t *clouds = json_object();
     _cleanup_(nova_credentials_done) struct nova_credentials c = {0};
     const json_t *chosen = NULL;
+    read_openrc(text, clouds);
+    if (json_object_size(clouds) == 0 && read_clouds_yaml(text, clouds, err) < 0)
+        return -ERR_INVALID;
     if (choose(clouds, cloud, &chosen, err) < 0 || take(chosen, &c, err) < 0)
         return -ERR_INVALID;
     for (char *p = c.interface; p != NULL && *p != '\0'; p++) /* "internalURL" */

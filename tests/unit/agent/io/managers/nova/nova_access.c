@@ -41,11 +41,32 @@ static void clouds_yaml(void **state _unused_)
     reads("clouds:\n" CLOUD("a", "a#b$c"), NULL, "https://k:5000/v3 i [a#b$c] - -");
     refuses("clouds:\n" CLOUD("a", "hush") CLOUD("b", "hush"), "", "several clouds (a, b)");
     refuses("clouds:\n" CLOUD("a", "hush"), "c", "no cloud \"c\"; it has a");
-    refuses("clouds:\n" CLOUD("a", "*hush"), "", "secret must be a plain string");
-    refuses("clouds:\n" CLOUD("a", "\"hush"), "", "secret must be a plain string");
+    refuses("clouds:\n" CLOUD("a", "*hush"), "", "line 6: found undefined alias");
+    refuses("clouds:\n" CLOUD("a", "\"hush"), "", "unexpected end of stream");
+    refuses("clouds:\n" CLOUD("a", "[hush]"), "", "secret must be a plain string");
     refuses("clouds:\n" CLOUD("a", ""), "", "no application_credential_secret");
     refuses("{\"clouds\": {\"a\": \"hush\"}}", "", "neither a clouds.yaml");
     refuses("", "", "neither a clouds.yaml");
+}
+
+#define REGIONS                                                                                    \
+    "    regions:\n    - name: one\n    - name: two\n      values:\n        auth:\n"               \
+    "          auth_url: https://two\n"
+
+static void clouds_yaml_keeps_its_structure(void **state _unused_)
+{
+    reads("clouds:\n" CLOUD("a", "s") "    region_name: one\n" REGIONS, "",
+          "https://k:5000/v3 i [s] one -");
+    reads("clouds:\n" CLOUD("a", "s") "    region_name: two\n" REGIONS, "",
+          "https://two i [s] two -");
+    reads("\xef\xbb\xbf"
+          "common: &common {interface: internal}\n"
+          "clouds: {a: {<<: *common, auth: {auth_url: 'https://k', application_credential_id: i,\n"
+          "  application_credential_secret: s}}}\n",
+          "", "https://k i [s] - internal");
+    char deep[50001] = "";
+    memset(deep, '[', sizeof deep - 1);
+    refuses(deep, "", "nested more than 32 levels deep");
 }
 
 static void openrc(void **state _unused_)
@@ -118,7 +139,8 @@ static void microversions(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(clouds_yaml), cmocka_unit_test(openrc),        cmocka_unit_test(urls),
+        cmocka_unit_test(clouds_yaml), cmocka_unit_test(clouds_yaml_keeps_its_structure),
+        cmocka_unit_test(openrc),      cmocka_unit_test(urls),
         cmocka_unit_test(catalog),     cmocka_unit_test(microversions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,122 @@
+#include "agent/setup/yaml_json.h"
+
+#include <string.h>
+#include <yaml.h>
+
+#include "proto/canon.h"
+
+struct reader {
+    yaml_document_t document;
+    size_t nodes;
+};
+
+static json_t *value_of(struct reader *r, int node, unsigned depth);
+
+/* A merge key (<<) supplies the keys that the mapping does not define itself. */
+static void merge(json_t *o)
+{
+    _cleanup_json_ json_t *from = json_incref(json_object_get(o, "<<"));
+    json_object_del(o, "<<");
+    json_object_update_missing(o, from);
+    for (size_t i = 0; i < json_array_size(from); i++)
+        json_object_update_missing(o, json_array_get(from, i));
+}
+
+static json_t *mapping_of(struct reader *r, const yaml_node_t *n, unsigned depth)
+{
+    json_t *o = json_object();
+    for (const yaml_node_pair_t *p = n->data.mapping.pairs.start; p < n->data.mapping.pairs.top;
+         p++) {
+        const yaml_node_t *key = yaml_document_get_node(&r->document, p->key);
+        json_t *value = value_of(r, p->value, depth + 1);
+        if (value == NULL || key->type != YAML_SCALAR_NODE) {
+            json_decref(value);
+            json_decref(o);
+            return NULL;
+        }
+        json_object_set_new(o, (const char *)key->data.scalar.value, value);
+    }
+    merge(o);
+    return o;
+}
+
+static json_t *sequence_of(struct reader *r, const yaml_node_t *n, unsigned depth)
+{
+    json_t *list = json_array();
+    for (const yaml_node_item_t *i = n->data.sequence.items.start; i < n->data.sequence.items.top;
+         i++)
+        if (json_array_append_new(list, value_of(r, *i, depth + 1)) < 0) {
+            json_decref(list);
+            return NULL;
+        }
+    return list;
+}
+
+static json_t *value_of(struct reader *r, int node, unsigned depth)
+{
+    const yaml_node_t *n = yaml_document_get_node(&r->document, node);
+    if (n == NULL || depth > YAML_JSON_DEPTH_MAX || ++r->nodes > YAML_JSON_NODES_MAX)
+        return NULL;
+    if (n->type == YAML_MAPPING_NODE)
+        return mapping_of(r, n, depth);
+    if (n->type == YAML_SEQUENCE_NODE)
+        return sequence_of(r, n, depth);
+    const char *text = (const char *)n->data.scalar.value;
+    bool plain = n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+    return plain && (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0)
+               ? json_null()
+               : json_string(text);
+}
+
+static int parser_open(yaml_parser_t *parser, const char *text, const char *what, struct err *err)
+{
+    if (!yaml_parser_initialize(parser))
+        return err_set(err, ERR_NO_MEMORY, "%s: out of memory", what);
+    yaml_parser_set_input_string(parser, (const unsigned char *)text, strlen(text));
+    return 0;
+}
+
+/* libyaml needs quadratic time for deep nesting, so the depth is checked before the document is
+ * loaded. Syntax errors are left to the loader. */
+static int check_depth(const char *text, const char *what, struct err *err)
+{
+    _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
+    yaml_event_t event;
+    int depth = 0;
+    if (parser_open(&parser, text, what, err) < 0)
+        return -(int)err->code;
+    while (yaml_parser_parse(&parser, &event)) {
+        yaml_event_type_t type = event.type;
+        size_t line = event.start_mark.line + 1;
+        yaml_event_delete(&event);
+        if (type == YAML_DOCUMENT_END_EVENT || type == YAML_STREAM_END_EVENT)
+            break;
+        depth += type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT;
+        depth -= type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT;
+        if (depth > YAML_JSON_DEPTH_MAX)
+            return err_set(err, ERR_INVALID, "%s, line %zu: nested more than %d levels deep", what,
+                           line, YAML_JSON_DEPTH_MAX);
+    }
+    return 0;
+}
+
+int yaml_json_read(const char *text, const char *what, json_t **ret, struct err *err)
+{
+    _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
+    struct reader r = {.nodes = 0};
+    if (check_depth(text, what, err) < 0 || parser_open(&parser, text, what, err) < 0)
+        return -(int)err->code;
+    if (!yaml_parser_load(&parser, &r.document))
+        return err_set(err, ERR_INVALID, "%s, line %zu: %s", what, parser.problem_mark.line + 1,
+                       parser.problem != NULL ? parser.problem : "invalid YAML");
+    json_t *doc =
+        yaml_document_get_root_node(&r.document) != NULL ? value_of(&r, 1, 0) : json_null();
+    yaml_document_delete(&r.document);
+    if (doc == NULL)
+        return err_set(err, ERR_INVALID,
+                       "%s: a key is not a string, or aliases expand to more than %d values or %d "
+                       "levels",
+                       what, YAML_JSON_NODES_MAX, YAML_JSON_DEPTH_MAX);
+    *ret = doc;
+    return 0;
+}

@@ -1,0 +1,17 @@
+/* yaml_json.h - reads a YAML document into JSON values with libyaml. Pure.
+ * Every scalar becomes a string or null. Aliases and merge keys (<<) are expanded. */
+#ifndef SKEIN_AGENT_SETUP_YAML_JSON_H
+#define SKEIN_AGENT_SETUP_YAML_JSON_H
+
+#include <jansson.h>
+
+#include "proto/base/err.h"
+
+#define YAML_JSON_DEPTH_MAX 32
+#define YAML_JSON_NODES_MAX 1000000 /* after expansion, because nested aliases multiply */
+
+/* Reads the first document of text. An empty document gives JSON's null.
+ * Error messages begin with what, and never quote the text, which may contain secrets. */
+int yaml_json_read(const char *text, const char *what, json_t **ret, struct err *err);
+
+#endif
