@@ -48,8 +48,8 @@ static void want_like(json_t *labels, const json_t *home, const char *has, const
     }
 }
 
-/* A VM of the host's model keeps that of its first node, which only its pod remembers: it is known
- * here until the VM has moved. */
+/* A host-model VM keeps the CPU model of its first node, which only its pod records. Requiring the
+ * current node's model can be stricter than necessary, but never plans a migration that fails. */
 static void want_processor(json_t *labels, const json_t *vmi, const json_t *home)
 {
     const char *model = kube_text(vmi, "spec.domain.cpu.model");
@@ -57,7 +57,7 @@ static void want_processor(json_t *labels, const json_t *vmi, const json_t *home
     want_like(labels, home, CPU_VENDOR, CPU_VENDOR);
     if (model[0] != '\0' && strncmp(model, "host-", 5) != 0)
         want_label(labels, CPU_MODEL, model);
-    if (strcmp(model, "host-model") == 0 && kube_at(vmi, "status.migrationState") == NULL) {
+    if (strcmp(model, "host-model") == 0) {
         want_like(labels, home, HOST_MODEL, TAKES_MODEL);
         want_like(labels, home, HOST_FEATURE, CPU_FEATURE);
     }
@@ -86,8 +86,10 @@ static void want_machine(json_t *labels, const json_t *vmi, const json_t *home)
     want_as_at_home(labels, home, MACHINE_TYPE,
                     type[0] != '\0' ? type : kube_text(vmi, "spec.domain.machine.type"));
     want_as_at_home(labels, home, CLOCK_RATE, hertz);
-    if (json_is_true(kube_at(vmi, "spec.domain.cpu.dedicatedCpuPlacement")))
-        want_as_at_home(labels, home, "", "cpumanager");
+    if (json_is_true(kube_at(vmi, "spec.domain.cpu.dedicatedCpuPlacement"))) {
+        want_as_at_home(labels, home, "", "cpumanager"); /* deprecated by KubeVirt */
+        want_as_at_home(labels, home, "kubevirt.io/", "cpumanager");
+    }
 }
 
 json_t *placement_demands(const json_t *vmi, const json_t *home)

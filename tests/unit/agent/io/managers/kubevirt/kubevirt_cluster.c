@@ -203,9 +203,11 @@ static void demands_are_met_or_named(void **state)
         {"{'spec': {'domain': {'cpu': {'model': 'host-model'}}}}", "{}",
          "node selector cpu-model-migration.node.kubevirt.io/Rome=true"},
         {"{'spec': {'domain': {'cpu': {'model': 'host-model'}}}, 'status': {'migrationState': {}}}",
-         "{}", ""},
+         "{}", "node selector cpu-model-migration.node.kubevirt.io/Rome=true"},
         {"{'spec': {'domain': {'cpu': {'dedicatedCpuPlacement': true}}}}", "{}",
          "node selector cpumanager=true"},
+        {"{'spec': {'domain': {'cpu': {'dedicatedCpuPlacement': true}}}}",
+         LABEL("'cpumanager': 'true'"), "node selector kubevirt.io/cpumanager=true"},
         {"{'status': {'machine': {'type': 'q35'}}}", "{}",
          "node selector machine-type.node.kubevirt.io/q35=true"},
         {"{'status': {'machine': {'type': 'unlabelled'}}}", "{}", ""},
@@ -218,6 +220,7 @@ static void demands_are_met_or_named(void **state)
     (void)state;
     json_auto_t *home =
         node("hv1", LABEL("'host-model-cpu.node.kubevirt.io/Rome': 'true', "
+                          "'kubevirt.io/cpumanager': 'true', "
                           "'cpumanager': 'true', 'machine-type.node.kubevirt.io/q35': 'true', "
                           "'scheduling.node.kubevirt.io/tsc-frequency-2400000000': 'true'"));
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
