@@ -10,7 +10,8 @@
           */
 #define AUTHENTICATOR_MIN 37
 #define AUTHENTICATOR_MAX 4096
-#define SIGNATURE_MAX 256
+#define SIGNATURE_MAX 512
+#define RSA_BITS_MIN 2048
 
 /* Flags of the authenticator's data (WebAuthn, 6.1). */
 enum { USER_PRESENT = 1 << 0, USER_VERIFIED = 1 << 2 };
@@ -52,7 +53,10 @@ static void to_base64url(const uint8_t *bytes, size_t len, struct buf *ret)
 static gnutls_sign_algorithm_t algorithm_of(gnutls_pubkey_t key)
 {
     gnutls_ecc_curve_t curve = GNUTLS_ECC_CURVE_INVALID;
-    int kind = gnutls_pubkey_get_pk_algorithm(key, NULL);
+    unsigned bits = 0;
+    int kind = gnutls_pubkey_get_pk_algorithm(key, &bits);
+    if (kind == GNUTLS_PK_RSA && bits >= RSA_BITS_MIN) /* Windows Hello often has only RS256 */
+        return GNUTLS_SIGN_RSA_SHA256;
     if (kind == GNUTLS_PK_EDDSA_ED25519)
         return GNUTLS_SIGN_EDDSA_ED25519;
     if (kind == GNUTLS_PK_ECDSA && gnutls_pubkey_export_ecc_raw2(key, &curve, NULL, NULL, 0) == 0 &&
@@ -76,7 +80,9 @@ static int open_key(const char *text, gnutls_pubkey_t *ret, gnutls_sign_algorith
                        gnutls_strerror(rc));
     *algorithm = algorithm_of(*ret);
     if (*algorithm == GNUTLS_SIGN_UNKNOWN)
-        return err_set(err, ERR_INVALID, "passkey: expected an ES256 or EdDSA (Ed25519) key");
+        return err_set(err, ERR_INVALID,
+                       "passkey: expected an ES256 or EdDSA (Ed25519) key, or an RS256 key of at "
+                       "least 2048 bits");
     hash_sha256(der.data, der.len, hash);
     hash_hex(hash, digest);
     return 0;

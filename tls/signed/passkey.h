@@ -12,7 +12,7 @@
 #include "tls/pki/names.h"
 
 #define PASSKEY_ID_MAX 1364 /* characters: 1023 bytes, what WebAuthn allows */
-#define PASSKEY_KEY_MAX 512
+#define PASSKEY_KEY_MAX 640
 #define PASSKEY_RP_SIZE 254 /* a domain name, with its NUL */
 
 /* One that the roster names: {"person": NAME, "id": TEXT, "key": BASE64, "rp": DOMAIN}. */

@@ -94,24 +94,36 @@ export async function order(path, command, session, lifetime) {
   return call(path, envelope)
 }
 
+// COSE algorithm identifiers.
+const ES256 = -7
+const EDDSA = -8
+const RS256 = -257
+
 /** A new passkey, as `skein roster set --passkey FILE` takes it. @param {string} person @param {Session} session */
 export async function createPasskey(person, session) {
   needPasskeys()
-  const rp = domainOf(session)
-  const credential = /** @type {PublicKeyCredential | null} */ (
-    await navigator.credentials.create({
-      publicKey: {
-        challenge: crypto.getRandomValues(new Uint8Array(32)),
-        rp: { id: rp, name: `Skein ${session.cluster}` },
-        user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
-        pubKeyCredParams: [{ type: 'public-key', alg: -7 }, { type: 'public-key', alg: -8 }],
-        authenticatorSelection: { residentKey: 'required', userVerification: 'required' },
-        attestation: 'none',
-      },
-    })
-  )
+  let rp = domainOf(session)
+  const create = () =>
+    /** @type {Promise<PublicKeyCredential | null>} */ (
+      navigator.credentials.create({
+        publicKey: {
+          challenge: crypto.getRandomValues(new Uint8Array(32)),
+          rp: { id: rp, name: `Skein ${session.cluster}` },
+          user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
+          pubKeyCredParams: [ES256, EDDSA, RS256].map((alg) => ({ type: 'public-key', alg })),
+          authenticatorSelection: { residentKey: 'required', requireResidentKey: true, userVerification: 'required' },
+          attestation: 'none',
+        },
+      })
+    )
+  const credential = await create().catch((/** @type {Error} */ error) => {
+    // Browsers refuse a public suffix such as home.arpa as the relying party.
+    if (error.name !== 'SecurityError' || rp === location.hostname) throw error
+    rp = location.hostname
+    return create()
+  })
   const response = /** @type {AuthenticatorAttestationResponse | undefined} */ (credential?.response)
   const key = response?.getPublicKey()
-  if (!credential || !key) throw new Refused(0, 'NO_KEY', 'The authenticator did not create a supported key. Skein supports ES256 and EdDSA.')
+  if (!credential || !key) throw new Refused(0, 'NO_KEY', 'The authenticator did not create a supported key. Skein supports ES256, EdDSA and RS256.')
   return { person, id: base64url(credential.rawId), key: btoa(String.fromCharCode(...new Uint8Array(key))), rp }
 }

@@ -72,11 +72,11 @@ static json_t *assert_by(gnutls_privkey_t key, const struct ceremony *c)
     buf_add(&message, data, sizeof data);
     buf_add(&message, hash, sizeof hash);
     gnutls_datum_t in = datum_of(message.data, message.len);
-    bool edwards = gnutls_privkey_get_pk_algorithm(key, NULL) == GNUTLS_PK_EDDSA_ED25519;
-    assert_int_equal(gnutls_privkey_sign_data2(
-                         key, edwards ? GNUTLS_SIGN_EDDSA_ED25519 : GNUTLS_SIGN_ECDSA_SHA256, 0,
-                         &in, &signature),
-                     0);
+    gnutls_sign_algorithm_t algorithm = gnutls_pk_to_sign(
+        (gnutls_pk_algorithm_t)gnutls_privkey_get_pk_algorithm(key, NULL), GNUTLS_DIG_SHA256);
+    if (algorithm == GNUTLS_SIGN_UNKNOWN)
+        algorithm = GNUTLS_SIGN_EDDSA_ED25519;
+    assert_int_equal(gnutls_privkey_sign_data2(key, algorithm, 0, &in, &signature), 0);
     _cleanup_(freep) char *a = base64url(data, sizeof data), *b = base64url(client, strlen(client)),
                           *s = base64url(signature.data, signature.size);
     return json_pack("{s:s, s:s, s:s, s:s}", "id", c->id, "authenticator", a, "client", b,
@@ -108,6 +108,19 @@ static void both_kinds_of_keys_sign(void **state _unused_)
     assert_ok(judge(es, es, good, &err), &err);
     assert_ok(judge(ed, ed, good, &err), &err);
     assert_int_equal(judge(es, ed, good, &err), -ERR_UNAUTHENTICATED);
+}
+
+static void an_rsa_key_needs_2048_bits(void **state _unused_)
+{
+    struct err err = {0};
+    struct passkey p = {0};
+    _cleanup_(privkey_freep) gnutls_privkey_t key = NULL, weak = NULL;
+    assert_int_equal(gnutls_privkey_init(&key) | gnutls_privkey_init(&weak), 0);
+    assert_int_equal(gnutls_privkey_generate(key, GNUTLS_PK_RSA, 2048, 0), 0);
+    assert_int_equal(gnutls_privkey_generate(weak, GNUTLS_PK_RSA, 1024, 0), 0);
+    assert_ok(judge(key, key, good, &err), &err);
+    _cleanup_json_ json_t *known = registered(weak, "anna");
+    assert_err(passkey_read(known, &p, &err), &err, ERR_INVALID, "at least 2048 bits");
 }
 
 static void what_is_wrong_is_refused(void **state _unused_)
@@ -287,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_kinds_of_keys_sign),
+        cmocka_unit_test(an_rsa_key_needs_2048_bits),
         cmocka_unit_test(what_is_wrong_is_refused),
         cmocka_unit_test(pages_belong_to_their_domain),
         cmocka_unit_test(a_passkey_signs_a_command),
