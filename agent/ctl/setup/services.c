@@ -37,7 +37,12 @@ enum libvirt_kind services_kind(void)
 
 const char *services_manager(void)
 {
-    static const char *const units[] = {"nova-compute", "openstack-nova-compute", "vdsmd",
+    static const char *const units[] = {"nova-compute",
+                                        "openstack-nova-compute",
+                                        "kolla-nova_compute-container",
+                                        "kolla-nova_libvirt-container",
+                                        "edpm_nova_compute",
+                                        "vdsmd",
                                         "cloudstack-agent"};
     for (size_t i = 0; i < ARRAY_SIZE(units); i++)
         if (is_active(units[i]))
