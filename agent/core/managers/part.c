@@ -147,12 +147,20 @@ static char *fitted(char *text)
     return text;
 }
 
+static bool has_tpm(const Skein__VmDetail *vm)
+{
+    for (size_t i = 0; i < vm->n_needs; i++)
+        if (strcmp(vm->needs[i], "tpm:emulator") == 0)
+            return true;
+    return false;
+}
+
 /* The manager prepares a destination's disks and networks by itself, and judges what libvirt would
  * refuse. Size, processor, machine and devices count as for any VM. */
 static Skein__VmDetail *carried_vm(const Skein__VmDetail *seen, const Skein__VmDetail *known,
-                                   const char *manager, char *waits)
+                                   const char *manager, char *waits, bool refuses_tpm)
 {
-    _cleanup_(freep) char **blockers = xcalloc(known->n_blockers + 1, sizeof *blockers);
+    _cleanup_(freep) char **blockers = xcalloc(known->n_blockers + 2, sizeof *blockers);
     Skein__VmDetail vm = *seen;
     vm.manager = (char *)manager;
     vm.has_carried = vm.carried = 1;
@@ -161,6 +169,10 @@ static Skein__VmDetail *carried_vm(const Skein__VmDetail *seen, const Skein__VmD
     vm.blockers = blockers;
     for (vm.n_blockers = 0; vm.n_blockers < known->n_blockers; vm.n_blockers++)
         blockers[vm.n_blockers] = known->blockers[vm.n_blockers];
+    if (refuses_tpm && has_tpm(seen))
+        blockers[vm.n_blockers++] =
+            (char *)"MANAGER_REFUSES: the VM has a virtual TPM, which its manager does not "
+                    "live-migrate; use the manager's cold migration";
     if (waits != NULL)
         blockers[vm.n_blockers++] = waits;
     vm.name = known->name != NULL && known->name[0] != '\0' ? known->name : vm.name;
@@ -235,8 +247,8 @@ bool part_lay_over(const struct node_conf *conf, const struct part *part, Skein_
             continue;
         _cleanup_(freep) char *waits = why_wait(conf, part, known);
         unsettled |= waits != NULL && seen->state != SKEIN__VM_STATE__VM_STOPPED;
-        detail->vms[i] =
-            carried_vm(seen, known != NULL ? known->vm : &nothing, conf->manager.name, waits);
+        detail->vms[i] = carried_vm(seen, known != NULL ? known->vm : &nothing, conf->manager.name,
+                                    waits, known != NULL && known->refuses_tpm);
         skein__vm_detail__free_unpacked(seen, NULL);
     }
     if (detail->capability->managed != NULL)

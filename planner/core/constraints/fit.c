@@ -141,6 +141,10 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
             const char *type = vm->devices[i].type;
             enum fit_code c = fit_refuse(
                 ret, FIT_DEVICE, "%s has a device that cannot be migrated: %s", vm_label(vm), type);
+            if (vm->carried) /* virsh would change the VM without its manager's knowledge */
+                return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
+                                 "migrate %s with its manager, or detach the device there",
+                                 vm_label(vm));
             return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
                              "detach %s from %s (virsh detach-device %s)", type, vm_label(vm),
                              vm_label(vm));
@@ -296,6 +300,9 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
     enum fit_code c =
         fit_refuse(ret, FIT_VCPUS, "%s has %" PRId64 " vCPUs, more than %s has cores (%" PRId64 ")",
                    vm_label(vm), vm->vcpus, h->name, h->cores / 1000);
+    if (vm->carried)
+        return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
+                         "choose a larger host");
     return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
                      "give %s at most %" PRId64 " vCPUs (virsh setvcpus %s %" PRId64
                      " --live), or choose a larger host",

@@ -80,6 +80,9 @@ static void add_vm(Skein__ManagerFacts *facts, const json_t *server, const json_
     if (!member_is(server, "tenant_id", ""))
         vm->owner = facts_text("%s", member_text(server, "tenant_id"));
     add_tags(vm, server);
+    /* Nova 33 migrates a vTPM only with this flavor setting, and earlier releases never do. */
+    entry->has_refuses_tpm = entry->refuses_tpm =
+        !member_is(nova_server_specs(server), "hw:tpm_secret_security", "host");
     if (refusal != NULL)
         facts_add_text(&vm->blockers, &vm->n_blockers, "MANAGER_REFUSES: %s", refusal);
     if (busy == NULL)

@@ -72,6 +72,7 @@ static struct node_conf conf_of(const char *host)
 /* As libvirt shows a VM of Nova's: on a disk and a network that no other host has. */
 static Skein__HostDetail *observed(int i)
 {
+    char *tpm[] = {(char *)"tpm:emulator"};
     char *own[] = {uuids[i]}, *blocker[] = {(char *)"it is run by " NOVA};
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms[] = {&vm};
     Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
@@ -85,6 +86,8 @@ static Skein__HostDetail *observed(int i)
     vm.memory_mib = 512;
     vm.storage = vm.networks = own;
     vm.blockers = blocker;
+    vm.needs = tpm;
+    vm.n_needs = i == 0;
     vm.n_storage = vm.n_networks = vm.n_blockers = 1;
     summary.host = capability.host = (char *)ours[i];
     summary.has_state = summary.has_cores = summary.has_memory_total_mib = 1;
@@ -171,6 +174,30 @@ static void the_managers_reasons_replace_the_hypervisors(void **state)
     c.details[0].blockers = locked;
     c.details[0].n_blockers = 1;
     assert_string_equal(refusal(&c, false, 0, 1), "MANAGER_REFUSES");
+}
+
+static void a_tpm_is_refused_unless_the_manager_migrates_it(void **state _unused_)
+{
+    struct cloud c;
+    cloud_init(&c);
+    assert_string_equal(refusal(&c, false, 0, 2), "OK");
+    for (int i = 0; i < N; i++)
+        c.vms[i].has_refuses_tpm = c.vms[i].refuses_tpm = 1;
+    assert_string_equal(refusal(&c, false, 0, 2), "MANAGER_REFUSES");
+    assert_string_equal(refusal(&c, false, 2, 0), "OK");
+}
+
+static void a_managed_vm_gets_no_virsh_advice(void **state _unused_)
+{
+    struct cloud c;
+    struct fit_refusal why;
+    cloud_init(&c);
+    _cleanup_(model_freep) struct model *m = model_of(&c, false);
+    struct model_device card = {.type = "hostdev"};
+    m->vms[0].devices = &card;
+    m->vms[0].n_devices = 1;
+    assert_int_equal(fit_movable(m, 0, m->taken_at, 0, false, &why), FIT_DEVICE);
+    assert_non_null(strstr(why.relax, "with its manager"));
 }
 
 static void a_name_that_fits_two_hosts_fits_none(void **state)
@@ -324,6 +351,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_are_put_together),
         cmocka_unit_test(the_managers_reasons_replace_the_hypervisors),
+        cmocka_unit_test(a_tpm_is_refused_unless_the_manager_migrates_it),
+        cmocka_unit_test(a_managed_vm_gets_no_virsh_advice),
         cmocka_unit_test(a_name_that_fits_two_hosts_fits_none),
         cmocka_unit_test(who_does_not_answer_is_told_of),
         cmocka_unit_test(a_host_is_closed_and_opened_once),
