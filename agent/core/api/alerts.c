@@ -11,6 +11,8 @@
 #include "proto/codec.h"
 
 #define FROM "from=" /* between agents the query says whose session it was */
+#define EXPIRE "expire_seconds"
+#define EXPIRE_MAX_S (7L * 86400)
 
 /* ---- which host? ---- */
 
@@ -146,14 +148,33 @@ static int check(const struct api_context *c, const char *person, const json_t *
     if (json_array_size(alerts) > STATE_ALERTS_MAX)
         return err_set(
             err, ERR_LIMIT,
-            "the request has more than %d alerts; set max_alerts in the Alertmanager receiver",
+            "the request has more than %d alerts; add labels to group_by in the Alertmanager route",
             STATE_ALERTS_MAX);
     return 0;
 }
 
-static void propose(struct api *api, struct api_context *c, const struct caller *caller,
-                    const char *person, const json_t *alerts)
+/* Sets *ret to 0 for the default lifetime. Voters of earlier versions know only the default. */
+static int read_expiry(const struct api_context *c, const char *query, uint32_t *ret,
+                       struct err *err)
 {
+    _cleanup_(freep) char *text = api_query_text(query, EXPIRE);
+    char *end;
+    *ret = 0;
+    if (text == NULL)
+        return 0;
+    long seconds = strtol(text, &end, 10);
+    if (*end != '\0' || seconds < 1 || seconds > EXPIRE_MAX_S)
+        return err_set(err, ERR_INVALID, EXPIRE " must be a number from 1 to %ld", EXPIRE_MAX_S);
+    if (view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
+        *ret = (uint32_t)seconds;
+    return 0;
+}
+
+static void propose(struct api *api, struct api_context *c, const struct caller *caller,
+                    const char *person, const json_t *doc, uint32_t expire_s)
+{
+    const json_t *alerts = json_object_get(doc, "alerts");
+    json_int_t truncated = json_integer_value(json_object_get(doc, "truncatedAlerts"));
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     Skein__AlertsPut *put = xmalloc(sizeof *put);
     json_t *ignored = json_array(), *alert;
@@ -170,6 +191,15 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
         json_array_append_new(ignored,
                               json_pack("{s:I, s:s}", "index", (json_int_t)i, "reason", why));
     }
+    for (i = 0; i < put->n_alerts && expire_s > 0; i++) {
+        put->alerts[i]->has_expire_seconds = 1;
+        put->alerts[i]->expire_seconds = expire_s;
+    }
+    if (truncated > 0)
+        effect_notice(c->step,
+                      "Alertmanager omitted %lld alerts from a request of %s, so their state is "
+                      "out of date; add labels to group_by, or raise max_alerts",
+                      (long long)truncated, person);
     json_t *answer =
         json_pack("{s:I, s:o}", "taken", (json_int_t)put->n_alerts, "ignored", ignored);
     entry.kind_case = SKEIN__ENTRY__KIND_ALERTS;
@@ -184,23 +214,31 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     skein__alerts_put__free_unpacked(put, NULL);
 }
 
-static const char *person_of(const struct caller *caller, const struct api_request *r)
+static char *person_of(const struct caller *caller, const struct api_request *r)
 {
     if (!caller->remote)
-        return caller->guest;
-    return strncmp(r->query, FROM, strlen(FROM)) == 0 ? r->query + strlen(FROM) : "";
+        return xstrdup(caller->guest);
+    const char *name = strncmp(r->query, FROM, strlen(FROM)) == 0 ? r->query + strlen(FROM) : "";
+    return xasprintf("%.*s", (int)strcspn(name, "&"), name);
 }
 
 void api_alerts(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r)
 {
-    const char *person = person_of(caller, r);
+    _cleanup_(freep) char *person = person_of(caller, r);
     struct err err = {0};
+    uint32_t expire_s;
+    if (read_expiry(c, r->query, &expire_s, &err) < 0) {
+        api_answer_err(c, caller, &err);
+        return;
+    }
     if (person[0] == '\0') {
         err_set(&err, ERR_UNAUTHENTICATED,
                 "alerts are accepted only over HTTPS (api.listen), with a user's certificate");
     } else if (!api_leads(c)) {
-        _cleanup_(freep) char *query = xasprintf(FROM "%s", person);
+        _cleanup_(freep) char *query = expire_s > 0
+                                           ? xasprintf(FROM "%s&" EXPIRE "=%u", person, expire_s)
+                                           : xasprintf(FROM "%s", person);
         struct api_request named = *r;
         named.query = query;
         if (api_hand_on(api, c, caller, &named, false, &err) == 0)
@@ -209,7 +247,7 @@ void api_alerts(struct api *api, struct api_context *c, const struct caller *cal
         _cleanup_json_ json_t *doc = json_loadb((const char *)r->body, r->body_len, 0, NULL);
         const json_t *alerts = json_object_get(doc, "alerts");
         if (check(c, person, alerts, &err) == 0 && api_can_wait(api, &err)) {
-            propose(api, c, caller, person, alerts);
+            propose(api, c, caller, person, doc, expire_s);
             return;
         }
     }

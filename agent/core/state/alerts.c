@@ -13,7 +13,8 @@ size_t state_alerts(const struct state *st, Skein__Alert *const **ret)
 
 bool state_alert_fires(const Skein__Alert *alert, msec wall)
 {
-    return sat_sub(wall, (msec)alert->heard_ms) < UNHEARD_MS;
+    msec lifetime = alert->expire_seconds > 0 ? (msec)alert->expire_seconds * 1000 : UNHEARD_MS;
+    return sat_sub(wall, (msec)alert->heard_ms) < lifetime;
 }
 
 static bool admits(const struct order *o, const char *person, const char *host, const char *policy)
@@ -78,6 +79,8 @@ static void take(struct state *st, const Skein__Alert *a)
         return;
     if (i < st->n_alerts) {
         st->alerts[i]->heard_ms = (uint64_t)st->last.at;
+        st->alerts[i]->has_expire_seconds = a->has_expire_seconds;
+        st->alerts[i]->expire_seconds = a->expire_seconds;
         return;
     }
     Skein__Alert *fresh = add(st, a);

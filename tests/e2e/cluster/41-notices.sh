@@ -43,7 +43,7 @@ scrape_configs: [{job_name: skein, scheme: https, tls_config: {$tls, server_name
 END
 cat >"$WORK/alertmanager.yml" <<END
 route: {receiver: skein, group_by: [alertname], group_wait: 0s, group_interval: 2s}
-receivers: [{name: skein, webhook_configs: [{url: "https://127.$net.0.4:7443/v1/alerts", http_config: {tls_config: {$tls, server_name: hv4}}}]}]
+receivers: [{name: skein, webhook_configs: [{url: "https://127.$net.0.4:7443/v1/alerts?expire_seconds=600", http_config: {tls_config: {$tls, server_name: hv4}}}]}]
 END
 beside prometheus prometheus --config.file "$WORK/prometheus.yml" --storage.tsdb.path "$WORK/prometheus" --web.listen-address "127.$net.0.250:9090"
 beside alertmanager prometheus-alertmanager --config.file "$WORK/alertmanager.yml" --storage.path "$WORK/alertmanager" \

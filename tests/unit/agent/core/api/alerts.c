@@ -107,6 +107,25 @@ static void an_alert_counts_until_it_or_its_order_ends(void **state _unused_)
     world_free(w);
 }
 
+static void an_alert_that_is_not_repeated_expires(void **state _unused_)
+{
+    static const char body[] = "{\"alerts\":[{\"labels\":{\"host\":\"hv2\"}}]}";
+    struct world *w = world_new("hv1");
+    set_speaks(w, "hv1", VIEW_SPEAKS);
+    set_speaks(w, "hv2", VIEW_SPEAKS);
+    set_speaks(w, "hv3", VIEW_SPEAKS);
+    let_in(w, "gus", "");
+    call(w, "POST", "/v1/alerts", "expire_seconds=5m", body);
+    assert_refused(w, 400, "INVALID", "expire_seconds must be a number");
+    call(w, "POST", "/v1/alerts", "expire_seconds=30", body);
+    commit_proposal(w);
+    w->step.now.wall += 29000;
+    assert_int_equal(seen_by(w, "alert_relief"), 1);
+    w->step.now.wall += 2000;
+    assert_int_equal(seen_by(w, "alert_relief"), 0);
+    world_free(w);
+}
+
 static void an_order_for_alerts_alone_approves_nothing(void **state _unused_)
 {
     struct order o = {.name = "alerts", .policy = "p", .policy_digest = DIGEST, .alerts_from = "a"};
@@ -123,6 +142,7 @@ int main(void)
         cmocka_unit_test(only_whom_an_order_names_sends_alerts),
         cmocka_unit_test(hosts_are_known_as_exporters_call_them),
         cmocka_unit_test(an_alert_counts_until_it_or_its_order_ends),
+        cmocka_unit_test(an_alert_that_is_not_repeated_expires),
         cmocka_unit_test(an_order_for_alerts_alone_approves_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -332,4 +332,13 @@ static inline void assert_refused_here(struct world *w, const char *path, const 
     assert_string_equal(text_at(audit->record, "guest"), "gus");
 }
 
+static inline void set_speaks(struct world *w, const char *host, unsigned version)
+{
+    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    capability.host = (char *)host;
+    capability.has_speaks = 1;
+    capability.speaks = version;
+    view_capability(w->view, &capability, w->step.now);
+}
+
 #endif

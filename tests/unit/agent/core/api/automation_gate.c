@@ -2,15 +2,6 @@
  * certificate is reported in advance. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
-static void set_speaks(struct world *w, const char *host, unsigned version)
-{
-    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
-    capability.host = (char *)host;
-    capability.has_speaks = 1;
-    capability.speaks = version;
-    view_capability(w->view, &capability, w->step.now);
-}
-
 static void post_level(struct world *w)
 {
     _cleanup_(freep) char *order = xasprintf(
