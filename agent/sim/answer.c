@@ -159,6 +159,21 @@ static void disk(struct world *w, size_t host, const Skein__SimDiskRequest *requ
     }
 }
 
+static void start(struct world *w, size_t host, const Skein__SimStart *request, bool describe_only,
+                  Skein__SimReply *reply, struct err *err)
+{
+    _cleanup_(freep) char *definition =
+        request->has_definition && request->definition.len > 0
+            ? xasprintf("%.*s", (int)request->definition.len, request->definition.data)
+            : NULL;
+    if (read_uuid(request->uuid, err) < 0)
+        return;
+    if (!describe_only)
+        world_start(w, host, request->uuid, definition, err);
+    else if (world_describe(w, host, request->uuid, definition, &reply->vm, err) == 0)
+        reply->kind_case = SKEIN__SIM_REPLY__KIND_VM;
+}
+
 /* True: the reply comes with the migration's end. */
 static bool ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
                      Skein__SimReply *reply, uint64_t *ret_migration, struct err *err)
@@ -202,6 +217,16 @@ static bool ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
     case SKEIN__SIM_REQUEST__KIND_SUSPEND:
         if (read_uuid(r->suspend, err) == 0)
             world_stop(w, host, r->suspend, "saved", err);
+        break;
+    case SKEIN__SIM_REQUEST__KIND_DESCRIBE:
+        start(w, host, r->describe, true, reply, err);
+        break;
+    case SKEIN__SIM_REQUEST__KIND_START:
+        start(w, host, r->start, false, reply, err);
+        break;
+    case SKEIN__SIM_REQUEST__KIND_FORGET:
+        if (read_uuid(r->forget, err) == 0)
+            world_forget(w, host, r->forget, err);
         break;
     case SKEIN__SIM_REQUEST__KIND_DISK:
         disk(w, host, r->disk, reply, err);

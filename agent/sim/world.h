@@ -106,6 +106,12 @@ int world_postcopy(struct world *w, size_t host, const char *uuid, struct err *e
 int world_abort(struct world *w, size_t host, const char *uuid, struct err *err);
 /* Its guests obey at once. reason: "shut down", "saved"; borrowed, for ever. */
 int world_stop(struct world *w, size_t host, const char *uuid, const char *reason, struct err *err);
+/* definition: domain XML, or NULL for a VM that is defined on the host. *ret is the caller's. */
+int world_describe(const struct world *w, size_t host, const char *uuid, const char *definition,
+                   Skein__VmDetail **ret, struct err *err);
+int world_start(struct world *w, size_t host, const char *uuid, const char *definition,
+                struct err *err);
+int world_forget(struct world *w, size_t host, const char *uuid, struct err *err);
 int world_tidy(struct world *w, size_t host, const char *uuid, struct err *err);
 /* kind: HV_DISK_*; ret: of a look. */
 int world_disk(struct world *w, size_t host, enum hv_kind kind, const struct hv_move *move,

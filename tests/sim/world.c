@@ -641,6 +641,10 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_MIGRATE:  /* orders */
     case HV_SHUTDOWN: /* no plan of it asks for that */
     case HV_SUSPEND:
+    case HV_DESCRIBE:
+    case HV_START:
+    case HV_FORGET:
+    case HV_GATE:
     case HV_STANDBY:
     case HV_WAKE:
     case HV_ASK:  /* no hooks */

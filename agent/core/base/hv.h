@@ -89,8 +89,15 @@ enum hv_kind {
     HV_TRANSFER,  /* source: finish the transfer of the VM's state that HV_MIGRATE began: deliver it
                    * to move.to if move.arrived, otherwise restore it here. Blocks until done */
     HV_SHUTDOWN,  /* source: ask the guest to shut down. OK: it was asked */
-    HV_SUSPEND, /* source: save the VM's memory to disk, and stop it: it goes on from there when it
-                 * is started. Blocks until done */
+    HV_SUSPEND,  /* source: save the VM's memory to disk, and stop it: it goes on from there when it
+                  * is started. Blocks until done */
+    HV_DESCRIBE, /* before a start: the VM of the job's definition, or else the VM that is defined
+                  * on this host -> vm, seen */
+    HV_START,    /* define the VM if the job has a definition, and start it. Blocks until done */
+    HV_FORGET,   /* destroy this host's copy of a VM that belongs to another host, and remove its
+                  * definition and saved memory. Keeps its disks, NVRAM and TPM state */
+    HV_GATE,     /* the job's definition lists the protected UUIDs, one per line: install the start
+                  * gate with that list. NULL: remove the start gate */
     HV_DISK_LOOK, /* source: the disk of a VM that stays, and the copy that move.copy names -> disk.
                    * An answer, too: it is not running */
     HV_DISK_COPY, /* source: begin that copy; refuses where a block job runs on the disk. OK: it
@@ -140,6 +147,10 @@ struct hv_move {
     struct migration_choice how;
     bool unlocked;            /* an admin's exception: it leaves though no lock guards its disks */
     bool recover;             /* goes on with a post-copy that broke */
+    bool starts;              /* ADMIT: the VM is started, not migrated */
+    bool restarts;            /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
+                               * NVRAM and TPM state must be on shared storage */
+    bool autostart;           /* START, with a definition: set the autostart flag */
     bool arrived;             /* TRANSFER: the VM is at the destination */
     uint32_t bandwidth_mib_s; /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
@@ -224,6 +235,7 @@ struct hv_job {
     struct hv_move move;        /* all kinds but OBSERVE; of STANDBY and WAKE only to */
     char mac[HV_MAC_SIZE];      /* WAKE; "": not known */
     Skein__VmDetail *vm;        /* ADMIT: what will arrive; owned by the job */
+    char *definition;           /* DESCRIBE, START: domain XML or NULL; owned by the job */
     char *questions;            /* ASK: as hook_questions makes them; owned by the job */
     struct manager_call *call;  /* MANAGER; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
@@ -238,6 +250,7 @@ struct hv_result {
     struct hv_clock clock;           /* OBSERVE */
     char hung_mount[HV_NAME_MAX];    /* OBSERVE, also if it failed; "": none */
     struct hv_seen seen;             /* LOOK, LOOK_REMOTE */
+    Skein__VmDetail *vm;             /* DESCRIBE; owned */
     struct hv_progress progress;     /* PROGRESS */
     struct hv_stats stats;           /* MIGRATE */
     struct hv_findings *findings;    /* EXAMINE; owned */

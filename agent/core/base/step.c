@@ -10,6 +10,7 @@ struct hv_job hv_job_take(struct hv_job *job)
 {
     struct hv_job taken = *job;
     job->vm = NULL;
+    job->definition = NULL;
     job->questions = NULL;
     job->call = NULL;
     job->facts = NULL;
@@ -21,6 +22,7 @@ void hv_job_done(struct hv_job *job)
 {
     if (job->vm != NULL)
         skein__vm_detail__free_unpacked(TAKE_PTR(job->vm), NULL);
+    free(TAKE_PTR(job->definition));
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
     if (job->facts != NULL)
@@ -33,6 +35,8 @@ void hv_result_done(struct hv_result *result)
 {
     if (result->detail != NULL)
         skein__host_detail__free_unpacked(TAKE_PTR(result->detail), NULL);
+    if (result->vm != NULL)
+        skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
     free(TAKE_PTR(result->findings));
     baseline_done(&result->baseline);
     if (result->facts != NULL)

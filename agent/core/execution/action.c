@@ -175,8 +175,10 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
 {
     struct hv_job job = {.kind = kind, .move = a->move};
     /* The journal comes first, and its disk may be slow or held; people may have thought better. */
-    if (kind == HV_MIGRATE || kind == HV_SHUTDOWN || kind == HV_SUSPEND)
+    if (kind == HV_MIGRATE || kind == HV_SHUTDOWN || kind == HV_SUSPEND || kind == HV_START)
         job.begin_by_mono = s->now.mono + EXEC_ORDER_SOON;
+    if ((kind == HV_DESCRIBE || kind == HV_START) && a->definition != NULL)
+        job.definition = xstrdup(a->definition);
     return effect_job(s, OWNER_EXEC, &job);
 }
 
@@ -185,6 +187,7 @@ void action_free(struct action *a)
     skein__journal_record__free_unpacked(a->record, NULL);
     confirm_free(a->confirm);
     free(a->asker);
+    free(a->definition);
     free(a);
 }
 

@@ -146,6 +146,9 @@ struct action {
     msec idle_mono;     /* no job was seen here since, our call having come back; 0: one was */
     bool finished;      /* it was seen moved: only tidying is left */
 
+    /* start */
+    char *definition; /* owned; NULL: the VM is defined on this host */
+
     /* standby and wake */
     char mac[HV_MAC_SIZE]; /* of the host to be woken; "": not known */
     msec ordered_mono;
@@ -232,6 +235,8 @@ bool move_may_begin(const struct exec *e, struct action *a, struct step *s);
 bool move_tick(struct exec *e, struct action *a, struct step *s);
 bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_result *result);
 void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply);
+/* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
+bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply);
 void move_abort(struct action *a, struct step *s);
 void move_expire(struct action *a, struct step *s); /* it has had its time */
 void move_tidy(struct action *a, struct step *s);
@@ -264,6 +269,11 @@ void power_confirmed(struct exec *e, struct action *a, struct step *s);
 bool power_reply(struct exec *e, struct action *a, struct step *s, const char *from,
                  const Skein__Reply *reply);
 bool power_is_sleeping(const struct action *a); /* it tells everybody that it sleeps */
+
+/* execution/start.c */
+extern const struct action_way start_way;
+bool start_reply(struct exec *e, struct action *a, struct step *s, const char *from,
+                 const Skein__Reply *reply);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */
 extern const struct action_way disk_way; /* execution/disk.c: copy-storage */

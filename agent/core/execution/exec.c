@@ -71,10 +71,13 @@ static void take_parameters(struct action *a, const struct plan_move *m)
     a->way = m->type == PLAN_MIGRATE        ? NULL
              : plan_move_is_power(m)        ? &power_way
              : m->type == PLAN_COPY_STORAGE ? &disk_way
+             : m->type == PLAN_START        ? &start_way
                                             : &vm_way;
     a->move.how = m->how;
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->estimate_ms;
+    a->move.autostart = m->autostart;
+    a->definition = m->definition != NULL ? xstrdup(m->definition) : NULL;
 }
 
 static enum exec_state state_to_load(Skein__JournalState state)
@@ -271,8 +274,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, move->uuid);
     if (vm != NULL && vm->manager != NULL && move->type != PLAN_MIGRATE)
         return err_set(err, ERR_DENIED,
-                       "MANAGED: VM \"%s\" is managed by %s, so Skein does not stop it", move->vm,
-                       vm->manager);
+                       "MANAGED: VM \"%s\" is managed by %s, so Skein does not %s it", move->vm,
+                       vm->manager, move->type == PLAN_START ? "start" : "stop");
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
         bool busy = !action_is_terminal(a) && a->way != &power_way;
@@ -418,7 +421,8 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
             return;
         }
         if (settle_reply(a, from, reply) || report_reply(a, s, from, reply) ||
-            power_reply(e, a, s, from, reply) || carry_reply(e, a, s, from, reply))
+            power_reply(e, a, s, from, reply) || carry_reply(e, a, s, from, reply) ||
+            start_reply(e, a, s, from, reply))
             return;
         if (a->state == EXEC_RESERVE && a->request != 0 && a->request == reply->id &&
             strcmp(from, a->record->to) == 0) {

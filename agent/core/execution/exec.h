@@ -16,6 +16,9 @@
  * without ANNOUNCE: execution/power.c. Of a disk: CONFIRM -> LOOK -> RUNNING -> SETTLE -> TIDY ->
  * DONE | UNDONE: execution/disk.c.
  *
+ * Of a start: CONFIRM -> LOOK (describe, reserve) -> RUNNING -> SETTLE -> DONE | UNDONE:
+ * execution/start.c.
+ *
  * A VM that another manager runs goes the way of any move, with that manager in the hypervisor's
  * place: execution/carry.c.
  *

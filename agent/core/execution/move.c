@@ -268,7 +268,7 @@ static void start(struct exec *e, struct action *a, struct step *s)
     action_progress(e, a, s, a->move.how.mode == MIGRATE_OFFLINE ? "offline" : "pre-copy");
 }
 
-void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply)
+bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply)
 {
     struct err err = {0};
     a->request = 0;
@@ -283,18 +283,26 @@ void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein
             a->outcome = err; /* should the permit run out meanwhile */
         else
             action_undone(a, s, &err);
-        return;
+        return false;
     }
     bool whole = reply->kind_case == SKEIN__REPLY__KIND_RESERVED && reply->reserved->id != NULL &&
                  reply->reserved->migration_address != NULL &&
                  (msec)reply->reserved->expires_at_ms > s->now.wall;
     if (!whole) /* a late answer, or a defect: ask again */
-        return;
+        return false;
     free(a->record->reservation);
     a->record->reservation = xstrdup(reply->reserved->id);
     a->record->has_reserved_until_ms = 1;
     a->record->reserved_until_ms = reply->reserved->expires_at_ms;
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_RESERVED);
+    return true;
+}
+
+void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply)
+{
+    struct err err = {0};
+    if (!move_keep_reservation(a, s, reply))
+        return;
     const struct admin *admin = state_admin(e->state);
     const Skein__Freeze *freeze = admin_freeze(admin, s->now.wall);
     if (a->cancelled) {

@@ -73,6 +73,12 @@ void reserve_role(struct reserve *r, uint64_t term)
     r->term = term;
 }
 
+/* A start reserves on its own host, and uses no migration link. */
+static bool is_start(const Skein__JournalRecord *record)
+{
+    return strcmp(record->from, record->to) == 0;
+}
+
 static void journal_key(const Skein__JournalRecord *record, char *ret, size_t size)
 {
     snprintf(ret, size, "destination:%s/%s", record->plan, record->action);
@@ -166,6 +172,7 @@ static void hold_job(struct step *s, struct hold *h, enum hv_kind kind)
     snprintf(job.move.to, sizeof job.move.to, "%s", h->record->to);
     job.move.persistent = h->record->persistent;
     job.move.how = h->how;
+    job.move.starts = is_start(h->record);
     if (kind == HV_ADMIT)
         job.vm = (Skein__VmDetail *)codec_copy(&h->vm->base);
     h->job = effect_job(s, OWNER_RESERVE, &job);
@@ -246,7 +253,8 @@ static int check_request(const struct reserve *r, const Skein__Reserve *q, const
                        "OTHER_MANAGER: %s does not belong to the manager of %s", s->conf->host,
                        (*ret_move)->vm);
     const char *sources = q->source_addresses;
-    if (s->conf->firewall && (sources == NULL || strlen(sources) >= HV_NAME_MAX))
+    if (s->conf->firewall && (*ret_move)->type != PLAN_START &&
+        (sources == NULL || strlen(sources) >= HV_NAME_MAX))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s did not report its source addresses, which the firewall requires", from);
     return 0;
@@ -278,9 +286,9 @@ static int check_others(const struct reserve *r, const struct step *s, const str
             return err_set(err, ERR_CONFLICT,
                            "%s already has a reservation on this host for action %s/%s", move->vm,
                            record->plan, record->action);
-        inflow += !arrived;
+        inflow += !arrived && !is_start(record);
     }
-    if (inflow >= s->conf->limit_inflow)
+    if (move->type != PLAN_START && inflow >= s->conf->limit_inflow)
         return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",
                        inflow, by_hand > 0 ? " (including manual migrations)" : "",
                        s->conf->limit_inflow);
@@ -481,7 +489,7 @@ void reserve_hv(struct reserve *r, struct step *s, const struct hv_result *resul
         expired_seen(r, s, h, result);
     } else if (result->err.code != ERR_OK) {
         hold_refuse(r, s, h, &result->err);
-    } else if (h->state == HOLD_ADMIT && s->conf->firewall) {
+    } else if (h->state == HOLD_ADMIT && s->conf->firewall && !is_start(h->record)) {
         struct hv_job job = firewall_job(s, h, HV_OPEN);
         h->state = HOLD_OPEN;
         h->job = effect_job(s, OWNER_RESERVE, &job);

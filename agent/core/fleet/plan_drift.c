@@ -50,7 +50,8 @@ json_t *plan_drift_facts(const struct plan *p, const struct view *view, const st
         struct err forbidden;
         if (plan_move_is_power(m))
             continue;
-        look_at_vm(list, m, view);
+        if (m->type != PLAN_START)
+            look_at_vm(list, m, view);
         look_at_host(list, m->to, view);
         if (admin_check_move(admin, p->body, m, p->made_at, wall, &forbidden) < 0)
             add(list, forbidden.msg);

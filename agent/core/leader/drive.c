@@ -189,9 +189,9 @@ static void note_transient(const struct drive *v)
 static int in_place_agreement(const struct drive *v)
 {
     const struct side *at = &v->run->from;
-    if (!at->known || !at->present || at->job)
+    if (!at->known || (!at->present && v->i->move->type != PLAN_START) || at->job)
         return UNDECIDED;
-    if (!at->running && plan_move_stops(v->i->move))
+    if (v->i->move->type == PLAN_START ? at->running : !at->running && plan_move_stops(v->i->move))
         return (int)SUCCEEDED;
     return !source_silent(v) && permit_expired(v) ? (int)FAILED : UNDECIDED;
 }
@@ -226,8 +226,8 @@ static void keep_evidence(const struct drive *v, bool succeeded, char *ret, size
     if (plan_move_is_power(m))
         snprintf(ret, size, "%s; %s was in the expected power state for %d s", why, m->to, lasted);
     else if (plan_move_is_in_place(m))
-        snprintf(ret, size, "%s; seen %s on %s for %d s", why, succeeded ? "shut off" : "running",
-                 m->from, lasted);
+        snprintf(ret, size, "%s; seen %s on %s for %d s", why,
+                 succeeded == (m->type == PLAN_START) ? "running" : "shut off", m->from, lasted);
     else
         snprintf(ret, size, "%s; seen %s %s for %d s", why, succeeded ? "running on" : "only on",
                  succeeded ? m->to : m->from, lasted);
@@ -342,7 +342,9 @@ static void drive_live(const struct drive *v)
     }
     if (v->run->not_started && permit_expired(v)) {
         const char *host;
-        enum place place = plan_move_is_power(v->i->move) ? PLACE_SOURCE : leader_find_vm(v, &host);
+        enum place place = plan_move_is_power(v->i->move) || v->i->move->type == PLAN_START
+                               ? PLACE_SOURCE
+                               : leader_find_vm(v, &host);
         if (place == PLACE_SOURCE || place == PLACE_UNSURE) {
             leader_retry(v);
             return;

@@ -12,6 +12,8 @@
 #define SKIPPED SKEIN__ACTION_STATE__ACTION_SKIPPED
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
+#define STARTS_PER_HOST 4
+
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
     const struct plan_move *m = v->i->move;
@@ -28,6 +30,25 @@ enum place leader_find_vm(const struct drive *v, const char **ret_host)
     return strcmp(host->name, m->to) == 0 ? PLACE_DESTINATION : PLACE_ELSEWHERE;
 }
 
+/* A VM is not started while any reachable host reports it as active. */
+static bool start_is_due(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    for (size_t i = 0; i < view_count(v->view); i++) {
+        const struct view_host *h = view_at(v->view, i);
+        const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);
+        if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED || h->gone ||
+            !view_fresh(h, v->s->now, v->d->conf->stale_after))
+            continue;
+        struct err why;
+        bool there = strcmp(h->name, m->to) == 0;
+        err_set(&why, ERR_CONFLICT, "VM %s is already active on %s", m->vm, h->name);
+        leader_found(v, there ? SKIPPED : CANCELLED, there ? ERR_OK : ERR_CONFLICT, why.msg, "");
+        return false;
+    }
+    return true;
+}
+
 /* Still where the plan has it? What the view says otherwise must last before the action is
  * skipped: details arrive late. */
 static bool is_in_place(const struct drive *v)
@@ -39,6 +60,8 @@ static bool is_in_place(const struct drive *v)
             leader_found(v, SKIPPED, ERR_OK, host, "");
         return due;
     }
+    if (v->i->move->type == PLAN_START)
+        return start_is_due(v);
     enum place place = leader_find_vm(v, &host);
     if (place == PLACE_SOURCE) {
         v->run->astray_since = 0;
@@ -175,8 +198,29 @@ static bool drain_has_room(const struct drive *v)
     return live < drain->concurrency;
 }
 
+/* Booting guests compete for the host's CPUs and storage. The plan lists its starts by priority,
+ * so the important VMs take the free places first. */
+static bool start_has_room(const struct drive *v)
+{
+    unsigned starting = 0;
+    struct plan *const *plans;
+    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
+        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
+             k++) {
+            const struct plan_item *o = &plans[i]->items[k];
+            char key[LEADER_KEY_SIZE];
+            if (o->move->type != PLAN_START || strcmp(o->move->to, v->i->move->to) != 0)
+                continue;
+            leader_action_key(key, plans[i]->body->id, o->move->id);
+            starting += plan_item_live(o) || leader_busy(v->d, key);
+        }
+    return starting < STARTS_PER_HOST;
+}
+
 static bool has_room(const struct drive *v)
 {
+    if (v->i->move->type == PLAN_START)
+        return start_has_room(v);
     const struct node_conf *c = v->d->conf;
     struct places n = count_places(v);
     if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
@@ -443,6 +487,6 @@ void leader_retry(const struct drive *v)
     else if (is_forbidden(v, &closed))
         leader_found(v, CANCELLED, ERR_CANCELLED, closed.msg,
                      "the source never started the action");
-    else if (leader_validate(v))
+    else if ((v->i->move->type != PLAN_START || start_is_due(v)) && leader_validate(v))
         propose_permit(v);
 }

@@ -125,6 +125,8 @@ static json_t *acted_finding(const struct plan *p)
         buf_adds(&done, n > 1 ? ", " : "");
         if (plan_move_is_power(m))
             buf_addf(&done, "host %s %s", m->to, m->type == PLAN_WAKE ? "woken" : "in standby");
+        else if (m->type == PLAN_START)
+            buf_addf(&done, "%s started on %s", m->vm, m->to);
         else if (plan_move_is_in_place(m))
             buf_addf(&done, "%s %s on %s", m->vm, plan_move_stops(m) ? "stopped" : "disks moved",
                      m->from);

@@ -231,7 +231,7 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
             err, ERR_CANCELLED,
             "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
             m->vm);
-    if (to != NULL && to->state != UP && m->type == PLAN_MIGRATE)
+    if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,
                        admin_state_name(to->state), to->vote->person);
     if (strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 && !plan_move_is_power(m) &&

@@ -66,6 +66,8 @@ static int find_facts(const struct step *s, const struct plan_body *body,
         return 0;
     if (ret->vm == NULL && known->view != NULL && move != NULL)
         ret->vm = view_vm_on(known->view, s->conf->host, move->uuid);
+    if (move != NULL && move->type == PLAN_START && known->vm == NULL)
+        return 0; /* the reservation repeats this check with the tags of the VM's definition */
     for (size_t i = 0; rules != NULL && ret->vm == NULL && i < rules->n; i++)
         if (rules->rules[i].n_tags > 0)
             return err_set(

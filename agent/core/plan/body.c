@@ -88,13 +88,35 @@ static int read_estimate(const struct place *at, struct plan_move *m, struct err
     return 0;
 }
 
+/* A start takes place on one host. Its "from" only says where the VM ran before. */
+static int read_start(const struct place *at, struct plan_move *m, struct err *err)
+{
+    const json_t *from = json_object_get(at->object, "from");
+    const json_t *definition = json_object_get(at->object, "definition");
+    m->from = xstrdup(m->to);
+    m->autostart = json_is_true(json_object_get(at->object, "autostart"));
+    if (from != NULL && !json_is_null(from) &&
+        get_name(at, "from", CODEC_NAME_MAX, &m->previous, err) < 0)
+        return -(int)err->code;
+    if (definition == NULL || json_is_null(definition))
+        return 0;
+    if (json_string_length(definition) == 0)
+        return err_set(err, ERR_INVALID, "%s.definition: domain XML is required", at->path);
+    if (json_string_length(definition) > PLAN_DEFINITION_MAX)
+        return err_set(err, ERR_LIMIT, "%s.definition: longer than %u bytes", at->path,
+                       PLAN_DEFINITION_MAX);
+    m->definition = xstrdup(json_string_value(definition));
+    return 0;
+}
+
 static int read_names(const struct place *at, struct plan_move *m, struct err *err)
 {
     if (get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0 ||
         get_name(at, "vm", CODEC_NAME_MAX, &m->vm, err) < 0 ||
         get_name(at, "uuid", UUID_SIZE - 1, &m->uuid, err) < 0 ||
-        get_name(at, "from", CODEC_NAME_MAX, &m->from, err) < 0 ||
-        get_name(at, "to", CODEC_NAME_MAX, &m->to, err) < 0)
+        (m->type != PLAN_START && get_name(at, "from", CODEC_NAME_MAX, &m->from, err) < 0) ||
+        get_name(at, "to", CODEC_NAME_MAX, &m->to, err) < 0 ||
+        (m->type == PLAN_START && read_start(at, m, err) < 0))
         return -(int)err->code;
     if (!uuid_is_valid(m->uuid))
         return err_set(err, ERR_INVALID, "%s.uuid: not a UUID", at->path);
@@ -123,8 +145,9 @@ static int read_host(const struct place *at, struct plan_move *m, struct err *er
 
 static int read_type(const struct place *at, struct plan_move *m, struct err *err)
 {
-    static const enum plan_action_type types[] = {PLAN_MIGRATE,      PLAN_SHUTDOWN, PLAN_SUSPEND,
-                                                  PLAN_COPY_STORAGE, PLAN_STANDBY,  PLAN_WAKE};
+    static const enum plan_action_type types[] = {PLAN_MIGRATE, PLAN_START,        PLAN_SHUTDOWN,
+                                                  PLAN_SUSPEND, PLAN_COPY_STORAGE, PLAN_STANDBY,
+                                                  PLAN_WAKE};
 
     const char *type = json_string_value(json_object_get(at->object, "type"));
     if (type == NULL)
@@ -312,6 +335,8 @@ void plan_body_free(struct plan_body *b)
         free(m->from);
         free(m->to);
         free(m->reason);
+        free(m->previous);
+        free(m->definition);
     }
     for (size_t i = 0; i < b->n_asks; i++) {
         free(b->asks[i].approvers);
@@ -346,7 +371,7 @@ bool plan_move_stops(const struct plan_move *m)
 
 bool plan_move_is_in_place(const struct plan_move *m)
 {
-    return plan_move_stops(m) || m->type == PLAN_COPY_STORAGE;
+    return plan_move_stops(m) || m->type == PLAN_COPY_STORAGE || m->type == PLAN_START;
 }
 
 bool plan_body_only_moves(const struct plan_body *b)
@@ -365,6 +390,11 @@ bool plan_body_switches_power(const struct plan_body *b)
     return false;
 }
 
+bool plan_class_is_recovery(const char *class)
+{
+    return strcmp(class, PLAN_CLASS_RECOVERY) == 0;
+}
+
 bool plan_class_is_asked_for(const char *class)
 {
     return strcmp(class, "user") == 0 || strcmp(class, "rollback") == 0 ||
@@ -374,13 +404,15 @@ bool plan_class_is_asked_for(const char *class)
 bool plan_class_goes_over_holds(const char *class)
 {
     return strcmp(class, "safety") == 0 || strcmp(class, "drain") == 0 ||
-           strcmp(class, "user") == 0;
+           strcmp(class, "user") == 0 || plan_class_is_recovery(class);
 }
 
 unsigned plan_class_rank(const char *class)
 {
     static const char *const first[] = {"safety", "drain", "thermal"};
     unsigned rank = 0;
+    if (plan_class_is_recovery(class))
+        return rank;
     while (rank < ARRAY_SIZE(first) && strcmp(first[rank], class) != 0)
         rank++;
     bool asked_for = plan_class_is_asked_for(class) || strcmp(class, "restore") == 0;

@@ -19,17 +19,23 @@
 #define PLAN_BODY_MAX (512u << 10) /* with its approvals it must fit into one frame */
 #define PLAN_MOVES_MAX 1000
 #define PLAN_ACTION_ID_MAX 64
+#define PLAN_DEFINITION_MAX (256u << 10)
+/* The class of plans that restart protected VMs. The consent to high availability approves them. */
+#define PLAN_CLASS_RECOVERY "recovery"
 
-/* An action of a body. This version carries out migrations over TLS, shuts VMs down, saves them to
- * disk and copies their disks where they are, puts hosts on standby and wakes them, and refuses
- * bodies that ask for anything else. Only migrations go from one host to another: of the others
- * from and to are the host; of those about a host alone vm is its name, and uuid is "". Strings are
- * owned by the body.
+/* An action of a body. This version carries out migrations over TLS, starts VMs, shuts them down,
+ * saves them to disk and copies their disks where they are, puts hosts on standby and wakes them,
+ * and refuses bodies that ask for anything else. Only migrations go from one host to another: of
+ * the others from and to are the host; of those about a host alone vm is its name, and uuid is "".
+ * Strings are owned by the body.
  */
 struct plan_move {
-    enum plan_action_type type; /* not PLAN_START, _RESUME */
+    enum plan_action_type type; /* not PLAN_RESUME */
     char *id, *vm, *uuid, *from, *to, *reason;
-    unsigned step; /* from 0; a step begins when the earlier ones have ended */
+    char *previous;   /* start: the host that the VM last ran on, or NULL */
+    char *definition; /* start: the domain XML to define first, or NULL */
+    bool autostart;   /* start, with a definition: set the autostart flag */
+    unsigned step;    /* from 0; a step begins when the earlier ones have ended */
     struct migration_choice how;
     msec estimate_ms; /* predictions; 0: none */
     uint32_t estimate_downtime_ms;
@@ -68,7 +74,7 @@ void plan_body_free(struct plan_body *b);
 DEFINE_CLEANUP(struct plan_body, plan_body_free)
 const struct plan_move *plan_body_move(const struct plan_body *b, const char *action);
 bool plan_move_is_power(const struct plan_move *m);    /* standby or wake: of a host, not of a VM */
-bool plan_move_is_in_place(const struct plan_move *m); /* of a VM that stays: stops, storage */
+bool plan_move_is_in_place(const struct plan_move *m); /* on one host: starts, stops, storage */
 bool plan_move_stops(const struct plan_move *m);       /* shutdown or suspend, of a VM */
 const char *plan_move_what(const struct plan_move *m); /* "VM" or "host", before its name */
 /* Are both about one VM, or both about one host's power? */
@@ -78,9 +84,10 @@ bool plan_move_same_subject(const struct plan_move *a, const struct plan_move *b
 bool plan_move_permits(const struct plan_move *m, const char *source, const char *destination);
 bool plan_body_switches_power(const struct plan_body *b); /* is any action standby or wake? */
 bool plan_body_only_moves(const struct plan_body *b);     /* is every action a migration? */
+bool plan_class_is_recovery(const char *class);
 /* Classes of plans that answer a person's request: user, rollback, drill. */
 bool plan_class_is_asked_for(const char *class);
-bool plan_class_goes_over_holds(const char *class); /* safety, drain, user */
+bool plan_class_goes_over_holds(const char *class); /* recovery, safety, drain, user */
 /* Who goes first where hosts and links take few moves at a time, from 0 on: safety, drain, thermal,
  * what people asked for (and what comes home), the rest. */
 #define PLAN_CLASS_RANKS 5

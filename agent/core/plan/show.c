@@ -217,13 +217,16 @@ static void set_virsh(const struct plan_move *m, json_t *o)
     buf_done(&b);
 }
 
-static void set_virsh_stop(const struct plan_move *m, json_t *o)
+static void set_virsh_state(const struct plan_move *m, json_t *o)
 {
     struct buf b = {0};
     _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
     buf_adds(&b, "virsh -c");
     add_word(&b, at);
-    buf_adds(&b, m->type == PLAN_SUSPEND ? " managedsave --running" : " shutdown");
+    if (m->type == PLAN_SUSPEND)
+        buf_adds(&b, " managedsave --running");
+    else
+        buf_adds(&b, m->type == PLAN_START ? " start" : " shutdown");
     add_word(&b, m->vm);
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
@@ -277,7 +280,7 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     json_object_set_new(o, "type", json_string(plan_action_type_name(m->type)));
     json_object_set_new(o, "vm", json_string(m->vm));
     json_object_set_new(o, "uuid", json_string(m->uuid));
-    json_object_set_new(o, "from", json_string(m->from));
+    json_object_set_new(o, "from", json_string(m->previous != NULL ? m->previous : m->from));
     json_object_set_new(o, "to", json_string(m->to));
     json_object_set_new(o, "step", json_integer(m->step));
     json_object_set_new(o, "reason", text_json(m->reason));
@@ -286,8 +289,8 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     set_approvers(p, o);
     if (plan_move_is_power(m) || (i->report != NULL && i->report->holder != NULL))
         json_object_set_new(o, "virsh", json_null()); /* there is none, or it is the manager's */
-    else if (plan_move_stops(m))
-        set_virsh_stop(m, o);
+    else if (plan_move_stops(m) || m->type == PLAN_START)
+        set_virsh_state(m, o);
     else if (m->type == PLAN_COPY_STORAGE)
         set_virsh_copy(m, o);
     else

@@ -33,6 +33,7 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
             const Skein__ActionReport *r = plans[i]->items[k].report;
             if (r == NULL || (r->state != FAILED && r->state != SUCCEEDED) ||
                 plan_move_is_power(plans[i]->items[k].move) ||
+                plans[i]->items[k].move->type == PLAN_START ||
                 sat_sub(wall, (msec)r->ended_at_ms) >= BACKOFF_MEMORY_MS)
                 continue;
             ARRAY_RESERVE(*ret, cap, n + 1);
@@ -108,7 +109,8 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
     for (size_t i = 0; i < n; i++)
         for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
             const Skein__ActionReport *r = plans[i]->items[k].report;
-            bool ended = r != NULL && had_begun(r) && plan_action_ended(r->state) &&
+            bool ended = r != NULL && plans[i]->items[k].move->type != PLAN_START && had_begun(r) &&
+                         plan_action_ended(r->state) &&
                          sat_sub(wall, (msec)r->ended_at_ms) < BREAKER_WINDOW_MS;
             if (!ended)
                 continue;
@@ -128,8 +130,8 @@ int breaker_check(const struct state *st, const char *class, msec wall, struct e
 {
     struct breaker b;
     char until[TIME_TEXT_SIZE];
-    if (plan_class_is_asked_for(class))
-        return 0; /* people look at what they ask for */
+    if (plan_class_is_asked_for(class) || plan_class_is_recovery(class))
+        return 0; /* people look at what they ask for; failed migrations must not delay restarts */
     breaker_read(st, wall, &b);
     if (!b.open)
         return 0;

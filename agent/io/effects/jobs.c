@@ -19,7 +19,11 @@
 #define CLOSE_PATIENCE 1000   /* what busy threads get at the end, before they are left behind */
 #define STACK_SIZE (2u << 20) /* libvirt's XDR and XML need far less; sanitizers do not */
 
-enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANES };
+enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANES };
+
+/* A start waits for the start gate and for QEMU, and must not queue behind migrations. */
+#define START_THREADS 4
+#define START_TIMEOUT 120000
 
 enum task_state { TASK_QUEUED, TASK_RUNNING, TASK_ABANDONED };
 
@@ -224,6 +228,10 @@ static const char *kind_name(enum hv_kind kind)
         [HV_DISCARD] = "removing the paused copy of the VM",
         [HV_SHUTDOWN] = "requesting the VM's shutdown",
         [HV_SUSPEND] = "saving the VM",
+        [HV_DESCRIBE] = "reading the VM's definition",
+        [HV_START] = "starting the VM",
+        [HV_FORGET] = "removing the obsolete copy of the VM",
+        [HV_GATE] = "updating the start gate",
         [HV_DISK_LOOK] = "querying the disk",
         [HV_DISK_COPY] = "starting the disk copy",
         [HV_DISK_PIVOT] = "switching to the disk copy",
@@ -409,6 +417,8 @@ static void task_abandon(struct pool *pool, enum lane_id id, struct task *t, con
 
 static msec timeout_of(const struct jobs *jobs, enum lane_id id)
 {
+    if (id == LANE_START)
+        return START_TIMEOUT;
     return id == LANE_MANAGER ? MANAGER_TIMEOUT : jobs->conf.query_timeout;
 }
 
@@ -485,6 +495,7 @@ static void on_timer(uv_timer_t *timer)
     pthread_mutex_lock(&jobs->pool->lock);
     bool hung = expire_queries(jobs, LANE_QUERY, now);
     expire_queries(jobs, LANE_MANAGER, now);
+    expire_queries(jobs, LANE_START, now);
     expire_migrations(jobs, now);
     pthread_mutex_unlock(&jobs->pool->lock);
     if (hung)
@@ -528,6 +539,7 @@ static struct pool *pool_new(struct hypervisor *hv, const struct jobs_conf *conf
     pool->abandoned_max = conf->abandoned_max;
     pool->lanes[LANE_QUERY].wanted = conf->query_threads;
     pool->lanes[LANE_MIGRATE].wanted = conf->migrate_threads;
+    pool->lanes[LANE_START].wanted = START_THREADS;
     pool->lanes[LANE_MANAGER].wanted = hv->manager != NULL ? MANAGER_THREADS : 0;
     for (int i = 0; i < LANES; i++)
         pthread_cond_init(&pool->lanes[i].work, NULL);
@@ -643,6 +655,8 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     enum lane_id id = takes_long                  ? LANE_MIGRATE
                       : t->job.kind == HV_MANAGER ? LANE_MANAGER
                                                   : LANE_QUERY;
+    if (t->job.kind == HV_START || t->job.kind == HV_FORGET)
+        id = LANE_START;
     if (id != LANE_MIGRATE)
         t->deadline = loop_now(jobs) + timeout_of(jobs, id);
     pthread_mutex_lock(&pool->lock);

@@ -118,7 +118,7 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
 static bool is_about_host(enum hv_kind kind)
 {
     return kind == HV_OBSERVE || kind == HV_STANDBY || kind == HV_WAKE || kind == HV_ASK ||
-           kind == HV_MANAGER || kind == HV_TELL;
+           kind == HV_MANAGER || kind == HV_TELL || kind == HV_GATE;
 }
 
 /* Where only their manager knows the VMs, nothing can be done to them from here. */
@@ -218,6 +218,12 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return ops->shutdown(hv, move->uuid, err);
     case HV_SUSPEND:
         return ops->suspend(hv, move->uuid, err);
+    case HV_DESCRIBE:
+    case HV_START:
+    case HV_FORGET:
+        return ops->start(hv, job, ret);
+    case HV_GATE:
+        return ops->gate != NULL ? ops->gate(hv, job->definition, err) : 0;
     case HV_DISK_LOOK:
     case HV_DISK_COPY:
     case HV_DISK_PIVOT:

@@ -85,6 +85,10 @@ struct hypervisor_ops {
     int (*resume)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*shutdown)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*suspend)(struct hypervisor *hv, const char *uuid, struct err *err);
+    /* HV_DESCRIBE, HV_START or HV_FORGET; fills ret->vm, ret->seen and ret->err. */
+    int (*start)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
+    /* HV_GATE. NULL: this hypervisor has no start gate. */
+    int (*gate)(struct hypervisor *hv, const char *uuids, struct err *err);
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* NULL: this hypervisor never reports a pending transfer. */
     int (*transfer)(struct hypervisor *hv, const struct hv_move *move, struct err *err);

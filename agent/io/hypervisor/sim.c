@@ -340,6 +340,35 @@ static int sim_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
     return call((struct sim *)hv, &request, &reply, err);
 }
 
+static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
+{
+    _cleanup_reply_ Skein__SimReply *reply = NULL;
+    Skein__SimStart start = SKEIN__SIM_START__INIT;
+    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
+    start.uuid = (char *)(uintptr_t)job->move.uuid;
+    start.has_definition = job->definition != NULL;
+    if (start.has_definition)
+        start.definition =
+            (ProtobufCBinaryData){strlen(job->definition), (uint8_t *)job->definition};
+    if (job->kind == HV_FORGET) {
+        request.kind_case = SKEIN__SIM_REQUEST__KIND_FORGET;
+        request.forget = start.uuid;
+    } else if (job->kind == HV_START) {
+        request.kind_case = SKEIN__SIM_REQUEST__KIND_START;
+        request.start = &start;
+    } else {
+        request.kind_case = SKEIN__SIM_REQUEST__KIND_DESCRIBE;
+        request.describe = &start;
+    }
+    int rc = call((struct sim *)hv, &request, &reply, &ret->err);
+    if (rc < 0 || job->kind != HV_DESCRIBE)
+        return rc;
+    if (reply->kind_case != SKEIN__SIM_REPLY__KIND_VM)
+        return err_set(&ret->err, ERR_HYPERVISOR, "the simulator did not describe the VM");
+    ret->vm = TAKE_PTR(reply->vm);
+    return sim_look(hv, job->move.uuid, &ret->seen, &ret->err);
+}
+
 static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                     struct hv_disk *ret, struct err *err)
 {
@@ -533,6 +562,7 @@ const struct hypervisor_ops hypervisor_sim_ops = {
     .discard = sim_no_repair,
     .shutdown = sim_shutdown,
     .suspend = sim_suspend,
+    .start = sim_start,
     .autostart = sim_autostart,
     .disk = sim_disk,
 };

@@ -156,6 +156,16 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     return disks_prepare(conn, &pools, cap, vm, move, err);
 }
 
+/* libvirt checks a VM's devices and networks when it starts the VM, and a refusal at that point
+ * harms nothing. The reservation has already counted huge pages. */
+static int admit_start(const struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
+                       const Skein__VmDetail *vm, struct err *err)
+{
+    if (admit_identity(conn, move, vm->name != NULL ? vm->name : move->vm, err) < 0)
+        return -(int)err->code;
+    return vm->hugepages_kib > 0 ? 0 : admit_memory(lv, conn, NULL, vm, err);
+}
+
 /* A volume that was removed behind libvirt's back, as the one that an earlier move has left, is
  * there for it until it looks again: it would not make the file that the disk is copied to. Pools
  * that the VM has nothing in are let be: one that cannot be read would be switched off. */
@@ -181,6 +191,8 @@ int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein
     _cleanup_call_ struct libvirt_call call = {0};
     Skein__HostCapability *cap = NULL;
     int rc = libvirt_begin(lv, &call, err);
+    if (rc == 0 && move->starts)
+        return admit_start(lv, call.conn, move, vm, err);
     if (rc == 0 && move->how.storage != MIGRATE_STORAGE_NONE && vm->n_disks == 0)
         refresh_pools(call.conn, vm);
     if (rc == 0)

@@ -696,6 +696,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .discard = libvirt_discard,
     .shutdown = libvirt_shutdown,
     .suspend = libvirt_suspend,
+    .start = libvirt_start,
     .disk = libvirt_disk,
     .autostart = libvirt_autostart,
 };

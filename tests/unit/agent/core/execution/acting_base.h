@@ -176,8 +176,11 @@ struct world {
 
     unsigned opened, closed; /* calls to the firewall */
     unsigned hooks_asked;    /* ... and to hooks, ... */
-    struct err admit_says;   /* of every hypervisor asked to take a VM */
-    struct err hook_says;    /* ... which answer so */
+    unsigned starts_asked;
+    bool start_lies; /* the start call succeeds, but the VM stays shut off */
+    struct err start_says;
+    struct err admit_says; /* of every hypervisor asked to take a VM */
+    struct err hook_says;  /* ... which answer so */
     enum exec_state end_state[VMS];
     struct err last_reply;
     Skein__ActionState last_report;

@@ -274,6 +274,26 @@ static inline void hv_baseline(struct world *w, struct hv_result *r)
     }
 }
 
+static inline void hv_start(struct world *w, struct dom *d, int vm, struct hv_result *r)
+{
+    Skein__VmDetail detail = SKEIN__VM_DETAIL__INIT;
+    detail.uuid = w->uuids[vm];
+    detail.name = (char *)vm_names[vm];
+    detail.has_vcpus = detail.has_memory_mib = 1;
+    detail.vcpus = 1;
+    detail.memory_mib = w->vm_mib;
+    if (r->kind == HV_DESCRIBE) {
+        hv_look(w, d, r);
+        r->vm = (Skein__VmDetail *)codec_copy(&detail.base);
+        return;
+    }
+    w->starts_asked++;
+    r->err = w->start_says;
+    if (r->err.code == ERR_OK && !w->start_lies)
+        *d =
+            (struct dom){.present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_RUNNING};
+}
+
 /* What a short call finds when it is carried out. */
 static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_job *job,
                                struct hv_result *r)
@@ -373,6 +393,10 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
         if (w->guests_listen)
             w->doms[h->index][vm].state = SKEIN__VM_STATE__VM_STOPPED;
         break;
+    case HV_DESCRIBE:
+    case HV_START:
+        hv_start(w, &w->doms[h->index][vm], vm, r);
+        break;
     case HV_DISK_LOOK:
     case HV_DISK_COPY:
     case HV_DISK_PIVOT:
@@ -388,6 +412,8 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
         break;
     case HV_WAKE:
     case HV_MANAGER: /* above */
+    case HV_FORGET:
+    case HV_GATE:
     case HV_TELL:
     case HV_KINDS:
         break;

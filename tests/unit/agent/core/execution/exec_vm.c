@@ -225,6 +225,60 @@ static void bodies_name_one_host(void **state)
     attempt_done(&t);
 }
 
+/* a2 starts vm2, which is shut off on hv1. */
+static void start_init(struct attempt *t)
+{
+    stop_init(t, "start", NULL);
+    t->w.doms[0][1].state = SKEIN__VM_STATE__VM_STOPPED;
+    t->w.hosts[0].conf.limit_inflow = 0; /* a start is no migration */
+}
+
+static void a_start_is_reserved_and_happens_once(void **state)
+{
+    (void)state;
+    struct attempt t;
+    start_init(&t);
+    start(&t);
+    run(&t.w, 2000);
+    assert_int_equal(the_action(&t)->state, EXEC_DONE);
+    assert_string_equal(the_action(&t)->record->evidence, "hv1: running");
+    assert_non_null(the_action(&t)->record->reservation);
+    assert_int_equal(reserve_count(t.w.hosts[0].reserve), 0);
+    start(&t);
+    run(&t.w, 1000);
+    assert_int_equal(t.w.last_report, SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    assert_int_equal(t.w.starts_asked, 1);
+    attempt_done(&t);
+}
+
+static void a_start_is_done_only_when_the_vm_is_seen_running(void **state)
+{
+    (void)state;
+    struct attempt t;
+    start_init(&t);
+    t.w.start_lies = true;
+    start(&t);
+    run(&t.w, 3000);
+    assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
+    assert_string_equal(the_action(&t)->record->message,
+                        "VM vm2 is not running on hv1 after the start");
+    assert_true(t.w.doms[0][1].present); /* the definition was not the action's */
+    attempt_done(&t);
+}
+
+static void a_start_needs_capacity(void **state)
+{
+    (void)state;
+    struct attempt t;
+    start_init(&t);
+    t.w.vm_mib = HOST_MIB;
+    start(&t);
+    run(&t.w, 3000);
+    assert_string_equal(the_action(&t)->record->code, "CAPACITY");
+    assert_int_equal(t.w.starts_asked, 0);
+    attempt_done(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +290,9 @@ int main(void)
         cmocka_unit_test(hooks_are_asked),
         cmocka_unit_test(what_does_not_run_is_skipped),
         cmocka_unit_test(bodies_name_one_host),
+        cmocka_unit_test(a_start_is_reserved_and_happens_once),
+        cmocka_unit_test(a_start_is_done_only_when_the_vm_is_seen_running),
+        cmocka_unit_test(a_start_needs_capacity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,114 @@
+/* libvirt/start.c - describes and starts a VM, and removes a copy that belongs to another host. */
+#include <unistd.h>
+
+#include "agent/io/definition/state.h"
+#include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/libvirt.h"
+#include "proto/codec.h"
+
+static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
+                             struct domain_disk *disk, struct err *err)
+{
+    char name[CODEC_NAME_MAX + 1];
+    bool shared;
+    if (disk->kind != DISK_FILE || disk->path == NULL || disk->readonly || disk->transient)
+        return 0;
+    disk->real = host_follow(pools, disk->path);
+    host_disk_place(pools, disk, name, sizeof name, &shared);
+    if (shared)
+        return 0;
+    return err_set_cause(
+        err, ERR_INCOMPATIBLE, "STORAGE",
+        "disk %s of VM %s is not on shared storage on this host; mount the storage", disk->path,
+        d->vm->name);
+}
+
+/* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared
+ * disk holds other data. */
+static int check_restart(virConnectPtr conn, const char *text, struct domain_xml *d,
+                         struct err *err)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    _cleanup_(freep) char *nvram = state_nvram_path(text);
+    const char *const files[] = {d->tpm, nvram};
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        if (files[i] != NULL && access(files[i], F_OK) != 0)
+            return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                                 "this host cannot access the %s of VM %s (%s), and Skein does not "
+                                 "start a VM with blank state; mount the storage",
+                                 files[i] == nvram ? "NVRAM" : "TPM state", d->vm->name, files[i]);
+    int rc = host_pools_read(conn, &pools, err);
+    for (size_t i = 0; i < d->n_disks && rc == 0; i++)
+        rc = check_shared_disk(&pools, d, &d->disks[i], err);
+    return rc;
+}
+
+static int describe(virConnectPtr conn, const struct hv_job *job, struct hv_result *ret)
+{
+    struct err *err = &ret->err;
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    _cleanup_(freep) char *defined = NULL;
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    if (libvirt_look_on(conn, job->move.uuid, &ret->seen, err) < 0)
+        return -(int)err->code;
+    if (job->definition == NULL) {
+        if (libvirt_domain(conn, job->move.uuid, &dom, err) < 0)
+            return -(int)err->code;
+        defined = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
+        if (defined == NULL)
+            return libvirt_error(err, "reading the definition of VM %s", job->move.vm);
+    }
+    const char *text = defined != NULL ? defined : job->definition;
+    if (domain_xml_parse(text, &d, err) < 0 ||
+        (job->move.restarts && defined == NULL && check_restart(conn, text, &d, err) < 0))
+        return -(int)err->code;
+    ret->vm = TAKE_PTR(d.vm);
+    return 0;
+}
+
+static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
+{
+    const struct hv_move *move = &job->move;
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    if (job->definition == NULL) {
+        if (libvirt_domain(conn, move->uuid, &dom, err) < 0)
+            return -(int)err->code;
+    } else if ((dom = virDomainDefineXML(conn, job->definition)) == NULL) {
+        return libvirt_error(err, "defining VM %s", move->vm);
+    }
+    /* Memory that was saved during an earlier stay on this host does not match the disks. */
+    unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
+    if (virDomainCreateWithFlags(dom, flags) < 0)
+        return libvirt_error(err, "starting VM %s", move->vm);
+    if (move->autostart && virDomainSetAutostart(dom, 1) < 0)
+        return libvirt_error(err, "setting the autostart flag of VM %s", move->vm);
+    return 0;
+}
+
+static int forget(virConnectPtr conn, const struct hv_move *move, struct err *err)
+{
+    const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
+                           VIR_DOMAIN_UNDEFINE_KEEP_TPM | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
+                           VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA;
+    _cleanup_dom_ virDomainPtr dom = virDomainLookupByUUIDString(conn, move->uuid);
+    if (dom == NULL)
+        return virGetLastErrorCode() == VIR_ERR_NO_DOMAIN ? 0
+                                                          : libvirt_error(err, "VM %s", move->vm);
+    bool persistent = virDomainIsPersistent(dom) != 0;
+    if (virDomainIsActive(dom) != 0 && virDomainDestroy(dom) < 0)
+        return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
+    if (persistent && virDomainUndefineFlags(dom, flags) < 0)
+        return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
+    return 0;
+}
+
+int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
+{
+    _cleanup_call_ struct libvirt_call call = {0};
+    if (libvirt_begin((struct libvirt *)hv, &call, &ret->err) < 0)
+        return -(int)ret->err.code;
+    if (job->kind == HV_DESCRIBE)
+        return describe(call.conn, job, ret);
+    return job->kind == HV_START ? start(call.conn, job, &ret->err)
+                                 : forget(call.conn, &job->move, &ret->err);
+}
