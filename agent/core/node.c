@@ -332,6 +332,10 @@ static void request_received(struct node *node, struct step *s, const char *from
     case SKEIN__REQUEST__KIND_REPORT:
         leader_report(node->duty, s, node->view, node->state, from, request->id, request->report);
         break;
+    case SKEIN__REQUEST__KIND_INVENTORY:
+        leader_inventory_sync(node->duty, s, node->view, node->state, from, request->id,
+                              request->inventory);
+        break;
     case SKEIN__REQUEST__KIND_MANAGER:
     case SKEIN__REQUEST__KIND_CARRY:
         node_manager_asked(node, s, from, request);
@@ -371,6 +375,9 @@ static void reply_received(struct node *node, struct step *s, const char *from,
     case OWNER_MANAGER:
         node_manager_reply(node, s, from, reply);
         break;
+    case OWNER_INVENTORY:
+    case OWNER_FENCE:
+    case OWNER_GATE:
     case OWNER_VIEW:
     default:
         break;

@@ -8,6 +8,7 @@
 #include "agent/core/fleet/view.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/config/policy_files.h"
+#include "agent/io/host/boot.h"
 #include "agent/io/managers/drivers.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
@@ -180,6 +181,7 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .cluster_uuid = trust_cluster(trust)->uuid,
         .host = config->host,
         .incarnation = incarnation,
+        .boot = boot_identity(),
         .voters = sorted_voters(config),
         .n_voters = config->n_raft_voters,
         .own = own,

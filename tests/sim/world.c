@@ -651,6 +651,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_OPEN: /* no firewall */
     case HV_CLOSE:
     case HV_MANAGER: /* no other manager */
+    case HV_DEFINITION:
     case HV_TELL:
     case HV_KINDS:
         break;

@@ -19,7 +19,7 @@ static int check_command(const json_t *command, struct err *err)
 static bool is_until_revoked(const json_t *command)
 {
     const char *type = json_string_value(json_object_get(command, "type"));
-    return type != NULL && strcmp(type, "order") == 0 &&
+    return type != NULL && (strcmp(type, "order") == 0 || strcmp(type, "ha-enable") == 0) &&
            json_is_true(json_object_get(command, "until_revoked"));
 }
 

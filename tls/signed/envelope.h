@@ -9,7 +9,7 @@
  * canonical(payload); the digest is the SHA-256 of the same bytes, so that it names the command
  * whoever re-encodes the signature. Pure: time and nonce are arguments.
  *
- * A standing order with "until_revoked" is the only command that does not expire. The signer's
+ * Only a standing order or "ha-enable" with "until_revoked" does not expire. The signer's
  * certificate must have been valid when the order was signed. The order ends when the signer's key
  * leaves the roster, or when any certificate of the signer is revoked afterwards. */
 #ifndef SKEIN_TLS_SIGNED_ENVELOPE_H

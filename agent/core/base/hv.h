@@ -117,6 +117,7 @@ enum hv_kind {
     HV_CLOSE,   /* destination: no more */
     HV_MANAGER, /* holder of another manager's credentials: call -> facts, carried */
     HV_TELL,    /* this host's part of what its manager knows is now facts */
+    HV_DEFINITION, /* the definition of move.uuid, for the VM inventory -> definition */
     HV_KINDS
 };
 
@@ -258,6 +259,8 @@ struct hv_result {
     struct baseline baseline;        /* PRECHECK, BASELINE; owned; empty: not known */
     Skein__ManagerFacts *facts;      /* MANAGER; owned */
     struct manager_progress carried; /* MANAGER */
+    Skein__VmDefinition *definition; /* DEFINITION: xml and console_password; owned */
+    const char *obstacle;            /* DEFINITION: static (ha/protection.h); NULL: none */
 };
 
 /* A copy that owns what job owned. */

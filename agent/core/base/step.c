@@ -39,6 +39,7 @@ void hv_result_done(struct hv_result *result)
         skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
     free(TAKE_PTR(result->findings));
     baseline_done(&result->baseline);
+    skein__vm_definition__free_unpacked(TAKE_PTR(result->definition), NULL);
     if (result->facts != NULL)
         skein__manager_facts__free_unpacked(TAKE_PTR(result->facts), NULL);
 }

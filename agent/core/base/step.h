@@ -60,6 +60,7 @@ struct node_conf {
     const char *cluster_uuid;
     const char *host;
     uint64_t incarnation;      /* wall ms at start */
+    uint64_t boot;             /* changes when the host reboots */
     const char *const *voters; /* host names, sorted */
     size_t n_voters;
     struct voter_group group; /* the same, where they may be replaced; number 0: they are fixed */
@@ -121,10 +122,13 @@ enum owner {
     OWNER_LEADER,
     OWNER_API,
     OWNER_VIEW,
-    OWNER_MANAGER
+    OWNER_MANAGER,
+    OWNER_INVENTORY = 8,
+    OWNER_FENCE,
+    OWNER_GATE,
 };
 
-#define OWNER_BITS 3
+#define OWNER_BITS 4
 #define OWNER_SHELL 7 /* no module's: the shell asked, and takes the reply itself */
 
 static inline enum owner token_owner(uint64_t token)

@@ -67,6 +67,13 @@ struct trust {
     const struct gate_rules *(*gates)(const struct trust *trust);
     /* Of this host's own roster; may be NULL. False if the signer is no longer an admin. */
     bool (*signer)(const struct trust *trust, struct trust_signer *ret);
+    /* Signs a digest with this host's key; *ret is a document, to be freed. NULL in a trust that
+     * follow made, and in tests that need no VM inventory. */
+    int (*sign_as_host)(const struct trust *trust, const char *host,
+                        const uint8_t digest[HASH_SIZE], msec wall, char **ret, struct err *err);
+    /* Checks that this host signed the digest, and has not been revoked. */
+    int (*verify_host)(const struct trust *trust, const char *host, const uint8_t digest[HASH_SIZE],
+                       const char *document, size_t len, msec wall, struct err *err);
 };
 
 static inline const struct gate_rules *trust_gates(const struct trust *trust)

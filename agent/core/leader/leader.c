@@ -156,7 +156,9 @@ void leader_proposed(struct leader *d, struct step *s, const struct state *state
     if (i == d->n_proposals || token == 0)
         return;
     struct proposal p = d->proposals[i];
-    if (p.reply_host[0] != '\0')
+    if (p.statement)
+        leader_inventory_committed(s, state, &p, err);
+    else if (p.reply_host[0] != '\0')
         answer_report(s, state, &p, err);
     if (err->code == ERR_OK) {
         d->proposals[i] = d->proposals[--d->n_proposals];
@@ -362,6 +364,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_hooks_forget_ended(d, state);
     leader_validations_forget(d, state);
     d->ticks++;
+    leader_open_losses(d, s, view, state);
     tend_all(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);

@@ -76,6 +76,11 @@ void leader_progress(struct leader *d, struct step *s, const struct state *state
 const Skein__Progress *leader_progress_of(const struct leader *d, const char *plan,
                                           const char *action);
 
+/* Request.inventory from a host. A statement is answered after it has been applied. */
+void leader_inventory_sync(struct leader *d, struct step *s, const struct view *view,
+                           const struct state *state, const char *host, uint64_t id,
+                           const Skein__InventorySync *sync);
+
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */

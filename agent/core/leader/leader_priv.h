@@ -24,6 +24,7 @@ struct proposal {
     uint64_t reply_id;                      /* ... and the request's id */
     char request[HASH_HEX_SIZE];            /* a plan for this request */
     char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
+    bool statement;                         /* the proposal is a statement of reply_host */
     bool permit;                            /* the proposal is a permit of any kind */
 };
 
@@ -392,6 +393,14 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
 int leader_validation_holds(const struct leader *d, const struct plan *p, struct err *err);
 /* Drops the records of plans that have ended; all records if state is NULL. */
 void leader_validations_forget(struct leader *d, const struct state *state);
+
+/* ---- leader/inventory.c ---- */
+
+void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
+                                const struct err *err);
+void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
+                        const struct state *state);
+void leader_inventory_audit(struct step *s, const struct state_change *change);
 
 /* ---- leader/tell.c ---- */
 

@@ -209,6 +209,11 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         effect_audit(s, "alert.fired", "{s:s, s:s}", "who", change->who, "about", change->about);
         leader_evaluate_now(d);
         break;
+    case STATE_INVENTORY:
+    case STATE_LOST:
+    case STATE_HA:
+        leader_inventory_audit(s, change);
+        break;
     case STATE_TOLD:   /* the log of whoever sent it says so */
     case STATE_VOTERS: /* every host does, when it learns of it */
     case STATE_HEAD:   /* a record of it would want a new head */

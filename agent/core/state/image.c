@@ -47,6 +47,7 @@ Skein__StateImage *state_image(const struct state *st)
     library_image(st->library, m);
     rulebook_image(st->rulebook, m);
     tokens_image(st->tokens, m);
+    m->inventory = ha_image(st->ha);
     m->orders = xcalloc(st->n_orders, sizeof(Skein__Vote *));
     for (size_t i = 0; i < st->n_orders; i++)
         m->orders[m->n_orders++] = (Skein__Vote *)codec_copy(&st->orders[i]->base);
@@ -160,6 +161,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         library_restore(fresh->library, image, err) < 0 ||
         rulebook_restore(fresh->rulebook, image, err) < 0 ||
         tokens_restore(fresh->tokens, image, err) < 0 ||
+        ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     struct state old = *st;

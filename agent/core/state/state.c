@@ -10,6 +10,7 @@ struct state *state_new(const struct node_conf *conf)
     st->library = library_new();
     st->rulebook = rulebook_new();
     st->tokens = tokens_new();
+    st->ha = ha_new();
     st->signer_checks = json_object();
     return st;
 }
@@ -41,6 +42,7 @@ static void clear(struct state *st)
     library_free(st->library);
     rulebook_free(st->rulebook);
     tokens_free(st->tokens);
+    ha_free(st->ha);
 }
 
 void state_free(struct state *st)
@@ -261,6 +263,10 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_roll_step(st, entry->roll, err);
     case SKEIN__ENTRY__KIND_SHUTDOWN:
         return apply_shutdown(st, entry->shutdown, err);
+    case SKEIN__ENTRY__KIND_STATEMENT:
+        return state_apply_statement(st, entry->statement, err);
+    case SKEIN__ENTRY__KIND_LOST:
+        return state_apply_lost(st, entry->lost, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;

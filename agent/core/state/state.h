@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "agent/core/base/step.h"
+#include "agent/core/ha/ha.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/gate.h"
 #include "agent/core/orders/library.h"
@@ -53,6 +54,9 @@ enum state_change_kind {
     STATE_ROLL,      /* a person said something of the roll: roll */
     STATE_ROLL_STEP, /* about: hosts; stage */
     STATE_SHUTDOWN,  /* about: the host that shuts down, or is back */
+    STATE_INVENTORY, /* a host's statement was applied: about, the host */
+    STATE_LOST,      /* losses were opened: about, the hosts */
+    STATE_HA,        /* a signed command: ha, about, reason */
     STATE_REFUSED,
 };
 
@@ -72,6 +76,7 @@ struct state_change {
     enum library_verb policy;        /* POLICY with command */
     enum rulebook_verb rule;         /* RULE */
     enum tokens_verb token;          /* TOKEN */
+    enum ha_verb ha;                 /* HA */
     enum roll_verb roll;             /* ROLL */
     const char *stage;               /* ROLL_STEP: static; NULL: the roll stopped */
     char about[512];                 /* ADMIN: hosts, the VM, or until when; POLICY: its name ... */
@@ -107,6 +112,9 @@ const Skein__Permit *state_permit(const struct state *st, const char *permit_id,
  * permit is the newest of its action, unchanged, of the present term and not expired; the plan is
  * ONGOING, its gate open, the action not ended. 0, or why not. */
 int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall, struct err *err);
+
+/* The VM inventory, holders and losses; never NULL, and empty on an agent that does not vote. */
+const struct ha *state_ha(const struct state *st);
 
 /* The policies and their stages; never NULL. */
 const struct library *state_library(const struct state *st);

@@ -23,6 +23,7 @@ struct state {
     struct library *library;   /* owned */
     struct rulebook *rulebook; /* owned */
     struct tokens *tokens;     /* owned */
+    struct ha *ha;             /* owned */
     Skein__AuditHead **heads;  /* sorted by host */
     size_t n_heads, cap_heads;
     Skein__Vote **orders; /* oldest first */
@@ -129,6 +130,14 @@ int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err
 void state_alerts_clear(struct state *st);
 void state_alerts_image(const struct state *st, Skein__StateImage *m);
 int state_alerts_restore(struct state *st, const Skein__StateImage *m, struct err *err);
+
+/* ---- state/inventory.c ---- */
+
+struct ha_time state_ha_time(const struct state *st); /* of the entry that is being applied */
+int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct err *err);
+int state_apply_lost(struct state *st, const Skein__HostsLost *m, struct err *err);
+int state_apply_ha(struct state *st, const struct trust_command *t,
+                   const ProtobufCBinaryData *envelope, struct err *err);
 
 /* ---- state/voters.c ---- */
 

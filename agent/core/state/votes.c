@@ -532,6 +532,9 @@ static int apply_command(struct state *st, const struct trust_command *c,
         return apply_rule(st, c, envelope, err);
     if (tokens_is_verb(type))
         return apply_token(st, c, envelope, err);
+    if (ha_is_verb(type))
+        return check_unused(st, c, err) < 0 ? -(int)err->code
+                                            : state_apply_ha(st, c, envelope, err);
     if (roll_is_verb(type))
         return check_unused(st, c, err) < 0 ? -(int)err->code
                                             : state_apply_roll(st, c, envelope, err);

@@ -7,6 +7,7 @@
 #include "tls/pki/file.h"
 #include "tls/signed/envelope.h"
 #include "tls/signed/roster.h"
+#include "tls/signed/voucher.h"
 
 #define PEM_MAX (64 << 10)
 #define CRL_MAX (1 << 20)
@@ -164,6 +165,14 @@ static const struct gate_rules *agreed_gates(const struct trust *trust)
     return ((const struct court *)trust->arg)->roster->gates;
 }
 
+static int agreed_verify_host(const struct trust *trust, const char *host,
+                              const uint8_t digest[HASH_SIZE], const char *document, size_t len,
+                              msec wall, struct err *err)
+{
+    const struct court *c = trust->arg;
+    return voucher_verify(document, len, digest, host, c->machines, &c->cluster, wall, err);
+}
+
 static void drop(struct trust *trust)
 {
     court_free(trust->arg);
@@ -178,8 +187,11 @@ static int follow(void *arg, const struct trust_roots *roots, const struct trust
         court_new(&store->cluster, roots, previous != NULL ? previous->arg : NULL, at, &c, err);
     if (rc < 0)
         return rc;
-    c->trust = (struct trust){
-        .arg = c, .verify = verify_agreed, .roots = agreed_roots, .gates = agreed_gates};
+    c->trust = (struct trust){.arg = c,
+                              .verify = verify_agreed,
+                              .roots = agreed_roots,
+                              .gates = agreed_gates,
+                              .verify_host = agreed_verify_host};
     *ret = &c->trust;
     return 0;
 }
@@ -221,6 +233,25 @@ static int read_file(const struct trust_store *store, const char *name, size_t m
 {
     _cleanup_(freep) char *path = path_of(store, name);
     return file_read(path, max, ret, NULL, err);
+}
+
+static int own_verify_host(const struct trust *trust, const char *host,
+                           const uint8_t digest[HASH_SIZE], const char *document, size_t len,
+                           msec wall, struct err *err)
+{
+    const struct court *c = ((const struct trust_store *)trust->arg)->own;
+    return voucher_verify(document, len, digest, host, c->machines, &c->cluster, wall, err);
+}
+
+/* The key is read for each signature, so that a renewed certificate is used immediately. */
+static int sign_as_host(const struct trust *trust, const char *host,
+                        const uint8_t digest[HASH_SIZE], msec wall, char **ret, struct err *err)
+{
+    const struct trust_store *store = trust->arg;
+    _cleanup_(freep) char *crt = path_of(store, "host.pem"), *key = path_of(store, "host.key");
+    _cleanup_(identity_freep) struct identity *identity = NULL;
+    int rc = identity_load(crt, key, NULL, NULL, &identity, err);
+    return rc < 0 ? rc : voucher_sign(digest, &store->cluster, host, identity, wall, ret, err);
 }
 
 static int check_successor(const struct court *c, const struct court *own, msec wall,
@@ -331,7 +362,9 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
                                   .drop = drop,
                                   .roots = own_roots,
                                   .gates = own_gates,
-                                  .signer = own_signer};
+                                  .signer = own_signer,
+                                  .sign_as_host = sign_as_host,
+                                  .verify_host = own_verify_host};
     int rc = cluster_load(cluster, &store->cluster, err);
     if (rc >= 0)
         rc = trust_reload(store, wall, err);

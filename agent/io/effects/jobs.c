@@ -213,6 +213,7 @@ static const char *kind_name(enum hv_kind kind)
         [HV_LOOK] = "querying the VM",
         [HV_LOOK_REMOTE] = "querying the VM on the other host",
         [HV_PRECHECK] = "the pre-migration check on the source",
+        [HV_DEFINITION] = "reading the VM's definition",
         [HV_EXAMINE] = "examining the VM",
         [HV_BASELINE] = "comparing the VM with its state before the migration",
         [HV_ADMIT] = "the admission check on the destination",

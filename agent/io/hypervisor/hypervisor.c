@@ -190,6 +190,10 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return call_precheck(hv, move, ret);
     case HV_BASELINE:
         return call_baseline(hv, move, ret, err);
+    case HV_DEFINITION:
+        return ops->definition != NULL
+                   ? ops->definition(hv, move->uuid, &ret->definition, &ret->obstacle, err)
+                   : err_set(err, ERR_UNSUPPORTED, "this hypervisor has no VM definitions");
     case HV_EXAMINE:
         return call_examine(hv, move, ret);
     case HV_ADMIT:

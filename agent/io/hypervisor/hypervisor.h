@@ -71,6 +71,9 @@ struct hypervisor_ops {
      * move.how.answers; NULL: this hypervisor does not say. */
     int (*baseline)(struct hypervisor *hv, const struct hv_move *move, struct baseline *ret,
                     struct err *err);
+    /* As hv_result has them; NULL: this hypervisor has no definitions. */
+    int (*definition)(struct hypervisor *hv, const char *uuid, Skein__VmDefinition **ret,
+                      const char **ret_obstacle, struct err *err);
     int (*admit)(struct hypervisor *hv, const struct hv_move *move, const Skein__VmDetail *vm,
                  struct err *err);
     /* ret is filled as far as it is known, also on failure. */

@@ -1,0 +1,107 @@
+/* ha.h - the replicated VM inventory, and the rules that keep a protected VM from running twice.
+ * Part of the replicated state: deterministic, and time comes from the log entries.
+ *
+ * Every VM has a record, which its host keeps current with signed statements. A record lists the
+ * VM's holders, which are the hosts on which the VM may be running.
+ * - A protected VM starts on a host only after a claim has made that host a holder.
+ * - Only the holder's own statement or a proof of loss removes a holder. Time removes none.
+ * - A proof names one loss. A statement of the lost host closes the loss, and a statement that was
+ *   signed before the loss or its proof is refused.
+ * - Only an interrupted VM is restarted. A stopped VM needs an operator's command.
+ *
+ * Returned records are borrowed until the next change. */
+#ifndef SKEIN_AGENT_CORE_HA_HA_H
+#define SKEIN_AGENT_CORE_HA_HA_H
+
+#include "agent/core/ha/command.h"
+#include "agent/core/ha/signed.h"
+
+/* These limits keep the Raft snapshot bounded. */
+#define HA_HOSTS_MAX 10000
+#define HA_VMS_MAX 200000
+#define HA_DEFINITIONS_BYTES (24u << 20)    /* all signed definitions together */
+#define HA_UNPROTECTED_BYTES (8u << 20)     /* the part that unprotected VMs may use */
+#define HA_DEFINITION_BYTES_MAX (64u << 10) /* one definition, compressed */
+#define HA_HOLDERS_MAX 4
+#define HA_FORMER_HOSTS_MAX 8
+#define HA_INTERRUPTIONS_MAX 5 /* within an hour; the VM then waits for an operator */
+
+#define HA_RECORD(state) SKEIN__RECORD_STATE__RECORD_##state
+#define HA_PRESENCE(presence) SKEIN__VM_PRESENCE__PRESENCE_##presence
+#define HA_CLAIM(kind) SKEIN__CLAIM_KIND__CLAIM_##kind
+#define HA_PROOF(kind) SKEIN__PROOF_KIND__PROOF_##kind
+
+struct ha; /* opaque */
+
+struct ha *ha_new(void);
+void ha_free(struct ha *ha);
+DEFINE_CLEANUP(struct ha, ha_free)
+
+/* ---- queries ---- */
+
+/* NULL: high availability is disabled. */
+const struct ha_consent *ha_consent(const struct ha *ha);
+const Skein__Vote *ha_consent_vote(const struct ha *ha); /* with the signed envelope */
+
+const Skein__VmRecord *ha_vm(const struct ha *ha, const char *uuid);   /* or NULL */
+size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret);      /* sorted by UUID */
+size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interrupted or crashed */
+/* The records that name this host as their host, a holder or a former host. */
+size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
+
+const Skein__HostRecord *ha_host(const struct ha *ha, const char *host); /* or NULL */
+size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sorted by name */
+/* Changes whenever the consent, the host's loss or one of its records changes. */
+uint64_t ha_revision(const struct ha *ha, const char *host);
+size_t ha_definition_bytes(const struct ha *ha);
+
+/* Both accept NULL. A proven loss stays open until the host returns. */
+bool ha_is_lost(const Skein__HostRecord *host);
+bool ha_is_proven_lost(const Skein__HostRecord *host);
+
+const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
+/* True if the VM was interrupted on this host and belongs to another host now. */
+bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
+const char *ha_proof_name(Skein__ProofKind kind); /* "reboot", "operator", "fence" ... */
+const char *ha_state_name(Skein__RecordState state);
+
+/* 0 if the VM may be restarted now. ERR_UNAVAILABLE: a holder remains. ERR_DENIED: the VM waits for
+ * an operator. ERR_CONFLICT: the VM is not interrupted or not protected. */
+int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+/* Would a statement of this host with this claim be applied? ERR_CONFLICT names the other holder.
+ */
+int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,
+                   struct err *err);
+/* The reply to a host; free it with skein__inventory_synced__free_unpacked(). */
+Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *const *uuids,
+                                  size_t n_uuids);
+
+/* ---- changes: a function that fails changes nothing ---- */
+
+struct ha_time {
+    uint64_t index; /* of the log entry */
+    msec at;
+};
+
+/* The caller has verified that host signed the statement. */
+int ha_check_statement(const struct ha *ha, const char *host, const Skein__HostStatement *m,
+                       struct err *err);
+int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStatement *m,
+                       struct ha_time now, struct err *err);
+/* Returns false if the host is unknown or already lost, or if high availability is disabled. */
+bool ha_open_loss(struct ha *ha, const char *host, struct ha_time now);
+/* Removes the host from the holders of every VM. proof has loss, kind, by and message; the caller
+ * has verified its origin. ERR_STALE: that loss is not open. ERR_EXISTS: it is already proven. */
+int ha_prove_loss(struct ha *ha, const char *host, const Skein__LossProof *proof,
+                  struct ha_time now, struct err *err);
+/* The same for one VM, whose storage lease fences it. The caller has checked the loss. */
+void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__ProofKind proof,
+                      struct ha_time now);
+int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCBinaryData *envelope,
+                     struct ha_time now, struct err *err);
+
+Skein__InventoryImage *ha_image(const struct ha *ha); /* NULL if there is nothing to store */
+/* Into a new struct ha. image may be NULL. */
+int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *err);
+
+#endif

@@ -1,0 +1,53 @@
+/* ha_priv.h - what table.c (storage and queries), statement.c (reports and claims) and loss.c
+ * (losses and signed commands) share. */
+#ifndef SKEIN_AGENT_CORE_HA_HA_PRIV_H
+#define SKEIN_AGENT_CORE_HA_HA_PRIV_H
+
+#include "agent/core/ha/ha.h"
+#include "proto/codec.h"
+
+/* Sets an optional scalar field. A zero is left out, which keeps the image small. */
+#define HA_SET(message, field, value)                                                              \
+    do {                                                                                           \
+        (message)->field = (value);                                                                \
+        (message)->has_##field = (message)->field != 0;                                            \
+    } while (0)
+
+struct vm_set {
+    Skein__VmRecord **items; /* sorted by UUID */
+    size_t n, cap;
+};
+
+/* The record comes first, so that a pointer to it is a pointer to the whole. */
+struct ha_host {
+    Skein__HostRecord record;
+    struct vm_set vms; /* borrowed */
+};
+
+struct ha {
+    struct vm_set vms;         /* owned */
+    struct vm_set down;        /* borrowed */
+    Skein__HostRecord **hosts; /* each is a struct ha_host; owned, sorted by name */
+    size_t n_hosts, cap_hosts;
+    size_t definition_bytes, unprotected_bytes;
+    Skein__Vote *consent_vote; /* owned; NULL: disabled */
+    struct ha_consent consent;
+    uint64_t consent_revision;
+};
+
+struct ha_host *ha_find_host(const struct ha *ha, const char *name); /* or NULL */
+struct ha_host *ha_add_host(struct ha *ha, const char *name);        /* or the existing one */
+
+/* A record is changed between ha_edit() and ha_commit() or ha_delete(), which maintain the indexes,
+ * the byte counts and the hosts' revisions. ha_edit() creates a stopped VM on host if necessary. */
+Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
+void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
+void ha_delete(struct ha *ha, Skein__VmRecord *vm);
+
+void ha_set_text(char **field, const char *text); /* text may be NULL */
+void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
+void ha_drop_holder(Skein__VmRecord *vm, const char *host);
+/* The holder's copy has ended without a shutdown. */
+void ha_interrupt(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at);
+
+#endif

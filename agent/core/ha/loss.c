@@ -1,0 +1,276 @@
+/* loss.c - lost hosts, their proofs, and the operators' commands. */
+#include "agent/core/ha/ha_priv.h"
+#include "agent/core/orders/order.h"
+#include "proto/canon.h"
+
+#define HOUR_MS ((msec)3600000)
+
+/* ---- interruptions ---- */
+
+static void forget_interruptions(Skein__VmRecord *vm, msec before)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < vm->n_interruptions; i++) {
+        if ((msec)vm->interruptions[i]->at_ms >= before &&
+            vm->n_interruptions - i < HA_INTERRUPTIONS_MAX)
+            vm->interruptions[kept++] = vm->interruptions[i];
+        else
+            skein__vm_interruption__free_unpacked(vm->interruptions[i], NULL);
+    }
+    vm->n_interruptions = kept;
+}
+
+static void add_interruption(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at)
+{
+    Skein__VmInterruption event = SKEIN__VM_INTERRUPTION__INIT;
+    bool by_operator = proof == HA_PROOF(OPERATOR) || proof == HA_PROOF(REQUEST);
+    event.host = (char *)host;
+    HA_SET(&event, at_ms, (uint64_t)at);
+    HA_SET(&event, proof, proof);
+    forget_interruptions(vm, by_operator ? INT64_MAX : at - HOUR_MS);
+    vm->interruptions =
+        xrealloc(vm->interruptions, vm->n_interruptions + 1, sizeof(Skein__VmInterruption *));
+    vm->interruptions[vm->n_interruptions++] = (Skein__VmInterruption *)codec_copy(&event.base);
+}
+
+static void add_former_host(Skein__VmRecord *vm, const char *host)
+{
+    for (size_t i = 0; i < vm->n_former_hosts; i++)
+        if (strcmp(vm->former_hosts[i], host) == 0)
+            return;
+    if (vm->n_former_hosts == HA_FORMER_HOSTS_MAX) {
+        free(vm->former_hosts[0]);
+        memmove(vm->former_hosts, vm->former_hosts + 1, --vm->n_former_hosts * sizeof(char *));
+    }
+    vm->former_hosts = xrealloc(vm->former_hosts, vm->n_former_hosts + 1, sizeof(char *));
+    vm->former_hosts[vm->n_former_hosts++] = xstrdup(host);
+}
+
+/* If the VM was being migrated, it may have survived on the other holder. That holder then reports
+ * again that the VM runs, which ends the interruption. */
+void ha_interrupt(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at)
+{
+    ha_drop_holder(vm, host);
+    if (vm->protect)
+        add_former_host(vm, host);
+    if (vm->state != HA_RECORD(RUNNING))
+        return;
+    if (vm->protect) {
+        add_former_host(vm, vm->host);
+        add_interruption(vm, host, proof, at);
+    }
+    ha_set_state(vm, HA_RECORD(INTERRUPTED), at);
+    for (size_t i = 0; i < vm->n_holders; i++)
+        HA_SET(vm->holders[i], runs, 0);
+}
+
+/* ---- losses ---- */
+
+/* Statements that the host has already signed can no longer be applied. */
+static void void_statements(Skein__HostRecord *h, struct ha_time now)
+{
+    HA_SET(h, sequence, h->sequence + 1);
+    HA_SET(h, revision, now.index);
+}
+
+bool ha_open_loss(struct ha *ha, const char *host, struct ha_time now)
+{
+    Skein__HostRecord *h = (Skein__HostRecord *)ha_host(ha, host);
+    if (ha->consent_vote == NULL || h == NULL || ha_is_lost(h))
+        return false;
+    HA_SET(h, loss, now.index);
+    HA_SET(h, lost_at_ms, (uint64_t)now.at);
+    void_statements(h, now);
+    return true;
+}
+
+void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__ProofKind proof,
+                      struct ha_time now)
+{
+    const Skein__VmRecord *known = ha_vm(ha, uuid);
+    const Skein__HostRecord *h = ha_host(ha, host);
+    if (known == NULL || ha_holder(known, host) == NULL)
+        return;
+    Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
+    bool was_running = vm->state == HA_RECORD(RUNNING);
+    ha_interrupt(vm, host, proof, now.at);
+    if (was_running && ha_is_lost(h))
+        HA_SET(vm, down_since_ms, h->lost_at_ms);
+    ha_commit(ha, vm, now);
+}
+
+/* A copy of the host's index, which changes while its records are edited. To be freed. */
+static Skein__VmRecord **list_vms(const struct ha *ha, const char *host, size_t *ret_n)
+{
+    Skein__VmRecord *const *vms;
+    *ret_n = ha_vms_of(ha, host, &vms);
+    return *ret_n > 0 ? xmemdup(vms, *ret_n * sizeof(Skein__VmRecord *)) : NULL;
+}
+
+int ha_prove_loss(struct ha *ha, const char *host, const Skein__LossProof *proof,
+                  struct ha_time now, struct err *err)
+{
+    Skein__HostRecord *h = (Skein__HostRecord *)ha_host(ha, host);
+    if (!ha_is_lost(h))
+        return err_set(err, ERR_STALE, "host %s is not lost; try: skein ha status", host);
+    if (h->loss != proof->loss)
+        return err_set(err, ERR_STALE,
+                       "host %s has returned since loss %llu, and its current loss is %llu; check "
+                       "again that the host is powered off",
+                       host, (unsigned long long)proof->loss, (unsigned long long)h->loss);
+    if (ha_is_proven_lost(h))
+        return err_set(err, ERR_EXISTS, "the loss of host %s is already confirmed", host);
+    skein__loss_proof__free_unpacked(h->proof, NULL);
+    h->proof = (Skein__LossProof *)codec_copy(&proof->base);
+    HA_SET(h->proof, at_ms, (uint64_t)now.at);
+    HA_SET(h->proof, lost_at_ms, h->lost_at_ms);
+    void_statements(h, now);
+    size_t n;
+    _cleanup_(freep) Skein__VmRecord **vms = list_vms(ha, host, &n);
+    for (size_t i = 0; i < n; i++)
+        ha_remove_holder(ha, vms[i]->uuid, host, proof->kind, now);
+    return 0;
+}
+
+/* ---- commands ---- */
+
+static int enable(struct ha *ha, const struct ha_command *c, const ProtobufCBinaryData *envelope,
+                  struct ha_time now, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    if (now.at >= sat_add(c->issued_at, ORDER_SUBMIT_MS))
+        return err_set(err, ERR_EXPIRED,
+                       "the command was signed more than an hour ago; sign it again");
+    if (canon_dump(c->json, &text, &len, err) < 0)
+        return -(int)err->code;
+    Skein__Vote vote = command_vote(ha_verb_name(c->verb), COMMAND_BY(c), envelope, now.at);
+    vote.has_command = 1;
+    vote.command = (ProtobufCBinaryData){len, (uint8_t *)text};
+    skein__vote__free_unpacked(ha->consent_vote, NULL);
+    ha->consent_vote = (Skein__Vote *)codec_copy(&vote.base);
+    ha->consent = c->consent;
+    ha->consent_revision = now.index;
+    return 0;
+}
+
+static int disable(struct ha *ha, struct ha_time now, struct err *err)
+{
+    if (ha->consent_vote == NULL)
+        return err_set(err, ERR_CONFLICT, "high availability is already disabled");
+    skein__vote__free_unpacked(TAKE_PTR(ha->consent_vote), NULL);
+    ha->consent_revision = now.index;
+    for (size_t i = 0; i < ha->vms.n; i++) {
+        if (!ha->vms.items[i]->protect)
+            continue;
+        Skein__VmRecord *vm = ha_edit(ha, ha->vms.items[i]->uuid, NULL, now);
+        HA_SET(vm, protect, 0);
+        forget_interruptions(vm, INT64_MAX);
+        ha_commit(ha, vm, now);
+    }
+    for (size_t i = 0; i < ha->n_hosts; i++) {
+        HA_SET(ha->hosts[i], loss, 0);
+        HA_SET(ha->hosts[i], lost_at_ms, 0);
+    }
+    return 0;
+}
+
+static int confirm(struct ha *ha, const struct ha_command *c, struct ha_time now, struct err *err)
+{
+    Skein__LossProof proof = SKEIN__LOSS_PROOF__INIT;
+    HA_SET(&proof, loss, c->loss);
+    HA_SET(&proof, kind, HA_PROOF(OPERATOR));
+    proof.by = (char *)c->person;
+    proof.message = (char *)c->reason;
+    return ha_prove_loss(ha, c->host, &proof, now, err);
+}
+
+static int check_not_held(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+{
+    if (vm->n_holders == 0)
+        return 0;
+    const char *host = vm->holders[0]->host;
+    if (ha_is_lost(ha_host(ha, host)))
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s may still be running on %s; if that host is powered off, run: skein "
+                       "ha confirm %s",
+                       vm->name, host, host);
+    return err_set(err, ERR_CONFLICT, "VM %s is recorded as running on %s", vm->name, host);
+}
+
+static int check_vms(const struct ha *ha, const struct ha_command *c, struct err *err)
+{
+    for (size_t i = 0; i < c->n_uuids; i++) {
+        const Skein__VmRecord *vm = ha_vm(ha, c->uuids[i]);
+        if (vm == NULL)
+            return err_set(err, ERR_NOT_FOUND, "VM %s is not in the inventory; try: skein vms",
+                           c->uuids[i]);
+        if (c->verb == HA_RESTART && !vm->protect)
+            return err_set(err, ERR_CONFLICT,
+                           "VM %s is not protected, so Skein does not start it; to define it on "
+                           "another host yourself, run: skein ha definition %s",
+                           vm->name, vm->name);
+        if (vm->protect && check_not_held(ha, vm, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+static void request_restart(struct ha *ha, const char *uuid, struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    add_former_host(vm, vm->host);
+    add_interruption(vm, vm->host, HA_PROOF(REQUEST), now.at);
+    ha_set_state(vm, HA_RECORD(INTERRUPTED), now.at);
+    ha_commit(ha, vm, now);
+}
+
+/* An unprotected VM has no start gate, so its holders are only information. If one of them is still
+ * running the VM, that host reports it again. */
+static void acknowledge(struct ha *ha, const char *uuid, struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    while (vm->n_holders > 0)
+        skein__vm_holder__free_unpacked(vm->holders[--vm->n_holders], NULL);
+    ha_set_state(vm, HA_RECORD(STOPPED), now.at);
+    ha_commit(ha, vm, now);
+}
+
+/* Deletes the records of a host that will not return. */
+static int forget_host(struct ha *ha, const char *host, struct ha_time now, struct err *err)
+{
+    size_t n;
+    _cleanup_(freep) Skein__VmRecord **vms = list_vms(ha, host, &n);
+    if (ha_host(ha, host) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "host %s is not in the inventory; try: skein vms", host);
+    for (size_t i = 0; i < n; i++)
+        if (vms[i]->protect && strcmp(vms[i]->host, host) == 0 &&
+            check_not_held(ha, vms[i], err) < 0)
+            return -(int)err->code;
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(vms[i]->host, host) == 0)
+            ha_delete(ha, ha_edit(ha, vms[i]->uuid, NULL, now));
+    return 0;
+}
+
+int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCBinaryData *envelope,
+                     struct ha_time now, struct err *err)
+{
+    if (c->verb == HA_ENABLE)
+        return enable(ha, c, envelope, now, err);
+    if (c->verb == HA_DISABLE)
+        return disable(ha, now, err);
+    if (c->verb == HA_CONFIRM)
+        return confirm(ha, c, now, err);
+    if (c->host[0] != '\0')
+        return forget_host(ha, c->host, now, err);
+    if (check_vms(ha, c, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < c->n_uuids; i++) {
+        if (c->verb == HA_RESTART)
+            request_restart(ha, c->uuids[i], now);
+        else
+            acknowledge(ha, c->uuids[i], now);
+    }
+    return 0;
+}

@@ -1,0 +1,289 @@
+/* statement.c - what a host's reports and claims do to the records. */
+#include "agent/core/ha/ha_priv.h"
+#include "agent/core/ha/protection.h"
+
+/* ---- may the VM start? ---- */
+
+/* A VM that was on two hosts when they failed may be the cause. An operator who confirms a loss has
+ * already made that decision. */
+static int check_interruptions(const Skein__VmRecord *vm, struct err *err)
+{
+    const char *first = NULL;
+    if (vm->n_interruptions >= HA_INTERRUPTIONS_MAX)
+        return err_set(err, ERR_DENIED,
+                       "VM %s was interrupted %zu times within an hour; to restart it, run: skein "
+                       "ha restart %s",
+                       vm->name, vm->n_interruptions, vm->name);
+    for (size_t i = 0; i < vm->n_interruptions; i++) {
+        const Skein__VmInterruption *event = vm->interruptions[i];
+        if (first != NULL && strcmp(first, event->host) != 0)
+            return err_set(err, ERR_DENIED,
+                           "VM %s was running on both %s and %s when they failed within an hour, "
+                           "so it may be the cause; to restart it, run: skein ha restart %s",
+                           vm->name, first, event->host, vm->name);
+        if (event->proof != HA_PROOF(REQUEST))
+            first = event->host;
+    }
+    return 0;
+}
+
+static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+{
+    if (ha->consent_vote == NULL)
+        return err_set(err, ERR_CONFLICT, "high availability is disabled");
+    if (!vm->protect)
+        return err_set(err, ERR_CONFLICT, "VM %s is not protected", vm->name);
+    if (vm->state != HA_RECORD(INTERRUPTED))
+        return err_set(err, ERR_CONFLICT, "VM %s is recorded as %s on %s", vm->name,
+                       ha_state_name(vm->state), vm->host);
+    return check_interruptions(vm, err);
+}
+
+int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+{
+    if (check_restartable(ha, vm, err) < 0)
+        return -(int)err->code;
+    if (vm->n_holders > 0)
+        return err_set(err, ERR_UNAVAILABLE, "VM %s may still be running on %s", vm->name,
+                       vm->holders[0]->host);
+    return 0;
+}
+
+static int check_no_other_holder(const Skein__VmRecord *vm, const char *host, struct err *err)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        if (strcmp(vm->holders[i]->host, host) != 0)
+            return err_set(err, ERR_CONFLICT, "VM %s may be running on %s", vm->name,
+                           vm->holders[i]->host);
+    return 0;
+}
+
+int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,
+                   struct err *err)
+{
+    if (claim->uuid == NULL || !uuid_is_valid(claim->uuid))
+        return err_set(err, ERR_INVALID, "a claim of %s has no valid UUID", host);
+    const Skein__VmRecord *vm = ha_vm(ha, claim->uuid);
+    if (vm == NULL && claim->kind == HA_CLAIM(RESTART))
+        return err_set(err, ERR_CONFLICT, "VM %s is not in the inventory", claim->uuid);
+    if (vm == NULL)
+        return 0;
+    if (claim->kind == HA_CLAIM(RESTART) && check_restartable(ha, vm, err) < 0)
+        return -(int)err->code;
+    if (claim->kind == HA_CLAIM(RESTART) && claim->fingerprint != vm->fingerprint)
+        return err_set(err, ERR_CONFLICT, "the definition of VM %s has changed", vm->name);
+    if (!vm->protect)
+        return 0;
+    if (vm->n_holders >= HA_HOLDERS_MAX && ha_holder(vm, host) == NULL)
+        return err_set(err, ERR_LIMIT, "VM %s already has %d holders", vm->name, HA_HOLDERS_MAX);
+    if (claim->kind == HA_CLAIM(INCOMING))
+        return 0;
+    if (check_no_other_holder(vm, host, err) < 0)
+        return -(int)err->code;
+    if (claim->kind != HA_CLAIM(RESTART) && ha_is_superseded(vm, host))
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s was restarted on %s, so its definition on %s is obsolete", vm->name,
+                       vm->host, host);
+    return 0;
+}
+
+/* ---- holders ---- */
+
+/* NULL if the VM has too many holders. */
+static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64_t boot)
+{
+    Skein__VmHolder *holder = (Skein__VmHolder *)ha_holder(vm, host);
+    if (holder == NULL && vm->n_holders >= HA_HOLDERS_MAX)
+        return NULL;
+    if (holder == NULL) {
+        holder = xmalloc(sizeof *holder);
+        skein__vm_holder__init(holder);
+        holder->host = xstrdup(host);
+        vm->holders = xrealloc(vm->holders, vm->n_holders + 1, sizeof(Skein__VmHolder *));
+        vm->holders[vm->n_holders++] = holder;
+    }
+    HA_SET(holder, boot, boot);
+    return holder;
+}
+
+static void drop_former_host(Skein__VmRecord *vm, const char *host)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < vm->n_former_hosts; i++) {
+        if (strcmp(vm->former_hosts[i], host) != 0)
+            vm->former_hosts[kept++] = vm->former_hosts[i];
+        else
+            free(vm->former_hosts[i]);
+    }
+    vm->n_former_hosts = kept;
+}
+
+/* A claim or report after a reboot proves that the copy of the earlier boot has ended. */
+static void notice_reboot(Skein__VmRecord *vm, const char *host, uint64_t boot, msec at)
+{
+    const Skein__VmHolder *holder = ha_holder(vm, host);
+    if (holder != NULL && holder->boot != boot)
+        ha_interrupt(vm, host, HA_PROOF(REBOOT), at);
+}
+
+static bool has_space_for(const struct ha *ha, const char *uuid)
+{
+    return ha->vms.n < HA_VMS_MAX || ha_vm(ha, uuid) != NULL;
+}
+
+static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Skein__VmClaim *claim,
+                        struct ha_time now)
+{
+    if (!has_space_for(ha, claim->uuid))
+        return;
+    Skein__VmRecord *vm = ha_edit(ha, claim->uuid, host, now);
+    notice_reboot(vm, host, boot, now.at);
+    add_holder(vm, host, boot);
+    if (claim->kind != HA_CLAIM(START))
+        drop_former_host(vm, host);
+    ha_commit(ha, vm, now);
+}
+
+/* ---- reports ---- */
+
+/* An outdated definition is dropped even if there is no space for the new one. */
+static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r)
+{
+    if (r->has_fingerprint && (r->fingerprint != vm->fingerprint || r->definition != NULL)) {
+        host_signed_free(TAKE_PTR(vm->definition));
+        HA_SET(vm, fingerprint, r->fingerprint);
+        if (r->definition != NULL)
+            vm->definition = (Skein__HostSigned *)codec_copy(&r->definition->base);
+    }
+    size_t bytes = host_signed_size(vm->definition);
+    if (bytes > HA_DEFINITION_BYTES_MAX || ha->definition_bytes + bytes > HA_DEFINITIONS_BYTES ||
+        (!r->protect && ha->unprotected_bytes + bytes > HA_UNPROTECTED_BYTES))
+        host_signed_free(TAKE_PTR(vm->definition));
+}
+
+/* A report without a fingerprint leaves the definition and the protection unchanged. */
+static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r)
+{
+    if (r->name != NULL) {
+        ha_set_text(&vm->name, r->name);
+        HA_SET(vm, vcpus, r->vcpus);
+        HA_SET(vm, memory_mib, r->memory_mib);
+    }
+    if (!r->has_fingerprint)
+        return;
+    take_definition(ha, vm, r);
+    bool wanted = r->protect && ha->consent_vote != NULL;
+    HA_SET(vm, protect, wanted && vm->definition != NULL);
+    ha_set_text(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
+}
+
+static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, bool runs, msec at)
+{
+    /* A second copy on a returning host does not take the VM back from its new host. */
+    bool stray = vm->protect && ha_is_superseded(vm, host) && vm->state == HA_RECORD(RUNNING);
+    Skein__VmHolder *holder = add_holder(vm, host, boot);
+    if (holder == NULL || !runs)
+        return;
+    HA_SET(holder, runs, 1);
+    if (stray)
+        return;
+    ha_set_text(&vm->host, host);
+    drop_former_host(vm, host);
+    ha_set_state(vm, HA_RECORD(RUNNING), at);
+}
+
+static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__VmReport *r,
+                            uint64_t boot, msec at)
+{
+    notice_reboot(vm, host, boot, at);
+    ha_drop_holder(vm, host);
+    if (vm->state != HA_RECORD(RUNNING) || strcmp(vm->host, host) != 0)
+        return;
+    if (vm->n_holders > 0) /* a migration has ended, and the destination has not reported yet */
+        ha_set_text(&vm->host, vm->holders[0]->host);
+    else
+        ha_set_state(
+            vm, r->presence == HA_PRESENCE(CRASHED) ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), at);
+}
+
+/* The host has no definition of the VM. Returns true if the record is obsolete. An interrupted VM
+ * is kept, because its host may have lost its disk. */
+static bool report_absent(Skein__VmRecord *vm, const char *host, bool removed, msec at)
+{
+    drop_former_host(vm, host);
+    if (strcmp(vm->host, host) != 0 || vm->n_holders > 0 ||
+        (vm->state == HA_RECORD(INTERRUPTED) && !removed))
+        return false;
+    ha_set_state(vm, HA_RECORD(STOPPED), at);
+    return vm->n_former_hosts == 0 || !vm->protect;
+}
+
+static void apply_report(struct ha *ha, const char *host, uint64_t boot, const Skein__VmReport *r,
+                         struct ha_time now)
+{
+    bool runs = r->presence == HA_PRESENCE(RUNS), removed = r->presence == HA_PRESENCE(REMOVED);
+    bool absent = removed || r->presence == HA_PRESENCE(ABSENT);
+    if (!has_space_for(ha, r->uuid) || (absent && ha_vm(ha, r->uuid) == NULL))
+        return;
+    Skein__VmRecord *vm = ha_edit(ha, r->uuid, host, now);
+    if (runs || r->presence == HA_PRESENCE(ACTIVE))
+        report_active(vm, host, boot, runs, now.at);
+    else
+        report_inactive(vm, host, r, boot, now.at);
+    if (absent && report_absent(vm, host, removed, now.at)) {
+        ha_delete(ha, vm);
+        return;
+    }
+    if (!absent && strcmp(vm->host, host) == 0)
+        take_description(ha, vm, r);
+    ha_commit(ha, vm, now);
+}
+
+/* ---- statements ---- */
+
+static int check_report(const char *host, const Skein__VmReport *r, struct err *err)
+{
+    if (r->uuid == NULL || !uuid_is_valid(r->uuid) || (int)r->presence < 0 ||
+        r->presence > HA_PRESENCE(REMOVED))
+        return err_set(err, ERR_INVALID, "%s sent an invalid VM report", host);
+    if (r->definition != NULL &&
+        (r->definition->host == NULL || strcmp(r->definition->host, host) != 0))
+        return err_set(err, ERR_INVALID, "%s sent a definition that it has not signed", host);
+    return 0;
+}
+
+int ha_check_statement(const struct ha *ha, const char *host, const Skein__HostStatement *m,
+                       struct err *err)
+{
+    const Skein__HostRecord *h = ha_host(ha, host);
+    uint64_t expected = (h != NULL ? h->sequence : 0) + 1;
+    if (h == NULL && ha->n_hosts >= HA_HOSTS_MAX)
+        return err_set(err, ERR_LIMIT, "the VM inventory is limited to %d hosts", HA_HOSTS_MAX);
+    if (m->sequence != expected)
+        return err_set(err, ERR_STALE, "statement %llu of %s is out of date; the next one is %llu",
+                       (unsigned long long)m->sequence, host, (unsigned long long)expected);
+    for (size_t i = 0; i < m->n_vms; i++)
+        if (check_report(host, m->vms[i], err) < 0)
+            return -(int)err->code;
+    for (size_t i = 0; i < m->n_claims; i++)
+        if (ha_check_claim(ha, host, m->claims[i], err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
+int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStatement *m,
+                       struct ha_time now, struct err *err)
+{
+    if (ha_check_statement(ha, host, m, err) < 0)
+        return -(int)err->code;
+    Skein__HostRecord *h = &ha_add_host(ha, host)->record;
+    HA_SET(h, sequence, m->sequence);
+    HA_SET(h, revision, now.index);
+    HA_SET(h, loss, 0);
+    HA_SET(h, lost_at_ms, 0);
+    for (size_t i = 0; i < m->n_vms; i++)
+        apply_report(ha, host, m->boot, m->vms[i], now);
+    for (size_t i = 0; i < m->n_claims; i++)
+        apply_claim(ha, host, m->boot, m->claims[i], now);
+    return 0;
+}

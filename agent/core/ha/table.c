@@ -1,0 +1,370 @@
+/* table.c - how records are stored, indexed, queried and saved. */
+#include "agent/core/ha/ha_priv.h"
+#include "proto/canon.h"
+
+/* ---- sets of VMs ---- */
+
+static size_t set_position(const struct vm_set *set, const char *uuid, bool *ret_found)
+{
+    size_t low = 0, high = set->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(set->items[middle]->uuid, uuid) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret_found = low < set->n && strcmp(set->items[low]->uuid, uuid) == 0;
+    return low;
+}
+
+static void set_include(struct vm_set *set, Skein__VmRecord *vm, bool included)
+{
+    bool found;
+    size_t at = set_position(set, vm->uuid, &found);
+    if (included && !found) {
+        ARRAY_RESERVE(set->items, set->cap, set->n + 1);
+        memmove(&set->items[at + 1], &set->items[at], (set->n++ - at) * sizeof(Skein__VmRecord *));
+        set->items[at] = vm;
+    } else if (!included && found) {
+        memmove(&set->items[at], &set->items[at + 1], (--set->n - at) * sizeof(Skein__VmRecord *));
+    }
+}
+
+/* ---- hosts ---- */
+
+static size_t host_position(const struct ha *ha, const char *name)
+{
+    size_t low = 0, high = ha->n_hosts;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(ha->hosts[middle]->host, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct ha_host *ha_find_host(const struct ha *ha, const char *name)
+{
+    size_t at = host_position(ha, name);
+    bool found = at < ha->n_hosts && strcmp(ha->hosts[at]->host, name) == 0;
+    return found ? (struct ha_host *)ha->hosts[at] : NULL;
+}
+
+/* Takes the record. */
+static struct ha_host *insert_host(struct ha *ha, ProtobufCMessage *record)
+{
+    struct ha_host *host = xrealloc(record, 1, sizeof *host);
+    size_t at = host_position(ha, host->record.host);
+    host->vms = (struct vm_set){0};
+    ARRAY_RESERVE(ha->hosts, ha->cap_hosts, ha->n_hosts + 1);
+    memmove(&ha->hosts[at + 1], &ha->hosts[at], (ha->n_hosts++ - at) * sizeof(Skein__HostRecord *));
+    ha->hosts[at] = &host->record;
+    return host;
+}
+
+struct ha_host *ha_add_host(struct ha *ha, const char *name)
+{
+    Skein__HostRecord record = SKEIN__HOST_RECORD__INIT;
+    struct ha_host *host = ha_find_host(ha, name);
+    record.host = (char *)name;
+    return host != NULL ? host : insert_host(ha, codec_copy(&record.base));
+}
+
+struct ha *ha_new(void)
+{
+    return xcalloc(1, sizeof(struct ha));
+}
+
+void ha_free(struct ha *ha)
+{
+    if (ha == NULL)
+        return;
+    for (size_t i = 0; i < ha->vms.n; i++)
+        skein__vm_record__free_unpacked(ha->vms.items[i], NULL);
+    for (size_t i = 0; i < ha->n_hosts; i++) {
+        free(((struct ha_host *)ha->hosts[i])->vms.items);
+        skein__host_record__free_unpacked(ha->hosts[i], NULL);
+    }
+    skein__vote__free_unpacked(ha->consent_vote, NULL);
+    free(ha->vms.items);
+    free(ha->down.items);
+    free(ha->hosts);
+    free(ha);
+}
+
+/* ---- changing a record ---- */
+
+static void index_on_host(struct ha *ha, const char *name, Skein__VmRecord *vm, bool included,
+                          uint64_t revision)
+{
+    struct ha_host *host = ha_add_host(ha, name);
+    set_include(&host->vms, vm, included);
+    HA_SET(&host->record, revision, MAX(host->record.revision, revision));
+}
+
+static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t revision)
+{
+    size_t bytes = host_signed_size(vm->definition), unprotected = vm->protect ? 0 : bytes;
+    index_on_host(ha, vm->host, vm, included, revision);
+    for (size_t i = 0; i < vm->n_holders; i++)
+        index_on_host(ha, vm->holders[i]->host, vm, included, revision);
+    for (size_t i = 0; i < vm->n_former_hosts; i++)
+        index_on_host(ha, vm->former_hosts[i], vm, included, revision);
+    if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
+        set_include(&ha->down, vm, included);
+    ha->definition_bytes = included ? ha->definition_bytes + bytes : ha->definition_bytes - bytes;
+    ha->unprotected_bytes =
+        included ? ha->unprotected_bytes + unprotected : ha->unprotected_bytes - unprotected;
+}
+
+Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
+{
+    Skein__VmRecord *vm = (Skein__VmRecord *)ha_vm(ha, uuid);
+    if (vm != NULL) {
+        index_vm(ha, vm, false, now.index);
+        return vm;
+    }
+    vm = xmalloc(sizeof *vm);
+    skein__vm_record__init(vm);
+    vm->uuid = xstrdup(uuid);
+    vm->name = xstrdup(uuid);
+    vm->host = xstrdup(host);
+    HA_SET(vm, state, HA_RECORD(STOPPED));
+    set_include(&ha->vms, vm, true);
+    return vm;
+}
+
+void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
+{
+    index_vm(ha, vm, true, now.index);
+}
+
+void ha_delete(struct ha *ha, Skein__VmRecord *vm)
+{
+    set_include(&ha->vms, vm, false);
+    skein__vm_record__free_unpacked(vm, NULL);
+}
+
+void ha_set_text(char **field, const char *text)
+{
+    char *copy = text != NULL ? xstrdup(text) : NULL;
+    free(*field);
+    *field = copy;
+}
+
+void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at)
+{
+    bool down = state == HA_RECORD(INTERRUPTED) || state == HA_RECORD(CRASHED);
+    if (state != vm->state)
+        HA_SET(vm, down_since_ms, down ? (uint64_t)at : 0);
+    HA_SET(vm, state, state);
+}
+
+void ha_drop_holder(Skein__VmRecord *vm, const char *host)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < vm->n_holders; i++) {
+        if (strcmp(vm->holders[i]->host, host) != 0)
+            vm->holders[kept++] = vm->holders[i];
+        else
+            skein__vm_holder__free_unpacked(vm->holders[i], NULL);
+    }
+    vm->n_holders = kept;
+}
+
+/* ---- queries ---- */
+
+const struct ha_consent *ha_consent(const struct ha *ha)
+{
+    return ha->consent_vote != NULL ? &ha->consent : NULL;
+}
+
+const Skein__Vote *ha_consent_vote(const struct ha *ha)
+{
+    return ha->consent_vote;
+}
+
+const Skein__VmRecord *ha_vm(const struct ha *ha, const char *uuid)
+{
+    bool found;
+    size_t at = set_position(&ha->vms, uuid, &found);
+    return found ? ha->vms.items[at] : NULL;
+}
+
+size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret)
+{
+    *ret = ha->vms.items;
+    return ha->vms.n;
+}
+
+size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret)
+{
+    *ret = ha->down.items;
+    return ha->down.n;
+}
+
+size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret)
+{
+    const struct ha_host *h = ha_find_host(ha, host);
+    *ret = h != NULL ? h->vms.items : NULL;
+    return h != NULL ? h->vms.n : 0;
+}
+
+const Skein__HostRecord *ha_host(const struct ha *ha, const char *host)
+{
+    return (const Skein__HostRecord *)ha_find_host(ha, host);
+}
+
+size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret)
+{
+    *ret = ha->hosts;
+    return ha->n_hosts;
+}
+
+uint64_t ha_revision(const struct ha *ha, const char *host)
+{
+    const Skein__HostRecord *h = ha_host(ha, host);
+    return MAX(ha->consent_revision, h != NULL ? h->revision : 0);
+}
+
+size_t ha_definition_bytes(const struct ha *ha)
+{
+    return ha->definition_bytes;
+}
+
+bool ha_is_lost(const Skein__HostRecord *host)
+{
+    return host != NULL && host->loss != 0;
+}
+
+bool ha_is_proven_lost(const Skein__HostRecord *host)
+{
+    return ha_is_lost(host) && host->proof != NULL && host->proof->loss == host->loss;
+}
+
+const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        if (strcmp(vm->holders[i]->host, host) == 0)
+            return vm->holders[i];
+    return NULL;
+}
+
+bool ha_is_superseded(const Skein__VmRecord *vm, const char *host)
+{
+    for (size_t i = 0; i < vm->n_former_hosts; i++)
+        if (strcmp(vm->former_hosts[i], host) == 0)
+            return strcmp(vm->host, host) != 0;
+    return false;
+}
+
+const char *ha_proof_name(Skein__ProofKind kind)
+{
+    static const char *const names[] = {"reboot", "operator", "fence", "lease", "request"};
+    return (size_t)kind < ARRAY_SIZE(names) ? names[kind] : "unknown";
+}
+
+const char *ha_state_name(Skein__RecordState state)
+{
+    static const char *const names[] = {"running", "stopped", "interrupted", "crashed"};
+    return (size_t)state < ARRAY_SIZE(names) ? names[state] : "unknown";
+}
+
+static void add_synced(Skein__InventorySynced *m, const Skein__VmRecord *vm)
+{
+    Skein__VmRecord brief = *vm;
+    Skein__HostSigned signer = SKEIN__HOST_SIGNED__INIT;
+    if (vm->definition != NULL) {
+        signer.host = vm->definition->host;
+        brief.definition = &signer;
+    }
+    m->vms[m->n_vms++] = (Skein__VmRecord *)codec_copy(&brief.base);
+}
+
+Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *const *uuids,
+                                  size_t n_uuids)
+{
+    const struct ha_host none = {.record = SKEIN__HOST_RECORD__INIT}, *h = ha_find_host(ha, host);
+    Skein__InventorySynced *m = xmalloc(sizeof *m);
+    if (h == NULL)
+        h = &none;
+    skein__inventory_synced__init(m);
+    m->host = (Skein__HostRecord *)codec_copy(&h->record.base);
+    if (ha->consent_vote != NULL)
+        m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
+    HA_SET(m, revision, ha_revision(ha, host));
+    m->vms = xcalloc(h->vms.n + n_uuids + 1, sizeof(Skein__VmRecord *));
+    for (size_t i = 0; i < h->vms.n; i++)
+        add_synced(m, h->vms.items[i]);
+    for (size_t i = 0; i < n_uuids; i++) {
+        bool listed;
+        const Skein__VmRecord *vm = ha_vm(ha, uuids[i]);
+        set_position(&h->vms, uuids[i], &listed);
+        if (vm != NULL && !listed)
+            add_synced(m, vm);
+    }
+    return m;
+}
+
+/* ---- the image ---- */
+
+Skein__InventoryImage *ha_image(const struct ha *ha)
+{
+    Skein__InventoryImage m = SKEIN__INVENTORY_IMAGE__INIT;
+    if (ha->n_hosts == 0 && ha->consent_revision == 0)
+        return NULL;
+    m.hosts = ha->hosts;
+    m.n_hosts = ha->n_hosts;
+    m.vms = ha->vms.items;
+    m.n_vms = ha->vms.n;
+    m.consent = ha->consent_vote;
+    HA_SET(&m, consent_revision, ha->consent_revision);
+    return (Skein__InventoryImage *)codec_copy(&m.base);
+}
+
+static bool is_complete(const Skein__VmRecord *vm)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        if (vm->holders[i]->host == NULL)
+            return false;
+    for (size_t i = 0; i < vm->n_interruptions; i++)
+        if (vm->interruptions[i]->host == NULL)
+            return false;
+    return vm->uuid != NULL && vm->name != NULL && vm->host != NULL;
+}
+
+static int restore_consent(struct ha *ha, const Skein__Vote *vote, struct err *err)
+{
+    _cleanup_json_ json_t *command = NULL;
+    if (vote->person == NULL || !vote->has_command)
+        return err_set(err, ERR_INVALID, "inventory: the consent is incomplete");
+    if (canon_parse((const char *)vote->command.data, vote->command.len, "consent", &command, err) <
+            0 ||
+        ha_consent_read(command, &ha->consent, err) < 0)
+        return err_wrap(err, "inventory");
+    ha->consent_vote = (Skein__Vote *)codec_copy(&vote->base);
+    return 0;
+}
+
+int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *err)
+{
+    if (image == NULL)
+        return 0;
+    for (size_t i = 0; i < image->n_hosts; i++) {
+        if (image->hosts[i]->host == NULL || ha_find_host(ha, image->hosts[i]->host) != NULL)
+            return err_set(err, ERR_INVALID, "inventory: hosts[%zu] is invalid", i);
+        insert_host(ha, codec_copy(&image->hosts[i]->base));
+    }
+    for (size_t i = 0; i < image->n_vms; i++) {
+        if (!is_complete(image->vms[i]) || ha_vm(ha, image->vms[i]->uuid) != NULL)
+            return err_set(err, ERR_INVALID, "inventory: vms[%zu] is invalid", i);
+        Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&image->vms[i]->base);
+        set_include(&ha->vms, vm, true);
+        index_vm(ha, vm, true, 0);
+    }
+    ha->consent_revision = image->consent_revision;
+    return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
+}

@@ -1,0 +1,143 @@
+/* leader/inventory.c - the leader's part in the VM inventory: it commits the statements of hosts,
+ * and opens a loss for each dead host that holds VMs. */
+#include <stdio.h>
+
+#include "agent/core/leader/leader_priv.h"
+
+#define LOSSES_PER_ENTRY 256
+/* A new leader waits this long for a host that it has never heard of. */
+#define UNHEARD_HOST_MS 10000
+/* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
+#define PROPOSALS_MAX 256
+
+static void reply_synced(struct step *s, const struct state *state, const char *host, uint64_t id,
+                         const Skein__InventorySync *sync)
+{
+    Skein__Reply reply = SKEIN__REPLY__INIT;
+    reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
+    reply.inventory = ha_synced(state_ha(state), host, sync != NULL ? sync->uuids : NULL,
+                                sync != NULL ? sync->n_uuids : 0);
+    effect_reply(s, host, id, &reply, NULL);
+    skein__inventory_synced__free_unpacked(reply.inventory, NULL);
+}
+
+static int check_can_sync(const struct leader *d, const struct view *view,
+                          const struct state *state, struct err *err)
+{
+    if (!d->leads)
+        return err_set(err, ERR_NOT_LEADER, "%s is not the leader", d->conf->host);
+    /* Once the inventory exists, a voter that is down must not hold it up. */
+    if (ha_revision(state_ha(state), d->conf->host) == 0 &&
+        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA))
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the VM inventory requires Skein 0.3.0 or later on all voters");
+    if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
+    return 0;
+}
+
+/* The voters check all of this again. Checking first keeps refused claims out of the log. */
+static int check_statement(const struct leader *d, const struct state *state, const char *host,
+                           const Skein__HostSigned *m, struct err *err)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *statement = NULL;
+    if (m->host == NULL || strcmp(m->host, host) != 0)
+        return err_set(err, ERR_DENIED, "%s sent a statement of another host", host);
+    if (d->n_proposals >= PROPOSALS_MAX)
+        return err_set(err, ERR_UNAVAILABLE, "the leader is busy");
+    if (host_signed_peek(m, &skein__host_statement__descriptor, &statement, err) < 0)
+        return -(int)err->code;
+    return ha_check_statement(state_ha(state), host, (const Skein__HostStatement *)statement, err);
+}
+
+void leader_inventory_sync(struct leader *d, struct step *s, const struct view *view,
+                           const struct state *state, const char *host, uint64_t id,
+                           const Skein__InventorySync *sync)
+{
+    struct err err;
+    if (check_can_sync(d, view, state, &err) < 0 ||
+        (sync->statement != NULL && check_statement(d, state, host, sync->statement, &err) < 0)) {
+        effect_reply(s, host, id, NULL, &err);
+        return;
+    }
+    if (sync->statement == NULL) {
+        reply_synced(s, state, host, id, sync);
+        return;
+    }
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
+    entry.statement = sync->statement;
+    struct proposal *p = leader_propose(d, s, "statement", &entry);
+    snprintf(p->reply_host, sizeof p->reply_host, "%s", host);
+    p->reply_id = id;
+    p->statement = true;
+}
+
+void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
+                                const struct err *err)
+{
+    if (err->code == ERR_OK)
+        reply_synced(s, state, p->reply_host, p->reply_id, NULL);
+    else
+        effect_reply(s, p->reply_host, p->reply_id, NULL, err);
+}
+
+static bool holds_vms(const struct ha *ha, const char *host)
+{
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms_of(ha, host, &vms);
+    for (size_t i = 0; i < n; i++)
+        if (ha_holder(vms[i], host) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_dead(const struct leader *d, const struct step *s, const struct view *view,
+                    const char *host)
+{
+    const struct view_host *h = view_find(view, host);
+    if (strcmp(host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
+        return false;
+    return (h != NULL && h->member && h->gone) || s->now.mono - d->began >= UNHEARD_HOST_MS;
+}
+
+void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
+                        const struct state *state)
+{
+    const struct ha *ha = state_ha(state);
+    if (ha_consent(ha) == NULL || leader_busy(d, "losses"))
+        return;
+    char *names[LOSSES_PER_ENTRY];
+    Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;
+    Skein__HostRecord *const *hosts;
+    size_t n = ha_hosts(ha, &hosts);
+    for (size_t i = 0; i < n && lost.n_hosts < ARRAY_SIZE(names); i++)
+        if (!ha_is_lost(hosts[i]) && is_dead(d, s, view, hosts[i]->host) &&
+            holds_vms(ha, hosts[i]->host))
+            names[lost.n_hosts++] = hosts[i]->host;
+    if (lost.n_hosts == 0)
+        return;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    lost.hosts = names;
+    entry.kind_case = SKEIN__ENTRY__KIND_LOST;
+    entry.lost = &lost;
+    leader_propose(d, s, "losses", &entry);
+}
+
+void leader_inventory_audit(struct step *s, const struct state_change *change)
+{
+    static const char *const events[] = {
+        [HA_ENABLE] = "ha.enabled",           [HA_DISABLE] = "ha.disabled",
+        [HA_CONFIRM] = "ha.loss_confirmed",   [HA_RESTART] = "ha.restart_requested",
+        [HA_ACKNOWLEDGE] = "ha.acknowledged",
+    };
+
+    if (change->kind == STATE_HA)
+        effect_audit(s, events[change->ha], "{s:s, s:s, s:s}", "who", change->who, "about",
+                     change->about, "reason", change->reason);
+    else if (change->kind == STATE_LOST)
+        effect_audit(s, "ha.host_lost", "{s:s, s:I}", "about", change->about, "loss",
+                     (json_int_t)change->index);
+    else if (!change->repeated)
+        effect_audit(s, "ha.host_returned", "{s:s}", "about", change->about);
+}

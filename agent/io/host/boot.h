@@ -1,0 +1,11 @@
+/* boot.h - tells one boot of this host from the next. */
+#ifndef SKEIN_AGENT_IO_HOST_BOOT_H
+#define SKEIN_AGENT_IO_HOST_BOOT_H
+
+#include <stdint.h>
+
+/* A digest of the kernel's boot ID and the start time of process 1. The start time covers hosts
+ * that are system containers, which share a kernel. */
+uint64_t boot_identity(void);
+
+#endif
