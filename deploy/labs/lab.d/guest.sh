@@ -115,13 +115,18 @@ guest_serve() {
 }
 
 guest_add() {
-    local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" cmdline own how
+    local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" witness="" cmdline own how
     [[ $name =~ $GUEST_NAME ]] || usage "guest add expects a name of letters, digits, . _ -"
     shift
     while [ $# -gt 0 ]; do
         case $1 in
         --transient)
             transient=1
+            shift
+            continue
+            ;;
+        --witness)
+            witness=" witness=1"
             shift
             continue
             ;;
@@ -165,7 +170,7 @@ guest_add() {
         port=$(guest_serve "$name") || { guest_forget "$name" && exit 1; }
         ;;
     esac
-    cmdline="name=$name dirty=$dirty${wset:+ wset=$wset}${address:+ ip=$address}"
+    cmdline="name=$name dirty=$dirty${wset:+ wset=$wset}${address:+ ip=$address}$witness"
     : >"$STATE/shared/console/$name.log"
     guest_xml "$name" "$(uuidgen)" "$memory" "$vcpus" "$cmdline" "$disk" "$port" "$address" "${metas[@]}" >"$own/xml"
     how="define /dev/stdin"

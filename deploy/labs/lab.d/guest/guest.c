@@ -6,8 +6,8 @@
  *
  * Command line: name=NAME, wset=MIB (filled once with data that does not compress; default: all
  * memory when dirty is given, else nothing), dirty=MIB (of the working set, touched in turn, each
- * second), ip=ADDRESS (of its network card, at which it answers: net.c). Without dirty the
- * processor halts between ticks. The ACPI power button switches the guest off. */
+ * second), ip=ADDRESS (of its network card, at which it answers: net.c), witness=1 (witness.c).
+ * Without dirty the processor halts between ticks. The ACPI power button switches the guest off. */
 #include "guest.h"
 
 #define TICKS_PER_SECOND                                                                           \
@@ -234,6 +234,8 @@ void guest_main(const struct multiboot *mb)
         outw((uint16_t)(power + 2), PM_BUTTON);
     fill(wset * PAGES_PER_MIB);
     net_start(option(cmdline, "ip"));
+    if (number(cmdline, "witness", 0))
+        witness_start();
     start_timer();
     for (done = ticks;;) {
         wait_after(done++);
@@ -244,6 +246,7 @@ void guest_main(const struct multiboot *mb)
             say("beat");
             put_decimal(++beats);
             put_char('\n');
+            witness_write(nonce);
         }
         if (wset) {
             owed += dirty * PAGES_PER_MIB; /* in pages x ticks per second: no rounding loss */

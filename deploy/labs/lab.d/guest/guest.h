@@ -44,4 +44,10 @@ static inline uint32_t inl(uint16_t port)
 void net_start(const char *address);
 void net_answer(void); /* those who have asked since the last call */
 
+/* Enables the PCI device with this device and vendor ID. Returns its first I/O port, or 0. */
+uint16_t pci_find(uint32_t id);
+
+void witness_start(void);
+void witness_write(uint32_t boot_id); /* does nothing without witness_start() */
+
 #endif

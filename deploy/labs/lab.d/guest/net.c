@@ -69,10 +69,10 @@ static uint32_t pci(uint32_t device, uint32_t reg)
     return inl(0xCFC);
 }
 
-static uint16_t find_card(void)
+uint16_t pci_find(uint32_t id)
 {
     for (uint32_t device = 0; device < 32; device++) {
-        if (pci(device, 0) != CARD)
+        if (pci(device, 0) != id)
             continue;
         const uint32_t command = pci(device, 4);
         outl(0xCFC, command | 5); /* its ports, and memory that it reads and writes itself */
@@ -155,7 +155,7 @@ static void answer_tcp(const uint8_t *frame)
 
 void net_start(const char *address)
 {
-    card = address ? find_card() : 0;
+    card = address ? pci_find(CARD) : 0;
     if (!card)
         return;
     for (uint32_t i = 0; i < 4; i++, address++)
