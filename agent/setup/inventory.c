@@ -1,10 +1,9 @@
 #include "agent/setup/inventory.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
-#include <fnmatch.h>
 #include <stdio.h>
 
+#include "agent/setup/inventory_limit.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -105,39 +104,7 @@ int inventory_add(struct inventory *to, const char *word, struct err *err)
     return add(to, &(struct inventory_host){.name = xstrdup(word)}, err);
 }
 
-/* ---- those that are wanted ---- */
-
-static bool matches(const char *word, const char *name, const json_t *groups)
-{
-    const char *group;
-    json_t *unused;
-    json_object_foreach((json_t *)(uintptr_t)groups, group, unused)
-    {
-        if (fnmatch(word, group, 0) == 0)
-            return true;
-    }
-    return fnmatch(word, name, 0) == 0;
-}
-
-/* As Ansible's --limit: in one of the plain words (or there is none), in all with "&", in none with
- * "!". Colons part words where no comma does, and it is no address. */
-static bool is_chosen(const char *only, const char *name, const json_t *groups)
-{
-    struct in6_addr address;
-    _cleanup_(freep) char *copy = xstrdup(only != NULL ? only : "");
-    bool colons = strchr(copy, ',') == NULL && inet_pton(AF_INET6, copy, &address) != 1;
-    bool plain = false, named = false;
-    for (char *rest = copy, *word; (word = strsep(&rest, colons ? ": " : ", ")) != NULL;) {
-        if (word[0] == '!' || word[0] == '&') {
-            if (matches(word + 1, name, groups) != (word[0] == '&'))
-                return false;
-        } else if (word[0] != '\0') {
-            plain = true;
-            named = named || matches(word, name, groups);
-        }
-    }
-    return named || !plain;
-}
+/* ---- variables ---- */
 
 struct choice {
     const char *entry;
@@ -157,7 +124,10 @@ static int variable(const struct choice *c, const char *const *names, char **ret
                            "variable %s of %s is a template, which only a playbook can expand; use "
                            "Skein's Ansible role, or replace the template with its value",
                            *names, c->entry);
-        *ret = text != NULL ? xstrdup(text) : json_dumps(v, JSON_ENCODE_ANY);
+        if (text == NULL)
+            return err_set(err, ERR_UNSUPPORTED,
+                           "variable %s of %s must be a plain string or number", *names, c->entry);
+        *ret = xstrdup(text);
         return 0;
     }
     return 0;
@@ -166,9 +136,10 @@ static int variable(const struct choice *c, const char *const *names, char **ret
 static int take_host(const char *name, const json_t *variables, struct inventory *to,
                      struct err *err)
 {
-    static const char *const address[] = {"ansible_host", "ansible_ssh_host", NULL};
-    static const char *const user[] = {"ansible_user", "ansible_ssh_user", NULL};
-    static const char *const port[] = {"ansible_port", "ansible_ssh_port", NULL};
+    /* In the order of precedence of Ansible's ssh connection plugin. */
+    static const char *const address[] = {"ansible_ssh_host", "ansible_host", NULL};
+    static const char *const user[] = {"ansible_ssh_user", "ansible_user", NULL};
+    static const char *const port[] = {"ansible_ssh_port", "ansible_port", NULL};
     static const char *const key[] = {"ansible_ssh_private_key_file", "ansible_private_key_file",
                                       NULL};
     static const char *const common[] = {"ansible_ssh_common_args", NULL};
@@ -209,18 +180,35 @@ static int take_all(json_t *groups, const char *only, struct inventory *to, stru
     _cleanup_json_ json_t *hosts = NULL;
     const char *name;
     json_t *host;
-    if (inventory_resolve(groups, &hosts, err) < 0)
+    _cleanup_(inventory_limit_freep) struct inventory_limit *limit = NULL;
+    if (inventory_resolve(groups, &hosts, err) < 0 || inventory_limit_new(only, &limit, err) < 0)
         return -(int)err->code;
     json_object_foreach(hosts, name, host)
     {
         struct inventory_host bare = {.name = xstrdup(name)};
         take_apart(&bare);
-        bool chosen = is_chosen(only, bare.name, json_object_get(host, "groups"));
+        bool chosen = inventory_limit_admits(limit, bare.name, json_object_get(host, "groups"));
         host_done(&bare);
         if (chosen && take_host(name, json_object_get(host, "vars"), to, err) < 0)
             return -(int)err->code;
     }
-    return 0;
+    return inventory_limit_check(limit, groups, to->n > 0, err);
+}
+
+/* Text that is pasted from a web page often has no-break spaces. */
+static char *with_plain_spaces(const char *text)
+{
+    char *copy = xstrdup(text), *to = copy;
+    for (const char *p = text; *p != '\0'; p++) {
+        bool no_break = p[0] == '\xc2' && p[1] == '\xa0';
+        *to++ = *p;
+        if (no_break) {
+            to[-1] = ' ';
+            p++;
+        }
+    }
+    *to = '\0';
+    return copy;
 }
 
 /* YAML begins with "---", "{", "- " or a key; nobody's host ends with a colon. */
@@ -245,8 +233,9 @@ int inventory_read(const char *text, const char *what, const char *only, struct 
 {
     _cleanup_json_ json_t *groups = NULL;
     _cleanup_(inventory_done) struct inventory found = {0};
-    int rc = is_yaml(text) ? inventory_read_yaml(text, what, &groups, err)
-                           : inventory_read_ini(text, what, &groups, err);
+    _cleanup_(freep) char *clean = with_plain_spaces(text);
+    int rc = is_yaml(clean) ? inventory_read_yaml(clean, what, &groups, err)
+                            : inventory_read_ini(clean, what, &groups, err);
     if (rc < 0)
         return rc;
     if (take_all(groups, only, &found, err) < 0)

@@ -10,7 +10,7 @@
 
 #include "proto/base/err.h"
 
-#define INVENTORY_HOSTS_MAX 1000
+#define INVENTORY_HOSTS_MAX 20000
 
 struct inventory_host {
     char *name;                                  /* owned, as the others; as the file has it */
@@ -22,8 +22,7 @@ struct inventory {
     size_t n;
 };
 
-/* text: the file's; what: its name, for messages. only: names of groups and hosts, wildcards too,
- * separated by commas or colons, "!NAME" without these, "&NAME" of these only; NULL: all.
+/* text: the file's; what: its name, for messages. only: a pattern (inventory_limit.h); NULL: all.
  * ERR_INVALID: what is wrong and where; ERR_NOT_FOUND: nothing of only is there, and the groups
  * that are. */
 int inventory_read(const char *text, const char *what, const char *only, struct inventory *ret,

@@ -7,7 +7,7 @@
 #include "proto/canon.h"
 
 #define DEPTH_MAX 32
-#define NAMES_MAX 50000 /* in all groups: an inventory has many beside its hypervisors */
+#define NAMES_MAX 200000 /* in all groups: an inventory has many beside its hypervisors */
 
 /* ---- patterns of names ---- */
 
@@ -39,15 +39,24 @@ static bool read_range(const char *text, size_t len, struct range *ret)
 
 struct expansion {
     json_t *hosts, *variables; /* borrowed: of the group; of the pattern */
-    size_t names;              /* of all groups so far */
+    bool is_plain_list; /* it has no groups, and the same name may appear with several ports */
+    size_t names;       /* of all groups so far */
 };
 
-static int add_name(struct expansion *x, const char *name, struct err *err)
+/* As in Ansible, the port of "NAME:PORT" is a variable of the host. */
+static int add_name(struct expansion *x, const char *entry, struct err *err)
 {
     if (++x->names > NAMES_MAX)
         return err_set(err, ERR_LIMIT, "the inventory has more than %d names", NAMES_MAX);
+    const char *colon = strchr(entry, ':');
+    bool has_port = !x->is_plain_list && colon != NULL && colon[1] != '\0' &&
+                    colon[1 + strspn(colon + 1, "0123456789")] == '\0';
+    _cleanup_(freep) char *name =
+        strndup(entry, has_port ? (size_t)(colon - entry) : strlen(entry));
     if (json_object_get(x->hosts, name) == NULL)
-        json_object_set_new(x->hosts, name, json_object());
+        json_object_set_new(x->hosts, name,
+                            has_port ? json_pack("{s:s}", "ansible_port", colon + 1)
+                                     : json_object());
     json_object_update(json_object_get(x->hosts, name), x->variables);
     return 0;
 }
@@ -79,7 +88,8 @@ static int expand(const char *pattern, unsigned depth, struct expansion *x, stru
 
 static int expand_all(json_t *groups, struct err *err)
 {
-    struct expansion x = {.names = 0};
+    struct expansion x = {.is_plain_list = json_object_size(groups) == 1 &&
+                                           json_object_get(groups, "ungrouped") != NULL};
     const char *name, *pattern;
     json_t *g;
     json_object_foreach(groups, name, g)
@@ -126,13 +136,25 @@ struct place {
     json_t *group;
 };
 
-/* As Ansible has them: "all", then by depth, then by name. */
+static long priority_of(const json_t *group)
+{
+    const char *text = json_string_value(
+        json_object_get(json_object_get(group, "vars"), "ansible_group_priority"));
+    return text != NULL ? strtol(text, NULL, 10) : 1;
+}
+
+/* Ansible's order of precedence: "all", then by depth, by ansible_group_priority, and by name. */
 static int by_depth(const void *a, const void *b)
 {
     const struct place *x = a, *y = b;
-    json_int_t deeper = depth_of(x->group) - depth_of(y->group);
-    int later = (strcmp(y->name, "all") == 0) - (strcmp(x->name, "all") == 0);
-    return deeper != 0 ? (deeper > 0 ? 1 : -1) : later != 0 ? later : strcmp(x->name, y->name);
+    int all_first = (strcmp(y->name, "all") == 0) - (strcmp(x->name, "all") == 0);
+    if (all_first != 0)
+        return all_first;
+    if (depth_of(x->group) != depth_of(y->group))
+        return depth_of(x->group) > depth_of(y->group) ? 1 : -1;
+    if (priority_of(x->group) != priority_of(y->group))
+        return priority_of(x->group) > priority_of(y->group) ? 1 : -1;
+    return strcmp(x->name, y->name);
 }
 
 static bool holds(const json_t *group, const char *host, const json_t *holders)
@@ -147,7 +169,7 @@ static bool holds(const json_t *group, const char *host, const json_t *holders)
     return json_object_get(json_object_get(group, "hosts"), host) != NULL;
 }
 
-static json_t *describe(const struct place *places, size_t n, const char *host)
+static json_t *describe(json_t *groups, const struct place *places, size_t n, const char *host)
 {
     json_t *holders = json_pack("{s:b}", "all", 1), *variables = json_object();
     for (size_t i = n; i-- > 0;)
@@ -156,9 +178,12 @@ static json_t *describe(const struct place *places, size_t n, const char *host)
     for (size_t i = 0; i < n; i++)
         if (json_object_get(holders, places[i].name) != NULL)
             json_object_update(variables, json_object_get(places[i].group, "vars"));
-    for (size_t i = 0; i < n; i++)
-        json_object_update(variables,
-                           json_object_get(json_object_get(places[i].group, "hosts"), host));
+    const char *name;
+    json_t *group;
+    json_object_foreach(groups, name, group) /* a host's own variables apply in the file's order */
+    {
+        json_object_update(variables, json_object_get(json_object_get(group, "hosts"), host));
+    }
     return json_pack("{s:o, s:o}", "groups", holders, "vars", variables);
 }
 
@@ -168,6 +193,10 @@ int inventory_resolve(json_t *groups, json_t **ret, struct err *err)
     const char *name, *host;
     json_t *g, *unused;
     size_t n = 0;
+    json_object_foreach(groups, name, g) /* every group is a child of "all" */
+    {
+        json_object_set_new(g, "depth", json_integer(strcmp(name, "all") != 0));
+    }
     for (int round = 0; (name = deepen(groups)) != NULL; round++)
         if (round > DEPTH_MAX)
             return err_set(
@@ -186,7 +215,7 @@ int inventory_resolve(json_t *groups, json_t **ret, struct err *err)
         json_object_foreach(json_object_get(g, "hosts"), host, unused)
         {
             if (json_object_get(*ret, host) == NULL)
-                json_object_set_new(*ret, host, describe(places, n, host));
+                json_object_set_new(*ret, host, describe(groups, places, n, host));
         }
     }
     return 0;

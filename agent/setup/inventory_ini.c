@@ -55,12 +55,12 @@ static int read_heading(struct reader *r, char *line)
 
 /* The next word as a shell takes it, without its quotation marks; NULL: the line's end, or a
  * comment. */
-static char *next_word(char **rest)
+static char *next_word(char **rest, const char *separators)
 {
-    char *at = *rest + strspn(*rest, " \t\r,"), *word = at, *to = at, quote = '\0';
+    char *at = *rest + strspn(*rest, separators), *word = at, *to = at, quote = '\0';
     if (*at == '\0' || *at == '#' || *at == ';')
         return NULL;
-    for (; *at != '\0' && (quote != '\0' || strchr(" \t\r,", *at) == NULL); at++)
+    for (; *at != '\0' && (quote != '\0' || strchr(separators, *at) == NULL); at++)
         if (quote != '\0' ? *at == quote : *at == '"' || *at == '\'')
             quote = quote != '\0' ? '\0' : *at;
         else
@@ -71,18 +71,23 @@ static char *next_word(char **rest)
 }
 
 /* Names with their variables behind; a line may have several names. */
-static void read_hosts(struct reader *r, char *line)
+static int read_hosts(struct reader *r, char *line)
 {
+    /* A comma separates the names of a plain list, but is an ordinary character in a variable. */
+    const char *separators = line[strcspn(line, "=#")] == '=' ? " \t\r" : " \t\r,";
     json_t *host = NULL;
-    for (char *word; (word = next_word(&line)) != NULL;) {
+    for (char *word; (word = next_word(&line, separators)) != NULL;) {
         char *equals = strchr(word, '=');
         if (equals == NULL || host == NULL) {
+            if (strchr(word, ',') != NULL)
+                return fail(r, "a line with variables must name one host, but found", word);
             host = member(member(r->group, "hosts"), word);
             continue;
         }
         *equals = '\0';
         json_object_set_new(host, word, json_string(equals + 1));
     }
+    return 0;
 }
 
 static int read_variable(struct reader *r, char *line)
@@ -96,7 +101,7 @@ static int read_variable(struct reader *r, char *line)
     line[n] = '\0';
     char *value = equals + 1 + strspn(equals + 1, " \t"), *rest = value;
     if (value[0] == '"' || value[0] == '\'')
-        value = next_word(&rest);
+        value = next_word(&rest, " \t\r");
     json_object_set_new(member(r->group, "vars"), line, json_string(value));
     return 0;
 }
@@ -130,10 +135,9 @@ static int read_line(struct reader *r, char *line)
         return read_heading(r, line);
     if (strcmp(r->part, "vars") == 0)
         return read_variable(r, line);
-    if (strcmp(r->part, "children") == 0)
-        json_object_set_new(member(r->group, "children"), strtok(line, " \t#"), json_object());
-    else
-        read_hosts(r, line);
+    if (strcmp(r->part, "hosts") == 0)
+        return read_hosts(r, line);
+    json_object_set_new(member(r->group, "children"), strtok(line, " \t#"), json_object());
     return 0;
 }
 

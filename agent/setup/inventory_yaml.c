@@ -10,11 +10,31 @@
 
 #define DEPTH_MAX 32
 
+/* ansible-inventory prints a string from an untrusted source as {"__ansible_unsafe": STRING}. */
+static json_t *unwrapped(json_t *v)
+{
+    json_t *inner = json_object_get(v, "__ansible_unsafe"), *child;
+    const char *key;
+    size_t i;
+    if (json_is_string(inner))
+        return inner;
+    json_object_foreach(v, key, child)
+    {
+        json_object_set(v, key, unwrapped(child));
+    }
+    json_array_foreach(v, i, child)
+    {
+        json_array_set(v, i, unwrapped(child));
+    }
+    return v;
+}
+
 static int parse(const char *text, const char *what, json_t **ret, struct err *err)
 {
     json_t *doc = NULL;
     if (yaml_json_read(text, what, &doc, err) < 0)
         return -(int)err->code;
+    unwrapped(doc);
     if (json_is_array(doc)) /* of names alone */
         doc = json_pack("{s:{s:o}}", "ungrouped", "hosts", doc);
     if (!json_is_object(doc)) {

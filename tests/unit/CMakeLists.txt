@@ -44,6 +44,6 @@ add_dependencies(test_agent_io_rest skein-curl)
 # Both ends of a socket: the world, and the agents' hypervisor.
 target_link_libraries(test_agent_sim_server PRIVATE skein_agent_io)
 
-# Left out by tests/run --quick alone: many RSA keys, many random fleets.
-set_tests_properties(unit.test_agent_io_renewer unit.test_planner_survive PROPERTIES LABELS "unit;lengthy")
+# Left out by tests/run --quick alone: many RSA keys, real Ansible, many random fleets.
+set_tests_properties(unit.test_agent_io_renewer unit.test_agent_ctl_inventory_ansible unit.test_planner_survive PROPERTIES LABELS "unit;lengthy")
 set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # several minutes with the sanitizers

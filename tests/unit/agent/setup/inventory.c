@@ -43,6 +43,7 @@ static void plain_lists(void **state _unused_)
           "2001:db8::7:2222 2001:db8::8 192.0.2.7:22");
     READS("- hv1\n- hv2\n", NULL, "hv1 hv2");
     READS("hv1\nHV1\n", NULL, "hv1");
+    READS("hv1\xc2\xa0hv2\xc2\xa0\n", NULL, "hv1 hv2");
     READS("gate:2201\ngate:2202\n", NULL, "gate:2201 gate:2202");
     READS("qemu+ssh://anna@hv1/system\nssh://hv2:2222\nqemu+tls://hv3/system", NULL,
           "anna@hv1 hv2:2222 qemu+tls://hv3/system");
@@ -94,6 +95,7 @@ static void a_long_line_is_read_whole(void **state _unused_)
     for (int i = 1; i <= 200; i++)
         buf_addf(&line, "hv%d, ", i);
     READS(line.data, "hv200", "hv200");
+    READS("hv[00001:10000]\n", "hv10000", "hv10000");
 }
 
 static void limits_as_ansible_has_them(void **state _unused_)
@@ -104,6 +106,14 @@ static void limits_as_ansible_has_them(void **state _unused_)
     READS(text, "&old,hv", "hv1");
     READS(text, "!hv", "web1");
     READS(text, "hv4", "hv4:2222");
+    READS(text, "hv,!~hv[23]", "hv1 hv4:2222");
+    READS(text, "hv,!HV2",
+          "NOT_FOUND: hosts: --limit: \"HV2\" matches no host or group; use the name exactly as "
+          "the inventory has it");
+    READS(text, "hv:!hv[0:1]",
+          "UNSUPPORTED: hosts: --limit: \"hv[0:1]\" selects hosts by position, which is not "
+          "supported; name the hosts instead");
+    READS("[hv]\nhv1\n[retired]\n", "hv,!retired", "hv1");
 }
 
 static void the_nearest_variable_counts(void **state _unused_)
@@ -114,7 +124,7 @@ static void the_nearest_variable_counts(void **state _unused_)
     READS("[a:children]\nb\n[b:children]\na\n[a]\nhv1\n", NULL,
           "INVALID: hosts: the inventory's groups contain each other in a cycle, which includes a");
     READS("h[0:999][0:999][0:999]\n", "none",
-          "LIMIT: hosts: the inventory has more than 50000 names");
+          "LIMIT: hosts: the inventory has more than 200000 names");
 }
 
 static void ansible_yaml(void **state _unused_)
@@ -150,6 +160,11 @@ static void ansible_list(void **state _unused_)
           " \"all\": {\"children\": [\"ungrouped\", \"hypervisors\"]},\n"
           " \"hypervisors\": {\"hosts\": [\"hv1\", \"hv2\"]}}",
           "hypervisors", "hv1=192.0.2.1 hv2");
+    READS("{\"_meta\": {\"hostvars\": {\"hv1\": {\"ansible_host\": {\"__ansible_unsafe\": "
+          "\"192.0.2.1\"}}}},"
+          " \"hv\": {\"hosts\": [\"hv1\", \"hv2\"]}, \"db\": {\"hosts\": [{\"__ansible_unsafe\": "
+          "\"hv2\"}]}}",
+          "!db", "hv1=192.0.2.1");
 }
 
 int main(void)
