@@ -19,7 +19,10 @@
 
 static int set_limit(__rlimit_resource_t what, uint64_t value, struct err *err)
 {
-    struct rlimit r = {.rlim_cur = value, .rlim_max = value};
+    struct rlimit r;
+    if (getrlimit(what, &r) == 0 && r.rlim_max < value) /* only root may raise a hard limit */
+        value = r.rlim_max;
+    r = (struct rlimit){.rlim_cur = value, .rlim_max = value};
     if (setrlimit(what, &r) != 0)
         return err_set(err, ERR_IO, "setrlimit %d: %s", (int)what, strerror(errno));
     return 0;

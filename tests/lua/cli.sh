@@ -15,6 +15,7 @@ says() {
 says 0 "Examples:" plan make --help
 says 0 "Examples:" plan verify --help
 says 0 "Examples:" policy --help
+ldd "$skein" | grep -q libasan || (ulimit -v 2000000 && says 0 ": ok:" policy check "$thermal") || exit 1
 says 2 "--snapshot is missing" plan make --policy "$thermal"
 says 2 "--policy is missing" plan make --snapshot "$hot"
 says 2 "unknown option --sead" plan make --sead 1
