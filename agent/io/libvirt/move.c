@@ -100,6 +100,8 @@ int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct e
     if (rc != 0)
         return connect_error(host, gai_strerror(rc), err);
     rc = try_connect(list, host, err);
+    for (const struct addrinfo *a = list->ai_next; rc < 0 && a != NULL; a = a->ai_next)
+        rc = try_connect(a, host, err); /* a dual-stack host may listen on only one address */
     freeaddrinfo(list);
     return rc;
 }
