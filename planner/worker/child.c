@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "planner/worker/api/tzdata.h"
 #include "planner/worker/confine.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/request.h"
@@ -183,6 +184,7 @@ static _Noreturn void stem_main(void)
 {
     warm_up();
     while (receive_files()) {
+        tzdata_refresh();
         pid_t pid = fork_sibling();
         if (pid == 0)
             run();

@@ -197,6 +197,10 @@ static void tell(const struct run *r, const char *digest, enum likeness likeness
                "Skein made it, "
                "or it is not the policy's result for that snapshot\n",
                text_or(r->plan, "id", "?"), digest);
+    if (digest != NULL && likeness != IDENTICAL && text_at(body, "policy.tzdata") != NULL)
+        printf("the plan was made with version %s of the time zone database; an identical result "
+               "requires the same version of the package tzdata\n",
+               text_or(body, "policy.tzdata", "?"));
     if (c->ok)
         puts("the independent checker finds the plan safe on that snapshot");
     for (int i = 0; i < c->n_findings; i++)

@@ -288,6 +288,8 @@ int plan_body_new(const struct model *m, const struct planner_result *r,
     json_t *body = json_object(), *policy = json_object();
     put(policy, "name", text_or_null(origin->policy_name));
     put(policy, "digest", text_or_null(origin->policy_digest));
+    if (origin->tzdata != NULL)
+        put(policy, "tzdata", json_string(origin->tzdata));
     put(body, "policy", policy);
     put(body, "snapshot_digest", json_string(m->digest));
     put(body, "seed", json_integer((json_int_t)(origin->seed & INT64_MAX)));

@@ -15,8 +15,9 @@
 /* What the body says beside the result. Borrowed. */
 struct plan_origin {
     const char *policy_name, *policy_digest; /* digest NULL for a user's own plan */
-    const char *class;                       /* safety, drain, user, optimise */
-    const char *reason;                      /* the trigger's words */
+    const char *tzdata; /* the version that the policy used; NULL: it named no time zone */
+    const char *class;  /* safety, drain, user, optimise */
+    const char *reason; /* the trigger's words */
     uint64_t seed;
     json_t *approvals; /* [{action, approvers, timeout_ms, reason}] that the policy asks for; NULL,
                         * empty: none */

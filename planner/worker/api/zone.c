@@ -4,8 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
-#include "planner/worker/api/zone_table.h"
+#include "planner/worker/api/tzdata.h"
 
 #define DAY 86400
 
@@ -22,7 +23,7 @@ struct law {
     struct turn start, end;
 };
 
-/* ---- reading POSIX TZ, as it stands in the table */
+/* ---- reading POSIX TZ, the last line of a TZif file */
 
 static const char *skip_name(const char *s)
 {
@@ -142,36 +143,39 @@ static int64_t offset_at(const struct law *law, int64_t at)
 
 /* ---- names */
 
-static int by_name(const void *key, const void *item)
-{
-    return strcmp(key, ((const struct zone *)item)->name);
-}
-
-/* "+HH:MM" */
+/* "+HH:MM" or "+HHMM" */
 static bool read_fixed(const char *zone, int64_t *ret)
 {
-    if ((zone[0] != '+' && zone[0] != '-') || strlen(zone) != 6 || zone[3] != ':')
+    if ((zone[0] != '+' && zone[0] != '-') || strspn(zone + 1, "0123456789") < 2)
         return false;
-    for (int i = 1; i < 6; i++)
-        if (i != 3 && !isdigit((unsigned char)zone[i]))
-            return false;
-    int h = (zone[1] - '0') * 10 + zone[2] - '0', m = (zone[4] - '0') * 10 + zone[5] - '0';
+    const char *minutes = zone + 3 + (zone[3] == ':');
+    if (strspn(minutes, "0123456789") != 2 || minutes[2] != '\0')
+        return false;
+    int h = (zone[1] - '0') * 10 + zone[2] - '0', m = (minutes[0] - '0') * 10 + minutes[1] - '0';
     *ret = (zone[0] == '-' ? -60 : 60) * (int64_t)(h * 60 + m);
     return h <= 14 && m <= 59;
 }
 
 bool zone_offset(const char *zone, int64_t at, int64_t *ret_seconds)
 {
-    if (strcmp(zone, "UTC") == 0 || strcmp(zone, "Z") == 0) {
+    if (strcasecmp(zone, "UTC") == 0 || strcasecmp(zone, "Z") == 0) {
         *ret_seconds = 0;
         return true;
     }
     if (read_fixed(zone, ret_seconds))
         return true;
-    const struct zone *z =
-        bsearch(zone, zones, sizeof zones / sizeof *zones, sizeof *zones, by_name);
+    const struct tz_zone *z = tzdata_find(zone);
     struct law law;
-    if (z == NULL || !read_law(z->rule, &law))
+    if (z == NULL)
+        return false;
+    size_t next = 0;
+    while (next < z->n_transitions && z->transitions[next].at <= at)
+        next++;
+    if (next < z->n_transitions || (next > 0 && z->rule[0] == '\0')) {
+        *ret_seconds = z->transitions[next > 0 ? next - 1 : 0].offset;
+        return true;
+    }
+    if (!read_law(z->rule, &law))
         return false;
     *ret_seconds = offset_at(&law, at);
     return true;

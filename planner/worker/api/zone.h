@@ -1,4 +1,4 @@
-/* zone.h - local time for schedules, with no look at the machine's own settings. */
+/* zone.h - local time for schedules, independent of the machine's own time zone. */
 #ifndef SKEIN_PLANNER_WORKER_API_ZONE_H
 #define SKEIN_PLANNER_WORKER_API_ZONE_H
 
@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 /* Seconds to add to UTC at that moment (seconds since 1970). zone is "UTC", "Z", "+HH:MM", or a
- * name of the IANA database such as "Europe/Berlin", whose present law is taken for every year.
+ * name in the system's database (tzdata.h), such as "Europe/Berlin".
  * false: no such zone. */
 bool zone_offset(const char *zone, int64_t at, int64_t *ret_seconds);
 

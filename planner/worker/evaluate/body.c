@@ -3,6 +3,7 @@
 
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/plan/predict.h"
+#include "planner/worker/api/tzdata.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 
 /* These pairs, as far as their VMs stay and nothing is said of them yet. */
@@ -160,6 +161,7 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
     explain_nothing(e);
     struct plan_origin origin = {.policy_name = e->policy.name,
                                  .policy_digest = e->policy.digest,
+                                 .tzdata = tzdata_version_used(),
                                  .class = e->policy.class,
                                  .reason = e->reason,
                                  .seed = e->seed,
