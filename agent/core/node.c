@@ -27,6 +27,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
     node->membership = membership_new(node->view, seed ^ conf->incarnation, news_arrived, node);
     node->state = state_new(conf);
     node->duty = leader_new(conf);
+    node->reporter = reporter_new(node->view, node->state);
     node->exec = exec_new(node->view, node->state);
     node->reserve = reserve_new(node->view, node->state);
     node->handmade = manual_moves_new();
@@ -56,6 +57,7 @@ void node_free(struct node *node)
     holder_free(node->holder);
     member_free(node->member);
     exec_free(node->exec);
+    reporter_free(node->reporter);
     leader_free(node->duty);
     state_free(node->state);
     membership_free(node->membership);
@@ -152,6 +154,7 @@ static void set_leader(struct node *node, struct step *s, uint64_t term, const c
     effect_trace(s, "term %llu: %s plans", (unsigned long long)term,
                  leader[0] != '\0' ? leader : "nobody");
     leader_role(node->duty, s, term, leader);
+    reporter_leader(node->reporter, leader);
     exec_role(node->exec, leader, term);
     reserve_role(node->reserve, term);
     if (node->holder != NULL)
@@ -245,8 +248,9 @@ static void bulletin_received(struct node *node, struct step *s, const char *fro
     uint8_t hash[HASH_SIZE];
     if (step_votes(node->conf, s->conf->host) || strcmp(from, node->leader) != 0)
         return;
+    reporter_revision(node->reporter, bulletin->inventory_revision);
     Skein__Bulletin copy = *bulletin; /* the index alone is no news */
-    copy.has_index = 0;
+    copy.has_index = copy.has_inventory_revision = 0;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&copy.base, &len);
     hash_domain("skein.bulletin/1", bytes, len, hash);
     if (memcmp(hash, node->bulletin, sizeof hash) == 0)
@@ -376,6 +380,8 @@ static void reply_received(struct node *node, struct step *s, const char *from,
         node_manager_reply(node, s, from, reply);
         break;
     case OWNER_INVENTORY:
+        reporter_reply(node->reporter, s, from, reply);
+        break;
     case OWNER_FENCE:
     case OWNER_GATE:
     case OWNER_VIEW:
@@ -466,6 +472,7 @@ msec node_deadline(const struct node *node, msec now)
         return now;
     msec due = MIN(membership_deadline(node->membership), node->summary_at);
     due = MIN(due, node_manager_deadline(node));
+    due = MIN(due, reporter_deadline(node->reporter));
     if (node->changed)
         due = MIN(due, node->look_at);
     if (node->observing == 0)
@@ -482,6 +489,7 @@ static void tick(struct node *node, struct step *s)
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
     node_observe_and_tell(node, s);
     node_manager_tick(node, s);
+    reporter_tick(node->reporter, s);
     reserve_tick(node->reserve, s);
     exec_arrivals(node->exec, reserve_count(node->reserve));
     exec_tick(node->exec, s);
@@ -496,6 +504,7 @@ static void applied(struct node *node, struct step *s, const struct event *event
     if (state_apply(node->state, event->entry, event->index, event->term, &err) < 0)
         effect_trace(s, "entry %llu refused: %s", (unsigned long long)event->index, err.msg);
     leader_applied(node->duty, s, node->state, state_last(node->state));
+    reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));
     node->changed = true;
 }
 
@@ -523,6 +532,8 @@ static void hypervisor_answered(struct node *node, struct step *s, const struct 
         leader_hv(node->duty, s, result);
     else if (token_owner(result->job) == OWNER_MANAGER)
         node_manager_hv(node, s, result);
+    else if (token_owner(result->job) == OWNER_INVENTORY)
+        reporter_hv(node->reporter, s, result);
     else if (result->job == node->observing)
         node_own_observed(node, s, result);
 }
@@ -532,6 +543,7 @@ static void restored(struct node *node, struct step *s, const struct event *even
     struct err err = {0};
     if (state_restore(node->state, event->image, &err) < 0)
         effect_trace(s, "state image refused: %s", err.msg);
+    reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));
     node->changed = true;
 }
 

@@ -247,6 +247,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
         detail->summary->capability_digest = capability_digest(detail->capability);
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);
+        reporter_observed(node->reporter, s);
         if (first)
             send_first_capability(node, s);
         else if (node->seeking && should_send_detail(node, s))
@@ -281,6 +282,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
             job.sought = (Skein__Sought *)codec_copy(&node->sought->base);
         node->seeking = node->to_seek;
         node->to_seek = false;
+        reporter_observation_begins(node->reporter);
         node->observing = effect_job(s, OWNER_NODE, &job);
     }
     if (s->now.mono >= node->look_at || s->now.mono >= node->summary_at)

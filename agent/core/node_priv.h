@@ -7,6 +7,7 @@
 #include "agent/core/base/tally.h"
 #include "agent/core/execution/manual_moves.h"
 #include "agent/core/fleet/news.h"
+#include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/sought.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/gossip/voter_discovery.h"
@@ -21,6 +22,7 @@ struct node {
     struct membership *membership;
     struct state *state;
     struct leader *duty;
+    struct reporter *reporter;
     struct exec *exec;
     struct reserve *reserve;
     struct manual_moves *handmade;

@@ -62,7 +62,8 @@ bool ha_is_proven_lost(const Skein__HostRecord *host);
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
 /* True if the VM was interrupted on this host and belongs to another host now. */
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
-const char *ha_proof_name(Skein__ProofKind kind); /* "reboot", "operator", "fence" ... */
+bool ha_record_is_complete(const Skein__VmRecord *vm); /* of a record from another agent */
+const char *ha_proof_name(Skein__ProofKind kind);      /* "reboot", "operator", "fence" ... */
 const char *ha_state_name(Skein__RecordState state);
 
 /* 0 if the VM may be restarted now. ERR_UNAVAILABLE: a holder remains. ERR_DENIED: the VM waits for

@@ -325,7 +325,7 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
     return (Skein__InventoryImage *)codec_copy(&m.base);
 }
 
-static bool is_complete(const Skein__VmRecord *vm)
+bool ha_record_is_complete(const Skein__VmRecord *vm)
 {
     for (size_t i = 0; i < vm->n_holders; i++)
         if (vm->holders[i]->host == NULL)
@@ -359,7 +359,7 @@ int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *er
         insert_host(ha, codec_copy(&image->hosts[i]->base));
     }
     for (size_t i = 0; i < image->n_vms; i++) {
-        if (!is_complete(image->vms[i]) || ha_vm(ha, image->vms[i]->uuid) != NULL)
+        if (!ha_record_is_complete(image->vms[i]) || ha_vm(ha, image->vms[i]->uuid) != NULL)
             return err_set(err, ERR_INVALID, "inventory: vms[%zu] is invalid", i);
         Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&image->vms[i]->base);
         set_include(&ha->vms, vm, true);

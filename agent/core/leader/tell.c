@@ -46,6 +46,8 @@ static void tell_one(struct step *s, const struct state *state, const char *host
     bool due = t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS;
     Skein__Frame frame = SKEIN__FRAME__INIT;
     Skein__Bulletin *b = admin_bulletin(state_admin(state), host, state_index(state));
+    b->inventory_revision = ha_revision(state_ha(state), host);
+    b->has_inventory_revision = b->inventory_revision != 0;
     bulletin_hash(b, hash);
     if (due || memcmp(hash, t->hash, sizeof hash) != 0) {
         memcpy(t->hash, hash, sizeof hash);

@@ -488,6 +488,21 @@ static void *watcher_main(void *arg)
     return NULL;
 }
 
+/* A simulated VM has no XML: its VmDetail is its whole definition. */
+static int sim_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinition **ret,
+                          const char **ret_obstacle, struct err *err)
+{
+    (void)hv;
+    (void)err;
+    *ret_obstacle = NULL;
+    *ret = xmalloc(sizeof **ret);
+    skein__vm_definition__init(*ret);
+    char *xml = xasprintf("<domain type='test'>\n  <uuid>%s</uuid>\n</domain>", uuid);
+    (*ret)->has_xml = 1;
+    (*ret)->xml = (ProtobufCBinaryData){strlen(xml), (uint8_t *)xml};
+    return 0;
+}
+
 /* ---- open, close ---- */
 
 static void sim_reset(struct hypervisor *hv)
@@ -551,6 +566,7 @@ const struct hypervisor_ops hypervisor_sim_ops = {
     .look_remote = sim_look_remote,
     .precheck = sim_precheck,
     .examine = sim_examine,
+    .definition = sim_definition,
     .admit = sim_admit,
     .migrate = sim_migrate,
     .progress = sim_progress,

@@ -6,6 +6,7 @@
 
 #include "agent/io/base/clock.h"
 #include "agent/io/host/file_records.h"
+#include "agent/io/libvirt/definition.h"
 #include "proto/base/log.h"
 
 #define KEEPALIVE_INTERVAL 2 /* seconds; of a silent libvirtd we know after 2 * (3 + 1) */
@@ -684,6 +685,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .precheck = libvirt_precheck,
     .examine = libvirt_examine,
     .baseline = libvirt_baseline,
+    .definition = libvirt_definition,
     .admit = libvirt_admit,
     .migrate = libvirt_migrate,
     .progress = libvirt_progress,

@@ -14,6 +14,7 @@
 #include "agent/io/host/cpu_rate.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/definition.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -375,6 +376,8 @@ static void known_fetch(struct observer *o, struct known *k, virDomainPtr dom)
     else
         host_find_devices(virDomainGetConnect(dom), &xml);
     libvirt_describe(dom, text, o->current, &o->pools, &xml);
+    if (xml.vm != NULL && xml.vm->manager == NULL && !o->pools.far)
+        libvirt_digest_definition(dom, text, xml.vm);
     if (xml.vm == NULL)
         note_unreadable(k, dom, &err);
     else if (xml.active && xml.vm->manager == NULL)
@@ -541,6 +544,8 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
     vm->migrated = vm->has_migrated;
     vm->has_leaving = vm->leaving = is_leaving(k, r->dom);
+    vm->has_crashed = vm->crashed =
+        state == VIR_DOMAIN_SHUTOFF && reason == VIR_DOMAIN_SHUTOFF_CRASHED;
     vm->persistent = k->persistent;
     vm->autostart = k->autostart;
     vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);

@@ -1,0 +1,79 @@
+#include "agent/io/libvirt/definition.h"
+
+#include "agent/core/ha/protection.h"
+#include "agent/io/definition/replica.h"
+#include "agent/io/host/probe.h"
+#include "agent/io/libvirt/host.h"
+
+/* For a transient VM, libvirt returns the live XML without its runtime parts. */
+static char *read_xml(virDomainPtr dom, unsigned flags)
+{
+    return virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE | flags);
+}
+
+/* The passwords are read only so that a new one is noticed. */
+void libvirt_digest_definition(virDomainPtr dom, const char *live, Skein__VmDetail *vm)
+{
+    uint8_t hash[HASH_SIZE];
+    _cleanup_(freep) char *secure = read_xml(dom, VIR_DOMAIN_XML_SECURE);
+    struct replica replica;
+    struct err err;
+    if (secure == NULL || replica_make(secure, live, &replica, &err) < 0)
+        return;
+    const bool flags[] = {replica.console_password, replica.disks_differ};
+    struct hash_run *run = hash_begin("skein.definition/1");
+    hash_more(run, replica.xml, strlen(replica.xml));
+    hash_more(run, flags, sizeof flags);
+    hash_done(run, hash);
+    replica_done(&replica);
+    vm->has_definition_digest = 1;
+    memcpy(&vm->definition_digest, hash, sizeof vm->definition_digest);
+}
+
+/* Returns 1 if the VM has an emulated TPM whose state only this host can read. */
+static int has_local_tpm(virConnectPtr conn, const char *xml, struct err *err)
+{
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    struct probe_mount mount;
+    if (domain_xml_parse(xml, &d, err) < 0)
+        return -(int)err->code;
+    if (d.tpm == NULL)
+        return 0;
+    if (host_pools_read(conn, &pools, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *real = host_follow(&pools, d.tpm);
+    return !probe_mount_of(pools.mounts, real, &mount) || !mount.shared;
+}
+
+int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinition **ret,
+                       const char **ret_obstacle, struct err *err)
+{
+    _cleanup_call_ struct libvirt_call call = {0};
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    _cleanup_(replica_done) struct replica replica = {0};
+    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
+        libvirt_domain(call.conn, uuid, &dom, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *stored = read_xml(dom, VIR_DOMAIN_XML_SECURE);
+    _cleanup_(freep) char *live = stored != NULL ? virDomainGetXMLDesc(dom, 0) : NULL;
+    if (live == NULL)
+        return libvirt_error(err, "cannot read the definition of VM %s", uuid);
+    if (replica_make(stored, live, &replica, err) < 0)
+        return -(int)err->code;
+    int local_tpm = has_local_tpm(call.conn, replica.xml, err);
+    if (local_tpm < 0)
+        return local_tpm;
+    if (local_tpm > 0)
+        *ret_obstacle = HA_OBSTACLE_LOCAL_TPM;
+    else if (replica.disks_differ)
+        *ret_obstacle = HA_OBSTACLE_DISKS_DIFFER;
+    Skein__VmDefinition *definition = xmalloc(sizeof *definition);
+    skein__vm_definition__init(definition);
+    definition->has_xml = 1;
+    definition->xml.len = strlen(replica.xml);
+    definition->xml.data = (uint8_t *)TAKE_PTR(replica.xml);
+    definition->has_console_password = definition->console_password = replica.console_password;
+    *ret = definition;
+    return 0;
+}
