@@ -34,7 +34,7 @@
 ---@field schedule? skein.Window|skein.Window[]|fun(params: table): skein.Window|skein.Window[] when c.window is open (default: always)
 ---@field scope? table<string, string> tags that a VM must have to be moved
 ---@field cooldown? seconds the minimum time between two migrations of a VM (default: "30m")
----@field guards? boolean its filter also applies to all policies that optimise, and its `rules` to all policies
+---@field guards? boolean|"rules" if true, its filter also applies to all policies that optimise; if true or "rules", its `rules` apply to all policies
 ---@field agreement? integer the number of consecutive evaluations that must propose moves before they become a plan (default: 1)
 ---@field hold? seconds how long the policy must keep proposing moves before they become a plan (default: 0)
 ---@field min_gain? number the minimum ratio of a plan's benefit to the cost of its moves (default: the cluster's limit)
@@ -243,6 +243,7 @@ function Memory:pct() end
 local Host = {}
 
 ---Return the predicted state of the host after this VM arrives.
+---The temperature rises by at least `vm.heat`, and by more if this host is cooled less well than the VM's source.
 ---@param vm skein.Vm
 ---@return skein.Projection
 function Host:after(vm) end
@@ -441,6 +442,7 @@ function List:all(spec) end
 ---@field room? fun(host: skein.Host): number? how much more the host can take; negative if the host is above its limit
 ---@field unit? string of a custom resource, for messages
 ---@field code? string reason code of a refusal, like "CPU_LIMIT" (default: "LOAD")
+---@field advice? string how users can change the limit, like "raise the parameter cpu_limit"; part of a refusal's advice
 ---@field optional? boolean an unknown value does not block a move (default: it does)
 ---@field comfort? boolean the limit gives way if an `urgent` host cannot be relieved within it
 

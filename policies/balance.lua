@@ -136,9 +136,11 @@ function P.objective(c)
     local p, what = c.params, task and task.relieve
     local o = {
         max_moves = p.max_moves, no_return = duration("6h"),
-        limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT" },
-                   { of = "mem.used", max = memory_limit(p, what), optional = true },
-                   { of = "temp", max = function(host) return warmest(p, host) end, code = "NO_HEADROOM", optional = true } },
+        limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", advice = "raise the parameter cpu_limit" },
+                   { of = "mem.used", max = memory_limit(p, what), optional = true,
+                     advice = "raise the parameter " .. (what == "mem" and "memory_limit" or "memory_high") },
+                   { of = "temp", max = function(host) return warmest(p, host) end, code = "NO_HEADROOM", optional = true,
+                     advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host) return excluded(p, host) end,
     }
     if what then
@@ -160,8 +162,10 @@ function P.accept(c, plan)
     if not task or task.relieve or task.contended then return true end
     local before, after = plan.imbalance_before, plan.imbalance_after
     local reach = #plan.moves >= c.params.max_moves and math.min(4 * #plan.moves / #task.hosts, 1) or 1
-    return after <= before * (1 - c.params.gain * reach / 100),
-           ("imbalance would only fall from %.1f to %.1f %%"):format(before, after)
+    if after <= before * (1 - c.params.gain * reach / 100) then return true end
+    local why = ("imbalance would only fall from %.1f to %.1f %%"):format(before, after)
+    c:refuse(plan.moves:first().from, reject("NO_GAIN", "%s", why))
+    return false, why
 end
 
 return P

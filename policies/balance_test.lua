@@ -170,6 +170,7 @@ test("a plan that mends too little is not accepted", function()
     uneven():params{ gain = 90, max_moves = 1 }:run()
     expect.no_moves()
     expect.reason("not accepted: imbalance would only fall")
+    expect.rejected(nil, "h1", "NO_GAIN")
 end)
 
 test("no VM is sent where it is hot", function()

@@ -253,8 +253,10 @@ function P.objective(c)
         -- Further moves for the tightest packing pay only in a fleet that has been at rest.
         make_room = f.settled and not relieves, empty_spares = f.settled and p.empty_spares,
         awake = c.hosts:where(stays_awake), host_tier = function(host) return host.cpu.util end,
-        limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true },
-                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
+        limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
+                     advice = "raise the parameter memory_target" },
+                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
+                     advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host)
             if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
             return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")

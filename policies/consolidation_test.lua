@@ -127,3 +127,8 @@ test("a host under memory pressure takes no VMs", function()
     expect.rejected("vm7", "h1", "PRESSURE")
     expect.standby("h2")
 end)
+
+test("a host that was too hot a moment ago takes no VMs", function()
+    loaded({ 1, 1, 1, 1 }, { history = { every_s = 60, hosts = { h1 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }):run()
+    expect.rejected("vm7", "h1", "RECOVERING")
+end)

@@ -18,6 +18,8 @@ local P = policy {
     },
 }
 
+local NO_RETURN <const> = 6 * 3600 -- seconds in which a VM returns to its previous host only if the drain needs it
+
 local function is_active(vm) return vm.state ~= "stopped" and vm.state ~= "crashed" end
 
 function P.sources(c)
@@ -38,8 +40,10 @@ function P.objective(c)
     local function warmest(host) return host.temp.cpu_max and host.temp.cpu_max - p.temperature_margin end
     local function is_hot(host) return host.state == "up" and (host.temp.cpu or 0) > p.temperature end
     local function is_short(host) return host.state == "up" and (host.mem.psi or 0) >= p.memory_pressure end
-    local limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", optional = true },
-                     { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } }
+    local limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", optional = true,
+                       advice = "raise the parameter cpu_limit" },
+                     { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
+                       advice = "lower the parameter temperature_margin" } }
     if c.hosts:any(is_hot) then
         limits[#limits + 1] = { of = "temp", max = p.temperature, code = "NO_HEADROOM", optional = true, comfort = true }
     end
@@ -47,7 +51,10 @@ function P.objective(c)
         limits[#limits + 1] = { of = "mem", max = function(host) return is_short(host) and 0 or nil end,
                                 code = "PRESSURE", optional = true, comfort = true }
     end
-    return { make_room = true, limits = limits, urgent = #limits > 2 and P.sources(c) or nil }
+    local function has_just_come(vm) return c.now - (vm.last_move or 0) < NO_RETURN end
+    local no_return = P.sources(c):any(function(host) return host.vms:any(has_just_come) end) and NO_RETURN or nil
+    return { make_room = true, limits = limits, no_return = no_return,
+             urgent = (#limits > 2 or no_return) and P.sources(c) or nil }
 end
 
 return P

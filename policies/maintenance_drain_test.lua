@@ -92,7 +92,7 @@ test("a should rule is broken only if the host cannot be emptied otherwise", fun
 end)
 
 test("a warm host, or one under memory pressure, takes VMs only if the drain needs it", function()
-    for _, unhealthy in ipairs{ { temperature = { cpu_celsius = 78 } }, { pressure = { memory = 40 } } } do
+    for _, unhealthy in ipairs{ { temperature = { cpu_celsius = 76 } }, { pressure = { memory = 40 } } } do
         local world = given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = unhealthy } }
         world:run()
         expect.move("vm3"):to("h3")
@@ -107,4 +107,17 @@ test("a warm host is used before replicas share a host", function()
     given("three-hosts"):with{ hosts = { h2 = { state = "draining" }, h1 = { temperature = { cpu_celsius = 78 } } },
                                vms = { vm3 = db, vm5 = db } }:run()
     expect.move("vm3"):to("h1")
+end)
+
+test("a VM returns to the host that it has just left only if the drain needs it", function()
+    for _, hosts in ipairs{ { "h1", "h3" }, { "h3", "h1" } } do
+        local world = given("three-hosts"):at("2026-11-22T12:00:00Z"):with{
+            hosts = { h2 = { state = "draining" } },
+            vms = { vm3 = { last_move = "2026-11-22T11:00:00Z", previous_host = hosts[1] } },
+        }
+        world:run()
+        expect.move("vm3"):to(hosts[2])
+        world:with{ hosts = { [hosts[2]] = { state = "cordoned" } } }:run()
+        expect.move("vm3"):to(hosts[1])
+    end
 end)

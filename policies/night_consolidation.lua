@@ -174,11 +174,13 @@ function P.objective(c)
         load = function(vm) return vm.cpu.used and busiest(vm) * growing end,
         room = function(host) return host.cpu.util and host.cpu.cores * p.cpu_target / 100 - host.cpu.used * growing end,
     }
-    cpu.code = "CPU_TARGET"
+    cpu.code, cpu.advice = "CPU_TARGET", "raise the parameter cpu_target"
     local o = {
         n_plus = p.n_plus, deadline = phase ~= "strain" and c.window.ends_in or 0,
-        limits = { cpu, { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true },
-                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true } },
+        limits = { cpu, { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
+                     advice = "raise the parameter memory_target" },
+                   { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
+                     advice = "change the parameters temperature and temperature_margin" } },
         exclude = function(host)
             if (host.mem.psi or 0) >= p.memory_pressure then return reject("PRESSURE", "%s is under memory pressure", host.name) end
             return not settled(host, "temp.cpu", warmest(host), warmest(host) - 5, "10m")

@@ -386,7 +386,9 @@ globals.policy = function(decl)
     if decl.description ~= nil and type(decl.description) ~= "string" then
         error("policy: description must be text", 2)
     end
-    if decl.guards ~= nil and type(decl.guards) ~= "boolean" then error("policy: guards is true or false", 2) end
+    if decl.guards ~= nil and decl.guards ~= "rules" and type(decl.guards) ~= "boolean" then
+        error("policy: guards is true or false, or \"rules\"", 2)
+    end
     local params = frozen_record(values, "parameter")
     local d = {
         name = name,
@@ -405,6 +407,7 @@ globals.policy = function(decl)
         min_gain_milli = check_min_gain(decl.min_gain, 2),
         moves_per_hour = check_moves_per_hour(decl.moves_per_hour, 2),
         guards = decl.guards == true,
+        shares_rules = decl.guards == true or decl.guards == "rules",
         hooks = {},
     }
     check_needs(d.needs, 2)

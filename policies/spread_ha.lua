@@ -2,7 +2,7 @@
 -- and the other policies keep them apart. If the fleet could not survive the loss of a host, it also makes room for that.
 
 local P = policy {
-    name = "spread_ha", api = 1, goal = "enforce", class = "optimise", cooldown = "1h", guards = true,
+    name = "spread_ha", api = 1, goal = "enforce", class = "optimise", cooldown = "1h", guards = "rules",
     description = "keeps the replicas of a service on different hosts, and capacity for the loss of a host",
     params = {
         tag = { type = "string", default = "ha", doc = "tag whose value names the service" },
@@ -33,6 +33,7 @@ local function can_spread(c, vm)
     end)
 end
 
+local EXPLAINED <const> = 5 -- hosts for which a plan says why their replicas stay together
 local hosts, makes_room
 
 -- Replicas come first, unless none of them can be spread.
@@ -43,6 +44,14 @@ function P.trigger(c)
     makes_room = not survives and not hosts:any(function(h)
         return crowded(c, h):any(function(vm) return can_spread(c, vm) end)
     end)
+    for _, host in ipairs(hosts:take(EXPLAINED)) do
+        for _, vm in ipairs(crowded(c, host):movable()) do
+            if not can_spread(c, vm) then
+                c:refuse(vm, reject("SAME_SERVICE", "no host with enough free memory for %s would spread the replicas of %s better",
+                                    vm.name, vm.tags[c.params.tag]))
+            end
+        end
+    end
     if makes_room then return true, ("no room for the loss of %d of the hosts"):format(c.params.n_plus) end
     if #hosts == 0 then return false, "no two replicas share a host" end
     return true, "replicas share " .. hosts:names()
@@ -51,6 +60,34 @@ end
 function P.sources(c) return makes_room and c.hosts or hosts end
 
 function P.select(c, host) return makes_room and host.vms:movable() or crowded(c, host) end
+
+function P.filter(c, vm, host)
+    local service = vm.tags[c.params.tag]
+    local there = service and replicas_on(c, host, service) or {}
+    if #there > 0 and #there + 1 >= #replicas_on(c, vm.host, service) then
+        return reject("SAME_SERVICE", "%s already runs %s, another replica of %s", host.name, there[1].name, service)
+    end
+end
+
+local services -- the running replicas of each service
+
+-- A failure domain without another replica of the service is better than any difference in load.
+function P.score(c, vm, host)
+    if not services then
+        services = {}
+        for _, other in ipairs(c.vms) do
+            local service = other.tags[c.params.tag]
+            if service and other.state == "running" and other.host then
+                services[service] = services[service] or {}
+                table.insert(services[service], other)
+            end
+        end
+    end
+    for _, other in ipairs(host.failure_domain and services[vm.tags[c.params.tag] or false] or {}) do
+        if other ~= vm and other.host.failure_domain == host.failure_domain then return 50 end
+    end
+    return 100
+end
 
 local function square(percent) return percent * percent / 20 end
 

@@ -17,7 +17,18 @@ test("the second replica goes where no other is", function()
     replicas():run()
     expect.moves(1)
     expect.move("vm2"):to("h3")
+    expect.rejected("vm2", "h2", "SAME_SERVICE")
     expect.healthy()
+end)
+
+test("another rack is better than a less busy host", function()
+    for _, far in ipairs{ "h2", "h3" } do
+        local hosts = { h1 = { failure_domain = "r1" }, h2 = { failure_domain = "r1" }, h3 = { failure_domain = "r1" } }
+        hosts[far] = { failure_domain = "r2", cpu = { used_cores = 10 } }
+        replicas{ hosts = hosts, vms = { vm3 = { tags = { ha = "db" } } } }:run()
+        expect.moves(1)
+        expect.move("vm2"):to(far)
+    end
 end)
 
 test("another tag can name the service", function()
@@ -28,6 +39,7 @@ end)
 test("where every host has one, the surplus stays", function()
     replicas{ vms = { vm5 = { tags = { ha = "web" } } } }:run()
     expect.no_moves()
+    expect.rejected("vm2", nil, "SAME_SERVICE")
 end)
 
 test("if one replica cannot move, the other one does", function()

@@ -105,12 +105,14 @@ end
 
 local function heat_limit(c, ceiling, comfort)
     return { unit = "°C", code = "NO_HEADROOM", comfort = comfort, load = function(vm) return vm.heat end,
+             advice = comfort and "change the parameters limit, below_max and margin" or "lower the parameter margin",
              room = function(h) return ceiling(h) - c.params.margin - (destination_celsius(c, h) or math.huge) end }
 end
 
 function P.objective(c)
     local _, typical = c.hosts:where{ state = "up" }:min("heat")
     local urgent = c.hosts:where(is_critical)
+    local function hottest(h) return h.temp.cpu_max or limit_of(c, h) end
     local moves = 4 * #(sources or c.hosts) + (urgent:sum(function(h) return #h.vms end) or 0)
     return {
         max_moves = c.params.max_moves > 0 and c.params.max_moves or moves,
@@ -124,7 +126,8 @@ function P.objective(c)
             relief = function(h) return math.max(h.temp.cpu + rise(c, h) - limit_of(c, h) + c.params.relief_margin, 0) end,
         },
         limits = { heat_limit(c, function(h) return limit_of(c, h) end, true),
-                   heat_limit(c, function(h) return h.temp.cpu_max or limit_of(c, h) end, false),
+                   heat_limit(c, hottest, false),
+                   { of = "temp", max = hottest, code = "NO_HEADROOM", optional = true }, -- if the destination cools poorly
                    { of = "cpu", max = CPU_LIMIT, code = "CPU_LIMIT", optional = true, comfort = true } },
         exclude = function(h)
             if destination_celsius(c, h) then return nil end

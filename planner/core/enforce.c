@@ -11,18 +11,22 @@
 
 /* Pairs of VMs and hosts that are compared for one move. */
 #define BATCH_PAIRS 5000
+/* The policy scores this many of a batch's best repairs. */
+#define SCORED_REPAIRS 200
 #define HELD_NAMED 20 /* refusals for VMs that are on hold or in their cooldown */
+
+struct repair {
+    int vm, to;
+    int64_t gain, cost;
+};
 
 struct enforce {
     struct solve *x;
     bool must;       /* which rules are being repaired */
     bool *concerned; /* [vm] its moving could mend one of them */
     int *menders;
-};
-
-struct repair {
-    int vm, to;
-    int64_t gain, cost;
+    struct repair *repairs; /* of the current batch; owned */
+    size_t n_repairs, cap_repairs;
 };
 
 static bool is_wrong(const struct enforce *e, struct wrongs w)
@@ -76,41 +80,83 @@ static int64_t gain_of(const struct enforce *e, const int *vms, int n, int host)
     return sat_sub(-price, change.should);
 }
 
-static void try_vm(const struct enforce *e, int vm, struct repair *best)
+/* Add the VM's moves that mend something, without asking the policy. */
+static void list_repairs(struct enforce *e, int vm)
 {
+    struct solve *x = e->x;
     int n;
-    const int *vms = solve_block(e->x->l, vm, &n);
-    if (!e->must && is_held(e->x, vms, n))
+    const int *vms = solve_block(x->l, vm, &n);
+    if (!e->must && is_held(x, vms, n))
         return;
-    for (int h = 0; h < e->x->s->in->n_hosts; h++) {
-        int64_t cost = solve_block_delta(e->x, vm, h);
-        e->x->s->evaluations += cost != STATE_INFEASIBLE ? 3 : 0; /* gain_of() moves it twice */
+    x->l->verdicts->deferred = true;
+    for (int h = 0; h < x->s->in->n_hosts; h++) {
+        int64_t cost = solve_block_delta(x, vm, h);
+        x->s->evaluations += cost != STATE_INFEASIBLE ? 3 : 0; /* gain_of() moves it twice */
         int64_t gain = cost != STATE_INFEASIBLE ? gain_of(e, vms, n, h) : 0;
-        if (gain > best->gain || (gain > 0 && gain == best->gain && cost < best->cost))
-            *best = (struct repair){vm, h, gain, cost};
+        if (gain <= 0)
+            continue;
+        ARRAY_RESERVE(e->repairs, e->cap_repairs, e->n_repairs + 1);
+        e->repairs[e->n_repairs++] = (struct repair){vm, h, gain, cost};
     }
+    x->l->verdicts->deferred = false;
+}
+
+static int by_merit(const void *a, const void *b)
+{
+    const struct repair *x = a, *y = b;
+    if (x->gain != y->gain)
+        return x->gain > y->gain ? -1 : 1;
+    if (x->cost != y->cost)
+        return x->cost < y->cost ? -1 : 1;
+    return x->vm != y->vm ? x->vm - y->vm : x->to - y->to;
+}
+
+/* Empty the list, and return its best repair that the policy accepts in the present state. */
+static struct repair choose_repair(struct enforce *e)
+{
+    struct solve *x = e->x;
+    struct repair best = {.vm = MODEL_NONE};
+    bool scores = x->p->judge != NULL && !x->p->judge_only_filters;
+    size_t n = e->n_repairs, wanted = scores ? SCORED_REPAIRS : 1;
+    e->n_repairs = 0;
+    if (n > 0)
+        qsort(e->repairs, n, sizeof *e->repairs, by_merit);
+    verdicts_enter(x->l->verdicts, x->s->at);
+    for (size_t i = 0; i < n && wanted > 0 && e->repairs[i].gain >= best.gain; i++) {
+        struct repair r = e->repairs[i];
+        if (!solve_policy_accepts(x, r.vm, r.to))
+            continue;
+        wanted--;
+        if (scores)
+            r.cost = solve_block_delta(x, r.vm, r.to);
+        if (r.cost != STATE_INFEASIBLE && by_merit(&r, &best) < 0)
+            best = r;
+    }
+    return best;
 }
 
 /* The best of all repairs, or in a large fleet the best of a batch of VMs. *first: the VM at which
  * the next batch begins. */
-static struct repair best_repair(const struct enforce *e, int *first)
+static struct repair best_repair(struct enforce *e, int *first)
 {
     struct solve *x = e->x;
-    struct repair best = {.vm = MODEL_NONE};
     int n = x->s->in->n_vms;
     int64_t pairs = 0;
     for (int i = 0; i < n && !solve_out_of_effort(x); i++) {
         int v = (*first + i) % n;
         if (!e->concerned[v] || x->l->block[v] != v || !solve_may_move(x, v))
             continue;
-        try_vm(e, v, &best);
+        list_repairs(e, v);
         pairs += x->s->in->n_hosts;
-        if (pairs >= BATCH_PAIRS && best.vm != MODEL_NONE) {
+        if (pairs < BATCH_PAIRS)
+            continue;
+        struct repair best = choose_repair(e);
+        if (best.vm != MODEL_NONE) {
             *first = best.vm;
-            break;
+            return best;
         }
     }
-    return best;
+    return choose_repair(e);
 }
 
 /* Returns whether all held at the start. */
@@ -215,4 +261,5 @@ void solve_enforce(struct solve *x)
     refuse_held(&e);
     free(e.concerned);
     free(e.menders);
+    free(e.repairs);
 }

@@ -485,6 +485,7 @@ static void take_result(struct run *run, struct planner_result *r)
     add_left_out(&run->x, &run->q);
     result_measure_after(&run->x, r);
     gain_measure(&run->x, r);
+    lower_groups_harden(run->l);
     if (run->p->alternatives)
         alternatives_find(&run->x, run->refined.settled, r);
     if (run->p->power && (run->p->mode == PLANNER_CONSOLIDATE || run->p->packed))

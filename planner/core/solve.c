@@ -196,6 +196,9 @@ void solve_refuse_limit(struct solve *x, int vm)
     struct fit_refusal why;
     fit_refuse(&why, solve_limit_code(x), "%s stays: the plan makes %" PRId64 " moves at most",
                vm_label(&x->l->m->vms[vm]), x->p->max_moves);
+    if (why.code == FIT_LIMIT)
+        fit_relax(&why, FIT_LIMIT, NULL, QUANTITY_UNKNOWN, NULL,
+                  "raise the policy's max_moves, or the option --max-moves");
     solve_refuse(x, vm, MODEL_NONE, fit_code_name(why.code))->why = why;
 }
 

@@ -21,6 +21,7 @@ from typing import Any, Callable, Iterator
 HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = "json-output"
 UNKNOWN_FLAG = "--no-such-flag"
+CODE = r'"([A-Z][A-Z_]{3,})"'
 
 
 class Release:
@@ -119,6 +120,20 @@ def policy_parameters(release: Release) -> Iterator[str]:
             yield from (f"{policy['name']}.{name}" for name in policy.get("params") or {})
 
 
+def policy_codes(release: Release) -> Iterator[str]:
+    """The reason codes that each shipped policy names in its source."""
+    for test in sorted(release.root.glob("policies/*_test.lua")):
+        name = test.name.removesuffix("_test.lua")
+        yield from (f"{name}.{code}" for code in re.findall(CODE, release.text(f"policies/{name}.lua")))
+
+
+def tested_policy_codes(release: Release) -> Iterator[str]:
+    """The codes that each shipped policy's tests expect. The planner emits some of them for the policy."""
+    for test in sorted(release.root.glob("policies/*_test.lua")):
+        codes = re.findall(r"expect\.rejected\(.*" + CODE, test.read_text())
+        yield from (f"{test.name.removesuffix('_test.lua')}.{code}" for code in codes)
+
+
 def wire_fields(release: Release) -> Iterator[str]:
     """Names are not on the wire, but the test identifies a field by its message, number and type."""
     scopes: list[str] = []
@@ -192,7 +207,8 @@ def json_output(release: Release) -> Iterator[str]:
 EXTRACTORS: dict[str, Callable[[Release], Any]] = {
     "command": command_lines, "program-flag": program_flags, "reason-code": reason_codes, "health-code": health_codes,
     "error-code": error_codes, "config-key": configuration_keys, "route": routes, "metric": metrics, "lua": lua_names,
-    "policy": policy_parameters, "wire": wire_fields, "json-key": json_keys, OUTPUT: json_output,
+    "policy": policy_parameters, "policy-code": policy_codes, "wire": wire_fields, "json-key": json_keys,
+    OUTPUT: json_output,
 }
 
 
@@ -205,6 +221,8 @@ def provided(release: Release, kind: str, released: set[str]) -> set[str]:
         return {name for name in released if release.accepts(name.split())}
     if kind == "json-key":  # the key may have moved into a table
         return set(re.findall(r'"([a-z][a-z0-9_]+)\\?"', release.sources()))
+    if kind == "policy-code":  # a code in the source proves nothing, because the policy may never emit it
+        return set(tested_policy_codes(release))
     return set(EXTRACTORS[kind](release))
 
 

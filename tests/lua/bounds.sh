@@ -71,7 +71,7 @@ is enough "$moves" 1
 bounded little hot-host "$tmp/leave.lua" "$big | .limits.min_gain = 3"
 is little "$moves" 0
 is little '.body.refused[] | select(.vm == "web1") | .code' "NO_GAIN"
-is little '.body.reason | test("its moves would save 2.7 times what they cost, 3.0 is asked for")' true
+is little '.body.reason | test("its moves would save 2.7 times their cost, but the policy requires at least 3.0")' true
 cat >"$tmp/ease.lua" <<'END'
 local P = policy { name = "ease", api = 1, goal = "relieve" }
 function P.trigger() return true, "always" end
@@ -80,7 +80,7 @@ function P.objective() return { resource = { unit = "VMs", load = function() ret
 return P
 END
 bounded unrelieved hot-host "$tmp/ease.lua" ".limits.min_gain = 100"
-is unrelieved '.body.refused[] | select(.code == "NO_HOST") | .relax.text | test("100.0 is asked for")' true
+is unrelieved '.body.refused[] | select(.code == "NO_HOST") | .relax.text | test("requires at least 100.0")' true
 stricter asks "min_gain = 3" "$tmp/leave.lua"
 bounded asks hot-host "$tmp/asks.lua" "$big | .limits.min_gain = 1"
 is asks "$moves" 0

@@ -41,6 +41,18 @@ is limits "$codes" "CLOSED CPU_LIMIT MEMORY_LIMIT SEATS"
 run limits 5 'del(.vms[].cpu_used_cores)'
 is limits "$arrivals" ""
 
+# A refusal says how to change the limit.
+write advice drain <<<'function P.objective(c) return { limits = { { of = "cpu", max = 10, advice = "raise the parameter top" } } } end'
+run advice 2
+is advice '.body.refused[0].relax.text' "make room for 0.4 cores on h2, or raise the parameter top"
+
+# A VM heats each destination according to that host's cooling: a core adds 1.9 °C on h2, and 3.8 °C on h3.
+write heat drain <<<'function P.objective(c) return { limits = { { of = "temp", max = function(h) return (h.temp.cpu or 0) + 12 end } } } end'
+run heat 3 '.hosts[0, 1].temperature = {inlet_celsius: 20, cpu_celsius: 40} | .hosts[2].temperature = {inlet_celsius: 20, cpu_celsius: 60}'
+is heat "$arrivals" "h2:3 h3:1"
+is heat '[.body.refused[] | select(.host == "h3").message][0] | sub("vm[0-9]"; "VM")' \
+    "h3 would exceed its temperature limit: VM needs 7.5 °C, and the limit leaves 4.5"
+
 # If not all can leave, the highest tiers do.
 write tiers drain <<'END'
 function P.objective(c) return { limits = { { of = "mem", max = 25 } }, tier = function(vm) return tonumber(vm.name:sub(3)) end } end
@@ -67,6 +79,28 @@ END
 run cost 2
 is cost "$arrivals" "h2:2"
 
+# Balancing moves the VMs of an affinity rule together, although one of them would be enough.
+for enforcement in should must; do
+    write groups balance <<'END'
+function P.objective(c) return { weights = { move = 1 }, host_cost = { cpu = function(p) return 100 * math.max(p - 70, 0) end } } end
+END
+    run groups 2 '.rules = [("123", "456") | {name: ., type: "affinity", enforcement: "'$enforcement'", vms: [split("")[] | "vm" + .]}]'
+    is groups "$moved"' | IN("vm1 vm2 vm3", "vm4 vm5 vm6")' true
+done
+
+# The filter of these goals sees the earlier moves: h3 takes a VM only after h2 has one, and no host takes two.
+for goal in balance enforce; do
+    write turns $goal <<'END'
+function P.rules(c) return P.goal == "enforce" and { { type = "anti-affinity", tag = "db" } } or nil end
+function P.objective(c) return { at_once = 1 } end
+function P.filter(c, vm, host)
+    if #host.vms > 0 or host.name == "h3" and #c:host("h2").vms == 0 then return reject("TURN", "not now") end
+end
+END
+    run turns 3 '.vms[].tags.db = "main"'
+    is turns "$arrivals" "h2:1 h3:1"
+done
+
 # Two sources exchange VMs.
 write swap drain <<'END'
 function P.sources(c) return c.hosts end
@@ -86,8 +120,10 @@ end
 END
 run urgent 2 '.vms[] += {last_move: "2026-11-22T01:29:00Z", previous_host: "h2"}'
 is urgent "$arrivals" "h2:3"
+is urgent .body.urgent true
 run urgent 3 '.vms[] += {last_move: "2026-11-22T00:00:00Z", previous_host: "h2"}' --param urgent=false
 is urgent "$arrivals" "h3:1"
+is urgent .body.urgent null
 
 # A relief moves the VMs of an affinity rule together, although one move would be enough.
 write pairs relieve <<'END'
@@ -105,6 +141,14 @@ is large '.body.refused[0].relax.text' "add 4464 MiB of memory to h2, or make vm
 # The tag rules of a guard apply to other policies.
 write keeper enforce 'guards = true' <<<'function P.rules(c) return { { type = "anti-affinity", tag = "db" } } end'
 write fill drain <<<'function P.score(c, vm, host) return host.name == "h2" and 100 or 0 end'
+run fill 3 ".vms[0, 1].tags = {db: \"main\"} | .guards = [{name: \"keeper\", source: $(jq -Rs . "$tmp/keeper.lua")}]"
+is fill "$arrivals" "h2:5 h3:1"
+
+# With guards = "rules", the filter does not apply to other policies.
+write keeper enforce 'guards = "rules"' <<'END'
+function P.rules(c) return { { type = "anti-affinity", tag = "db" } } end
+function P.filter() return reject("NEVER") end
+END
 run fill 3 ".vms[0, 1].tags = {db: \"main\"} | .guards = [{name: \"keeper\", source: $(jq -Rs . "$tmp/keeper.lua")}]"
 is fill "$arrivals" "h2:5 h3:1"
 
@@ -128,7 +172,7 @@ done <<'END'
 limits = { of = "cpu", max = 80 }|must be a list of tables
 limits = { { of = "memory", max = 80 } }|`of` must be
 limits = { { of = "cpu" } }|needs `max`
-limits = { { of = "cpu", max = 80, code = "too busy" } }|code must be like
+limits = { { of = "cpu", max = 80, code = "too busy" } }|code must be an upper-case name
 host_cost = { cpu = function(p) return p - 50 end }|host_cost.cpu(0) must return a number of at least 0
 exclude = function() return true end|return reject(...) or nil
 END

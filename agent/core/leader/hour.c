@@ -1,6 +1,7 @@
 /* leader/hour.c - the cluster's bound on moves an hour, held over all policies together. Each plan
  * was made within it, but knows nothing of those that were made or approved beside it: so it begins
- * when what it moves still fits. Which moves count is as in planner/worker/evaluate/allowance.h. */
+ * when what it moves still fits. Which moves count is as in planner/worker/evaluate/allowance.h.
+ * A plan that relieves an urgent host never waits. */
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 
@@ -50,7 +51,7 @@ int leader_hour_allows(const struct leader *d, const struct step *s, const struc
                        const struct state *state, const struct plan *p, struct err *err)
 {
     unsigned most = d->conf->limit_per_hour;
-    if (p->body->policy[0] == '\0' || plan_class_goes_over_holds(p->body->class))
+    if (p->body->policy[0] == '\0' || p->body->urgent || plan_class_goes_over_holds(p->body->class))
         return 0;
     unsigned n = moves_of(p), made = moved(d, s, state, p);
     if (most == 0 && made + n > MODEL_MOVES_LEAST)

@@ -304,6 +304,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->n_plus = MIN(MAX(json_integer_value(json_object_get(reserve, "kept")), 0), N_PLUS_MAX);
     b->n_plus_asked =
         MIN(MAX(json_integer_value(json_object_get(reserve, "asked")), 0), N_PLUS_MAX);
+    b->urgent = json_is_true(json_object_get(json, "urgent"));
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */
         b->moves = xrealloc(b->moves, b->n_moves, sizeof *b->moves);
     return 0;

@@ -64,6 +64,7 @@ struct plan_body {
     size_t n_asks;
     int64_t n_plus;       /* host failures that the fleet survives after each step, as planned */
     int64_t n_plus_asked; /* and those that the policy asked for */
+    bool urgent;          /* it relieves a host that its policy calls urgent */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
 };
 

@@ -693,6 +693,7 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
     find_classes(l);
     find_movable(l);
     find_blocks(l);
+    lower_groups(l);
     close_hosts(l);
     in->evens_out = p->mode == PLANNER_ENFORCE;
     in->allowed = allowed;

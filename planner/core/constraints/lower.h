@@ -117,6 +117,12 @@ enum fit_code lower_refuse_limit(const struct model *m, const struct planner_lim
 /* Is it a should rule that PLANNER_SHOULD_KEEP protects? */
 bool lower_rule_is_firm(const struct model_rule *r);
 
+/* For balancing: link the VMs that an affinity rule keeps on one host, so that the search moves
+ * them together. They may migrate one by one under a should rule, so that rule becomes a
+ * prohibitive cost. lower_groups_harden() makes it a hard rule again, once the steps are known. */
+void lower_groups(struct lower *l);
+void lower_groups_harden(struct lower *l);
+
 /* Does the move break such a rule about the VM's host? The rule, or MODEL_NONE. */
 int lower_kept_wish(const struct lower *l, int vm, int host);
 

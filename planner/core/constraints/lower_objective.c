@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
 
 /* ---- limits ---- */
@@ -50,13 +51,19 @@ enum fit_code lower_refuse_limit(const struct model *m, const struct planner_lim
         return fit_refuse(ret, FIT_UNKNOWN_LOAD,
                           "the %s limit cannot be checked: the load of %s is unknown", limit->name,
                           limit->load[vm] == QUANTITY_UNKNOWN ? who : name);
-    int64_t need = MAX(known_or_zero(limit->load[vm]), (int64_t)1), lack = need - left;
+    int64_t need = MAX(known_or_zero(limit->load[vm]), (int64_t)1);
+    if (limit->scale != NULL && limit->scale[host] != QUANTITY_UNKNOWN) {
+        need = sat_mul(need, limit->scale[host]) / 1000;
+        left = sat_mul(left, limit->scale[host]) / 1000;
+    }
+    int64_t lack = MAX(need - left, (int64_t)1);
     enum fit_code c = fit_refuse(
         ret, FIT_LOAD, "%s would exceed its %s limit: %s needs %.1f %s, and the limit leaves %.1f",
         name, limit->name, who, (double)need / 1000, limit->unit,
         (double)MAX(left, (int64_t)0) / 1000);
-    return fit_relax(ret, c, "load", lack, NULL, "make room for %.1f %s on %s, or raise the limit",
-                     (double)lack / 1000, limit->unit, name);
+    return fit_relax(ret, c, "load", lack, NULL, "make room for %.1f %s on %s%s%s",
+                     (double)lack / 1000, limit->unit, name,
+                     limit->advice[0] != '\0' ? ", or " : "", limit->advice);
 }
 
 /* ---- the cost of a host ---- */
@@ -147,6 +154,57 @@ int lower_kept_wish(const struct lower *l, int vm, int host)
             return rule;
     }
     return MODEL_NONE;
+}
+
+/* ---- groups ---- */
+
+#define SPLIT_COST (10 * PLANNER_COST_MAX) /* more than any move saves */
+
+static bool shares_host(const struct instance *in, const struct inst_set *set)
+{
+    for (int i = 1; i < set->n; i++)
+        if (in->initial[set->members[i]] != in->initial[set->members[0]])
+            return false;
+    return true;
+}
+
+static void join_rings(int *next, int a, int b)
+{
+    int v = next[a];
+    while (v != a && v != b)
+        v = next[v];
+    if (v == b)
+        return;
+    v = next[a];
+    next[a] = next[b];
+    next[b] = v;
+}
+
+void lower_groups(struct lower *l)
+{
+    struct instance *in = &l->in;
+    if (l->p->mode != PLANNER_BALANCE)
+        return;
+    in->partner = arena_array(&l->arena, (size_t)in->n_vms, sizeof *in->partner);
+    for (int v = 0; v < in->n_vms; v++)
+        in->partner[v] = v;
+    for (struct inst_rule *r = in->rules; r < in->rules + in->n_rules; r++) {
+        const struct inst_set *set = &in->sets[r->set];
+        if (!kind_moves_as_one(in, r) || !shares_host(in, set))
+            continue;
+        for (int i = 1; i < set->n; i++)
+            join_rings(in->partner, set->members[0], set->members[i]);
+        if (!l->m->rules[r->origin].must) {
+            r->hard = false;
+            r->weight = SPLIT_COST;
+        }
+    }
+}
+
+void lower_groups_harden(struct lower *l)
+{
+    for (struct inst_rule *r = l->in.rules; r < l->in.rules + l->in.n_rules; r++)
+        r->hard = r->hard || r->weight == SPLIT_COST;
 }
 
 /* ---- precedence ---- */

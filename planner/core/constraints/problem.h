@@ -58,11 +58,13 @@ enum planner_even { PLANNER_EVEN_BOTH, PLANNER_EVEN_CPU, PLANNER_EVEN_MEMORY };
 
 /* No move takes a host above its limit of this resource. Amounts are thousandths of the unit. */
 struct planner_limit {
-    int64_t *load; /* [n_vms] */
-    int64_t *room; /* [n_hosts] in the snapshot; negative if the host is above its limit */
-    bool optional; /* an unknown load or room does not block a move */
-    char code[64]; /* of its refusals */
+    int64_t *load;  /* [n_vms] */
+    int64_t *room;  /* [n_hosts] in the snapshot; negative if the host is above its limit */
+    int64_t *scale; /* [n_hosts] for messages: `unit`s for each unit of load and room; NULL = 1 */
+    bool optional;  /* an unknown load or room does not block a move */
+    char code[64];  /* of its refusals */
     char name[32], unit[64];
+    char advice[128]; /* how to change the limit; may be empty */
 };
 
 /* A host's cost is given for each percent of load from 0 to 200, and is at most PLANNER_COST_MAX,

@@ -98,6 +98,38 @@ const struct planner_verdict *verdicts_known(struct verdicts *v, int vm, int hos
     return slot->refusal != NULL && slot->opened == v->opened ? slot->refusal : slot->verdict;
 }
 
+void verdicts_follow(struct verdicts *v, const int *at, int n_vms)
+{
+    if (v->judge == NULL || v->state == NULL || n_vms == 0)
+        return;
+    v->at = xmemdup(at, (size_t)n_vms * sizeof *at);
+    v->changed = xcalloc(v->n_hosts, sizeof *v->changed);
+    verdicts_enter(v, v->at);
+}
+
+void verdicts_moved(struct verdicts *v, int vm, int host)
+{
+    if (v->at == NULL)
+        return;
+    v->changed[v->at[vm]] = v->changed[host] = ++v->moves;
+    v->at[vm] = host;
+    verdicts_enter(v, v->at);
+}
+
+void verdicts_unfollow(struct verdicts *v)
+{
+    verdicts_enter(v, NULL);
+    free(TAKE_PTR(v->at));
+    free(TAKE_PTR(v->changed));
+}
+
+/* The answer about a VM's present host never changes, because the search's cost includes it. */
+static bool is_outdated(const struct verdicts *v, const struct verdict_slot *slot, int vm, int host)
+{
+    return slot->verdict == NULL ||
+           (v->at[vm] != host && slot->asked < MAX(v->changed[host], v->changed[v->at[vm]]));
+}
+
 const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
 {
     uint64_t key;
@@ -112,6 +144,8 @@ const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
         .reject = true, .code = "NOT_ASKED", .message = "the policy did not evaluate this move"};
     if (slot->verdict == NULL && v->closed)
         return &not_asked;
+    if (v->at != NULL && is_outdated(v, slot, vm, host))
+        return verdicts_ask_now(v, vm, host);
     if (slot->verdict == NULL) {
         take_slot(v, slot, key);
         verdicts_enter(v, NULL);
@@ -134,6 +168,7 @@ const struct planner_verdict *verdicts_ask_now(struct verdicts *v, int vm, int h
     struct verdict_slot *slot = slot_of(v, vm, host, &key);
     take_slot(v, slot, key);
     const struct planner_verdict *now = ask(v, vm, host);
+    slot->asked = v->moves;
     /* Once the policy's budget is used up, its earlier answer is the best that is known. */
     if (slot->verdict == NULL || strcmp(now->code, fit_code_name(FIT_NOT_ASKED)) != 0)
         slot->verdict = now;

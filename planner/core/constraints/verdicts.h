@@ -11,6 +11,7 @@ struct verdict_slot {
     const struct planner_verdict *verdict; /* perhaps shared with others; NULL: not asked */
     const struct planner_verdict *refusal; /* of the steps, if `opened` is still the same */
     unsigned opened;
+    unsigned asked; /* verdicts.moves when the verdict was given */
 };
 
 struct verdicts {
@@ -24,8 +25,11 @@ struct verdicts {
     const struct planner_verdict *last; /* in the arena */
     bool has_refusals;                  /* verdicts_close() was called */
     bool lenient;                       /* refusals of the steps do not count for now */
-    bool deferred; /* the policy is left out for now; verdicts_ask_now() follows */
-    bool closed;   /* what was not asked before is not asked now, and refused */
+    bool deferred;     /* the policy is left out for now; verdicts_ask_now() follows */
+    bool closed;       /* what was not asked before is not asked now, and refused */
+    int *at;           /* [vm] the placement that is followed, or NULL; owned */
+    unsigned *changed; /* [host] `moves` when a VM last came or left; owned */
+    unsigned moves;    /* that were followed */
     struct arena arena;
 };
 
@@ -38,6 +42,12 @@ const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
 /* Ask anew, about the placement `at`. Call verdicts_enter() whenever that has changed. */
 void verdicts_enter(struct verdicts *v, const int *at);
 const struct planner_verdict *verdicts_ask_now(struct verdicts *v, int vm, int host);
+
+/* Until verdicts_unfollow(), verdicts_ask() asks about this placement after the moves that
+ * verdicts_moved() reports. A pair is asked about again after its source or destination changes. */
+void verdicts_follow(struct verdicts *v, const int *at, int n_vms);
+void verdicts_moved(struct verdicts *v, int vm, int host);
+void verdicts_unfollow(struct verdicts *v);
 
 /* What is known already; NULL: nothing. */
 const struct planner_verdict *verdicts_known(struct verdicts *v, int vm, int host);

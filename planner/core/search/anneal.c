@@ -39,10 +39,18 @@ static int pick(struct annealer *x, int n)
     return (int)random_below(&x->rng, (uint32_t)n);
 }
 
+/* The next VM of the group, or -1 after the last one. A VM without partners is a group of one. */
+static int next_of_group(const struct instance *in, int first, int vm)
+{
+    return in->partner != NULL && in->partner[vm] != first ? in->partner[vm] : -1;
+}
+
 static bool may_move(const struct instance *in, int vm)
 {
-    return in->initial[vm] >= 0 && (in->fixed == NULL || !in->fixed[vm]) &&
-           (in->joined == NULL || !in->joined[vm]);
+    for (int v = vm; v >= 0; v = next_of_group(in, vm, v))
+        if (in->initial[v] < 0 || (in->fixed != NULL && in->fixed[v]))
+            return false;
+    return in->partner != NULL || in->joined == NULL || !in->joined[vm];
 }
 
 static int64_t cost(const struct annealer *x)
@@ -50,7 +58,7 @@ static int64_t cost(const struct annealer *x)
     return x->s->cost + x->conf->min_gain * x->n_moved;
 }
 
-static void move(struct annealer *x, int vm, int host)
+static void move_one(struct annealer *x, int vm, int host)
 {
     int home = x->in->initial[vm];
     if (x->s->at[vm] == host)
@@ -61,6 +69,12 @@ static void move(struct annealer *x, int vm, int host)
         if (x->moved[i] == vm)
             x->moved[i] = x->moved[--x->n_moved];
     roster_move(&x->roster, vm, host);
+}
+
+static void move(struct annealer *x, int vm, int host)
+{
+    for (int v = vm; v >= 0; v = next_of_group(x->in, vm, v))
+        move_one(x, v, host);
 }
 
 /* ---- one step ---- */
@@ -165,16 +179,17 @@ static bool is_valid(const struct annealer *x)
             return false;
     for (int i = 0; i < x->n_changes; i++) {
         int vm = x->changes[i].vm, host = x->s->at[vm];
-        if (host != in->initial[vm] &&
-            ((in->closed != NULL && in->closed[host]) ||
-             (in->allowed != NULL && !in->allowed(in->allowed_ctx, vm, host))))
-            return false;
+        for (int v = vm; v >= 0 && host != in->initial[vm]; v = next_of_group(in, vm, v))
+            if ((in->closed != NULL && in->closed[host]) ||
+                (in->allowed != NULL && !in->allowed(in->allowed_ctx, v, host)))
+                return false;
     }
     return true;
 }
 
 /* Can the moves be made one after another, without a stop on a third host? They are undone and
- * made again, each as soon as its destination has room. */
+ * made again, each as soon as its destination has room. The sequencer checks the rules of joined
+ * VMs. */
 static bool has_order(struct annealer *x)
 {
     struct state *s = x->s;
@@ -188,7 +203,8 @@ static bool has_order(struct annealer *x)
         before = n;
         for (int i = n - 1; i >= 0; i--)
             if (state_has_room(s, list[i].vm, list[i].from, NULL) &&
-                state_broken_rule(s, list[i].vm, list[i].from) < 0) {
+                ((x->in->joined != NULL && x->in->joined[list[i].vm]) ||
+                 state_broken_rule(s, list[i].vm, list[i].from) < 0)) {
                 state_move(s, list[i].vm, list[i].from);
                 list[i] = list[--n];
             }

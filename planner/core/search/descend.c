@@ -190,7 +190,11 @@ static void steepest(struct descent *x, int n_movable)
         if (is_new && x->conf->max_moves > 0 && x->s->n_moved >= x->conf->max_moves)
             break;
         move(x, best.vm, best.to);
+        if (x->conf->moved != NULL)
+            x->conf->moved(x->conf->moved_ctx, best.vm, best.to);
     }
+    if (x->conf->moved != NULL)
+        x->conf->moved(x->conf->moved_ctx, -1, -1);
 }
 
 /* ---- the same number of moves, put to better use ---- */

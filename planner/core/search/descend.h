@@ -13,6 +13,9 @@ struct descend_conf {
     uint64_t seed;
     bool (*stop)(void *ctx);
     void *stop_ctx;
+    /* Called after each move of the steepest descent, and with -1 at its end. May be NULL. */
+    void (*moved)(void *ctx, int vm, int host);
+    void *moved_ctx;
 };
 
 /* Returns false where stop ended it early. */

@@ -72,7 +72,8 @@ struct instance {
     int *initial;               /* [vm]; -1: it is nowhere and stays out */
     bool *fixed;                /* [vm] it may not move; NULL: all may */
     bool *joined;               /* [vm] it moves only with others: searches let it be; NULL: none */
-    bool *closed;               /* [host] nothing enters; NULL: all are open */
+    int *partner; /* [vm] the next in a ring of VMs that stay on one host; NULL: none */
+    bool *closed; /* [host] nothing enters; NULL: all are open */
 
     int n_scopes;
     int **domain;   /* [scope][host] */

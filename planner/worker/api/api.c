@@ -43,6 +43,11 @@ static void forget_fields(struct api *a, int ref_objects, int index, int n)
     lua_settop(L, top);
 }
 
+void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign)
+{
+    figures_move(f, &a->model->vms[vm], figures_heat_on(a->model, vm, a->heat[vm], host), sign);
+}
+
 static void recount(struct api *a, int host)
 {
     const struct model *m = a->model;
@@ -51,11 +56,11 @@ static void recount(struct api *a, int host)
     for (int i = 0; i < m->hosts[host].n_vms; i++) {
         int vm = m->hosts[host].vms[i];
         if (v->place[vm] != host)
-            figures_move(&v->figures[host], &m->vms[vm], a->heat[vm], -1);
+            api_move_figures(a, &v->figures[host], vm, host, -1);
     }
     v->figures[host].cpu_celsius = m->hosts[host].cpu_celsius; /* cooling takes minutes */
     for (int vm = a->first_arrival[host]; vm != MODEL_NONE; vm = a->next_arrival[vm])
-        figures_move(&v->figures[host], &m->vms[vm], a->heat[vm], 1);
+        api_move_figures(a, &v->figures[host], vm, host, 1);
     forget_fields(a, v->ref_hosts, host, (int)ARRAY_SIZE(placed_fields));
 }
 
@@ -179,8 +184,8 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
     for (int i = 0; i < n; i++) {
         int vm = moves[i].vm, from = v->place[vm];
         if (from != MODEL_NONE)
-            figures_move(&v->figures[from], &m->vms[vm], a->heat[vm], -1);
-        figures_move(&v->figures[moves[i].to], &m->vms[vm], a->heat[vm], 1);
+            api_move_figures(a, &v->figures[from], vm, from, -1);
+        api_move_figures(a, &v->figures[moves[i].to], vm, moves[i].to, 1);
         v->place[vm] = moves[i].to;
     }
     lua_pushcfunction(a->L, l_new_caches);

@@ -182,4 +182,7 @@ void l_new_values(struct api *a, struct object o,
 void l_add_method(struct api *a, const char *name, lua_CFunction f);
 int l_missing_field(lua_State *L);
 
+/* Add the VM to the host's figures (sign +1), or take it away (-1). Never raises. */
+void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign);
+
 #endif

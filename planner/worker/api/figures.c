@@ -7,6 +7,9 @@
 #define IDLE_SHARE_PCT 40
 /* Without an inlet sensor: what a machine room's cold aisle commonly has. */
 #define INLET_GUESS_MILLI 25000
+/* Full load warms a CPU by at least this much. A host that has just started is still too cold to
+ * show how well it is cooled. */
+#define LOAD_RISE_LEAST_MILLI 15000
 /* Thousandths of a percent of the time in which something waits for memory: more is no accident. */
 #define WAITS_MILLI 1000
 
@@ -95,13 +98,18 @@ milli figures_watts(const struct model_host *h, const struct figures *f)
     return MAX(sat_add(h->watts, more), (milli)0);
 }
 
+static milli rise_over_inlet(const struct model_host *h)
+{
+    milli inlet = h->inlet_celsius != QUANTITY_UNKNOWN ? h->inlet_celsius : INLET_GUESS_MILLI;
+    return MAX(h->cpu_celsius - inlet, (milli)0);
+}
+
 /* The part of the host's rise over its inlet that its load causes. */
 static milli load_rise(const struct model_host *h)
 {
     if (h->cpu_celsius == QUANTITY_UNKNOWN)
         return QUANTITY_UNKNOWN;
-    milli inlet = h->inlet_celsius != QUANTITY_UNKNOWN ? h->inlet_celsius : INLET_GUESS_MILLI;
-    milli rise = MAX(h->cpu_celsius - inlet, (milli)0);
+    milli rise = rise_over_inlet(h);
     if (h->curve_watts[0] == QUANTITY_UNKNOWN || h->used_cores == QUANTITY_UNKNOWN)
         return rise * (100 - IDLE_SHARE_PCT) / 100;
     milli now = host_watts_at(h, h->used_cores);
@@ -156,4 +164,42 @@ void figures_heat(const struct model *m, milli *ret)
         ret[v] = QUANTITY_UNKNOWN;
     for (int i = 0; i < m->n_hosts; i++)
         heat_of_host(m, &m->hosts[i], ret);
+}
+
+/* The rise is proportional to the power. A host of unknown load counts as fully loaded, as in
+ * load_rise(). */
+milli figures_heat_per_core(const struct model_host *h)
+{
+    if (h->cpu_celsius == QUANTITY_UNKNOWN || h->cores == QUANTITY_UNKNOWN || h->cores <= 0)
+        return QUANTITY_UNKNOWN;
+    milli used = h->used_cores != QUANTITY_UNKNOWN ? h->used_cores : h->cores;
+    int64_t idle = host_watts_at(h, 0), now = host_watts_at(h, used),
+            full = host_watts_at(h, h->cores);
+    if (idle == QUANTITY_UNKNOWN || now <= 0 || full <= idle) {
+        idle = power_share(h, 0);
+        now = power_share(h, used);
+        full = power_share(h, h->cores);
+    }
+    milli by_full_load = sat_mul(rise_over_inlet(h), full - idle) / now;
+    return MAX(sat_mul(MAX(by_full_load, (milli)LOAD_RISE_LEAST_MILLI), 1000) / h->cores, (milli)1);
+}
+
+milli figures_heating_cores(const struct model *m, int vm, milli heat)
+{
+    const struct model_vm *v = &m->vms[vm];
+    if (v->state != VM_RUNNING)
+        return 0;
+    if (v->cpu_used_cores != QUANTITY_UNKNOWN || heat == QUANTITY_UNKNOWN)
+        return v->cpu_used_cores;
+    milli per_core = figures_heat_per_core(&m->hosts[v->host]);
+    return per_core == QUANTITY_UNKNOWN ? per_core : sat_mul(heat, 1000) / per_core;
+}
+
+milli figures_heat_on(const struct model *m, int vm, milli heat, int host)
+{
+    milli per_core = figures_heat_per_core(&m->hosts[host]);
+    if (host == m->vms[vm].host || per_core == QUANTITY_UNKNOWN)
+        return heat;
+    milli cores = figures_heating_cores(m, vm, heat);
+    return cores == QUANTITY_UNKNOWN ? heat : MAX(heat, sat_mul(cores, per_core) / 1000);
 }

@@ -18,7 +18,7 @@ struct figures {
 
 void figures_of_host(const struct model *m, int host, struct figures *ret);
 
-/* sign +1: the VM arrives, -1: it leaves. heat: what it adds to the host's CPU temperature, milli
+/* sign +1: the VM arrives, -1: it leaves. heat: what it adds to this host's CPU temperature, milli
  * degrees. */
 void figures_move(struct figures *f, const struct model_vm *vm, milli heat, int sign);
 
@@ -32,5 +32,17 @@ milli figures_watts(const struct model_host *h, const struct figures *f);
  * QUANTITY_UNKNOWN where the host's temperature is. A linear model: dissipated power through a
  * constant thermal resistance. ret has n_vms elements. */
 void figures_heat(const struct model *m, milli *ret);
+
+/* How much one more core in use warms the host's CPU, in milli-degrees, or QUANTITY_UNKNOWN. The
+ * estimate follows from the host's present temperature, so it is high if a fan has failed. */
+milli figures_heat_per_core(const struct model_host *h);
+
+/* The CPU use that warms the VM's destination. If the use is not measured, it follows from
+ * `heat`, which is the VM's entry of figures_heat(). */
+milli figures_heating_cores(const struct model *m, int vm, milli heat);
+
+/* What the VM adds to the CPU temperature of any host in a projection. `heat` is its entry of
+ * figures_heat(). The result is never less than that, because released policies count on it. */
+milli figures_heat_on(const struct model *m, int vm, milli heat, int host);
 
 #endif

@@ -26,7 +26,7 @@ struct objective_limit {
     milli max;                       /* if it is a number */
     int ref_max, ref_load, ref_room; /* Lua functions, or LUA_NOREF */
     bool optional, comfort;
-    char code[64], unit[64];
+    char code[64], unit[64], advice[128];
 };
 
 /* One entry of what `rules` returned. */

@@ -58,8 +58,8 @@ static void l_take_max(lua_State *L, struct objective_limit *limit)
 
 static void l_take_limit(lua_State *L, struct objective_limit *limit)
 {
-    static const char *const names[] = {"of",   "max",      "load",    "room", "unit",
-                                        "code", "optional", "comfort", NULL};
+    static const char *const names[] = {"of",   "max",      "load",    "room",   "unit",
+                                        "code", "optional", "comfort", "advice", NULL};
     static const char *const kinds[] = {"", "cpu", "mem", "mem.used", "temp", NULL};
     l_hook_fields(L, "objective: limits", names);
     *limit = (struct objective_limit){.ref_max = LUA_NOREF};
@@ -76,6 +76,7 @@ static void l_take_limit(lua_State *L, struct objective_limit *limit)
     limit->optional = l_hook_flag(L, "optional");
     limit->comfort = l_hook_flag(L, "comfort");
     l_text_field(L, "unit", limit->unit, sizeof limit->unit);
+    l_text_field(L, "advice", limit->advice, sizeof limit->advice);
     l_text_field(L, "code", limit->code, sizeof limit->code);
     if (limit->code[0] == '\0')
         snprintf(limit->code, sizeof limit->code, "%s", fit_code_name(FIT_LOAD));

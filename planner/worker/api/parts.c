@@ -201,7 +201,7 @@ static void project(struct api *a, uintptr_t which)
     bool there = view->place[vm] == host, after = (which & PROJECTION_AFTER) != 0;
     a->last = (struct projected){which, &a->model->hosts[host], view->figures[host]};
     if (after != there)
-        figures_move(&a->last.figures, &a->model->vms[vm], a->heat[vm], after ? 1 : -1);
+        api_move_figures(a, &a->last.figures, vm, host, after ? 1 : -1);
 }
 
 static void push_projected(struct api *a, uintptr_t p, const struct field *field)

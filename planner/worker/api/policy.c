@@ -297,6 +297,9 @@ static int l_take_declaration(lua_State *L)
     lua_getfield(L, -1, "guards");
     p->guards = lua_toboolean(L, -1);
     lua_pop(L, 1);
+    lua_getfield(L, -1, "shares_rules");
+    p->shares_rules = lua_toboolean(L, -1);
+    lua_pop(L, 1);
     p->has_schedule = lua_getfield(L, -1, "schedule") != LUA_TNIL;
     p->ref_schedule = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_getfield(L, -1, "hooks");

@@ -52,6 +52,7 @@ struct policy {
     char digest[HASH_HEX_SIZE];
     bool has[HOOK_COUNT], has_schedule;
     bool guards;              /* its filter is asked about others' plans */
+    bool shares_rules;        /* its tag rules apply to all policies */
     int ref_hook[HOOK_COUNT]; /* in the registry */
     int line[HOOK_COUNT];     /* of its file, where the hook begins */
     int ref_params, ref_schedule, ref_window_at, ref_unmet, ref_format, ref_list_meta, ref_reject,

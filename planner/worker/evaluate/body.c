@@ -150,6 +150,18 @@ static void refuse_allowance(struct evaluation *e)
     refuse_all(e->result, &why);
 }
 
+/* Does the plan take a VM off an urgent host, in a class that has an hourly bound? */
+static bool is_urgent(const struct evaluation *e)
+{
+    const struct planner_result *r = e->result;
+    if (e->objective.urgent == NULL || policy_overrides_holds(&e->policy))
+        return false;
+    for (int i = 0; i < r->n_actions; i++)
+        if (is_move(&r->actions[i]) && e->objective.urgent[r->actions[i].from])
+            return true;
+    return false;
+}
+
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
 {
     add_refusals(e);
@@ -166,7 +178,10 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
                                  .reason = e->reason,
                                  .seed = e->seed,
                                  .approvals = e->approvals};
-    return plan_body_new(e->model, e->result, &origin, ret, err);
+    int rc = plan_body_new(e->model, e->result, &origin, ret, err);
+    if (rc == 0 && is_urgent(e)) /* the leader does not hold it back for the hourly bound */
+        json_object_set_new(*ret, "urgent", json_true());
+    return rc;
 }
 
 /* "hosts[3].cpu: unknown key": what is said, without where. */

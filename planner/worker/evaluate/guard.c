@@ -89,7 +89,7 @@ void guards_load(struct evaluation *e)
         struct err err;
         const char *text = json_string_value(source);
         int rc = load(e, g, text, json_string_length(source), &err);
-        if (rc == 0 && g->policy.guards)
+        if (rc == 0 && g->policy.shares_rules)
             rc = evaluation_add_rules(e, &g->hooks, &err);
         if (rc == 0 && optimises && g->policy.guards && g->policy.has[HOOK_FILTER]) {
             *at = g;

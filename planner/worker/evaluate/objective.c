@@ -5,6 +5,13 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 
+static void limit_done(struct planner_limit *limit)
+{
+    free(TAKE_PTR(limit->load));
+    free(TAKE_PTR(limit->room));
+    free(TAKE_PTR(limit->scale));
+}
+
 void evaluation_objective_done(struct evaluation *e)
 {
     const struct objective *o = &e->objective;
@@ -13,10 +20,8 @@ void evaluation_objective_done(struct evaluation *e)
                            o->wake,     o->among,     o->urgent,      o->cpu_cost,  o->memory_cost};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
-    for (int i = 0; i < e->n_limits; i++) {
-        free(e->limits[i].load);
-        free(e->limits[i].room);
-    }
+    for (int i = 0; i < e->n_limits; i++)
+        limit_done(&e->limits[i]);
 }
 
 static int64_t *numbers(int n)
@@ -55,7 +60,7 @@ static int64_t load_of(const struct evaluation *e, enum limit_kind of, int v)
     if (of == LIMIT_CPU)
         return vm->cpu_used_cores;
     if (of == LIMIT_TEMPERATURE)
-        return api_heat(e->api, v);
+        return figures_heating_cores(e->model, v, api_heat(e->api, v));
     bool used = of == LIMIT_MEMORY_USED && vm->memory_used_mib != QUANTITY_UNKNOWN;
     return thousandths(used ? vm->memory_used_mib : vm->memory_mib);
 }
@@ -90,7 +95,8 @@ static int64_t room_of(const struct evaluation *e, enum limit_kind of, int host,
         return share_left(thousandths(host_memory_for_vms_mib(h)), max, thousandths(f->memory_mib));
     if (of == LIMIT_MEMORY_USED)
         return share_left(thousandths(h->total_mib), max, thousandths(f->memory_needed_mib));
-    return f->cpu_celsius == QUANTITY_UNKNOWN ? QUANTITY_UNKNOWN : max - f->cpu_celsius;
+    milli per_core = figures_heat_per_core(h); /* hosts differ, so this room is in cores */
+    return per_core == QUANTITY_UNKNOWN ? per_core : sat_mul(max - f->cpu_celsius, 1000) / per_core;
 }
 
 static int add_limit(struct evaluation *e, const struct objective_limit *given, const bool *wanted,
@@ -107,6 +113,7 @@ static int add_limit(struct evaluation *e, const struct objective_limit *given, 
     struct planner_limit *limit = &e->limits[e->n_limits++];
     limit->optional = given->optional;
     memcpy(limit->code, given->code, sizeof limit->code);
+    memcpy(limit->advice, given->advice, sizeof limit->advice);
     snprintf(limit->name, sizeof limit->name, "%s", words[given->of].name);
     snprintf(limit->unit, sizeof limit->unit, "%s",
              given->unit[0] != '\0' ? given->unit : words[given->of].unit);
@@ -122,6 +129,9 @@ static int add_limit(struct evaluation *e, const struct objective_limit *given, 
         limit->load[v] = load_of(e, given->of, v);
     for (int h = 0; h < e->model->n_hosts; h++)
         limit->room[h] = room_of(e, given->of, h, max != NULL ? max[h] : given->max);
+    limit->scale = given->of == LIMIT_TEMPERATURE ? numbers(e->model->n_hosts) : NULL;
+    for (int h = 0; limit->scale != NULL && h < e->model->n_hosts; h++)
+        limit->scale[h] = figures_heat_per_core(&e->model->hosts[h]);
     return rc;
 }
 
@@ -200,10 +210,8 @@ int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
         rc = evaluation_numbers(e, NULL, err);
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
-        for (; e->n_limits > 0; e->n_limits--) {
-            free(e->limits[e->n_limits - 1].load);
-            free(e->limits[e->n_limits - 1].room);
-        }
+        for (; e->n_limits > 0; e->n_limits--)
+            limit_done(&e->limits[e->n_limits - 1]);
         e->n_firm_limits = 0;
         return evaluation_fail_if_spent(e, err);
     }

@@ -34,7 +34,7 @@ static double gain_of(const struct evaluation *e)
     return (double)e->saved / (double)MAX(e->spent, (int64_t)1);
 }
 
-/* "save 2.7 times what they cost, 3.0 is asked for" */
+/* "save 2.7 times their cost, but the policy requires at least 3.0" */
 static void say_worth(const struct evaluation *e, const char *who, char *ret, size_t size)
 {
     sandbox_text(ret, size,

@@ -112,8 +112,11 @@ static bool planner_says(const struct buf *snapshot)
     struct planner_result *r;
     struct err err;
     assert_ok(model_parse(snapshot->data, snapshot->len, &m, &err), &err);
-    struct planner_problem p = {
-        .model = m, .mode = PLANNER_ENFORCE, .now = m->taken_at, .n_plus = QUANTITY_UNKNOWN};
+    struct planner_problem p = {/* no moves: the verdict is about the snapshot */
+                                .model = m,
+                                .mode = PLANNER_MOVES,
+                                .now = m->taken_at,
+                                .n_plus = QUANTITY_UNKNOWN};
     assert_ok(planner_run(&p, &r, &err), &err);
     bool holds = rule_changes_n_plus(m, r) == r->n_plus;
     planner_result_free(r);

@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/fleet/snapshot.h"
+#include "proto/canon.h"
 #include "tests/lib/deciders.h"
 
 #define S(x) SKEIN__PLAN_STATE__PLAN_##x
@@ -11,7 +12,19 @@ static struct wish {
     const char *class;
     struct test_move moves[3];
     size_t n; /* 0: nothing */
+    bool urgent;
 } wishes[2];
+
+/* Takes over the body's text. */
+static char *make_urgent(char *text, size_t *len)
+{
+    struct err err;
+    _cleanup_json_ json_t *body = json_loadb(text, *len, 0, NULL);
+    free(text);
+    json_object_set_new(body, "urgent", json_true());
+    assert_ok(canon_dump(body, &text, len, &err), &err);
+    return text;
+}
 
 static char *worker(struct world *w, const struct evaluation *e, size_t *ret_len,
                     const char **ret_nothing)
@@ -23,7 +36,9 @@ static char *worker(struct world *w, const struct evaluation *e, size_t *ret_len
         *ret_nothing = "all is well";
         return NULL;
     }
-    return test_body(e->policy, wish->class, 7, e->snapshot_digest, wish->moves, wish->n, ret_len);
+    char *text =
+        test_body(e->policy, wish->class, 7, e->snapshot_digest, wish->moves, wish->n, ret_len);
+    return wish->urgent ? make_urgent(text, ret_len) : text;
 }
 
 static struct plan *plan_of(struct world *w, const char *policy, Skein__PlanState is)
@@ -224,13 +239,31 @@ static void heat_has_an_hour_of_its_own(void **state)
     let_run(&w, "beta");
 }
 
+static void an_urgent_plan_ignores_the_hour(void **state)
+{
+    (void)state;
+    struct world w __attribute__((cleanup(world_close)));
+    open_two(&w, "thermal", "thermal");
+    limit_hour(&w, 1);
+    wish(0, 0, "hv1", "hv3");
+    let_run(&w, "alpha");
+    wait_for(&w, "alpha", S(SUCCEEDED));
+    wish(1, 1, "hv2", "hv4");
+    wishes[1].urgent = true;
+    let_run(&w, "beta");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_optimises_gives_way),       cmocka_unit_test(the_earlier_stands),
-        cmocka_unit_test(what_protects_stands_beside_it), cmocka_unit_test(people_go_first),
-        cmocka_unit_test(the_more_urgent_moves_next),     cmocka_unit_test(the_hour_is_one_for_all),
+        cmocka_unit_test(what_optimises_gives_way),
+        cmocka_unit_test(the_earlier_stands),
+        cmocka_unit_test(what_protects_stands_beside_it),
+        cmocka_unit_test(people_go_first),
+        cmocka_unit_test(the_more_urgent_moves_next),
+        cmocka_unit_test(the_hour_is_one_for_all),
         cmocka_unit_test(heat_has_an_hour_of_its_own),
+        cmocka_unit_test(an_urgent_plan_ignores_the_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
