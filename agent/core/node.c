@@ -74,6 +74,11 @@ const struct state *node_state(const struct node *node)
     return node->state;
 }
 
+const struct view *node_view(const struct node *node)
+{
+    return node->view;
+}
+
 void node_find_way(const struct node *node, struct hv_move *move)
 {
     view_find_way(node->view, move);
@@ -448,6 +453,7 @@ static void frame_received(struct node *node, struct step *s, const char *from,
         break;
     case SKEIN__FRAME__KIND_AUDIT:    /* the shell's */
     case SKEIN__FRAME__KIND_EVENT:    /* the shell's */
+    case SKEIN__FRAME__KIND_SETTINGS: /* the shell's */
     case SKEIN__FRAME__KIND_ROOTS:    /* the shell's */
     case SKEIN__FRAME__KIND_SNAPSHOT: /* the shell's: it is stored, not understood */
     case SKEIN__FRAME__KIND_RAFT:     /* the shell's */

@@ -96,6 +96,7 @@ static const struct command commands[] = {
     {"join", "Join this host to a cluster with a token", cmd_join},
     {"cert", "Issue, list, renew and revoke certificates", cmd_cert},
     {"roster", "Manage users and approval rules", cmd_roster},
+    {"config", "Show or change cluster-wide settings, such as notifications", cmd_config},
     {"audit", "List, verify and export the audit log", cmd_audit},
     {"version", "Print the version", cmd_version},
 };

@@ -46,12 +46,13 @@
 #include "tls/pki/creds.h"
 #include "tls/pki/file.h"
 
-#define TICK_MS 100         /* the node is ticked at multiples of it, when something is due */
-#define OVERDUE_MS 1000     /* the machine slept: what fell due is done before anybody is heard */
-#define RESIGN_LOOK_MS 10   /* a handing over takes a few milliseconds */
-#define LEAVE_MS 100        /* what was handed to ZeroMQ is in the kernel by then */
-#define TRIM_AFTER_MS 10000 /* by then the first observation, links and an election are over */
-#define TRIM_EVERY_MS 60000 /* what bursts (links, plans, callers) left free goes back */
+#define TICK_MS 100          /* the node is ticked at multiples of it, when something is due */
+#define OVERDUE_MS 1000      /* the machine slept: what fell due is done before anybody is heard */
+#define RESIGN_LOOK_MS 10    /* a handing over takes a few milliseconds */
+#define LEAVE_MS 100         /* what was handed to ZeroMQ is in the kernel by then */
+#define TRIM_AFTER_MS 10000  /* by then the first observation, links and an election are over */
+#define TRIM_EVERY_MS 60000  /* what bursts (links, plans, callers) left free goes back */
+#define MIGRATE_THREADS 1000 /* started on demand; the core enforces limits.outflow_per_host */
 #define LARGE_BLOCK (128 << 10)
 
 struct journal {
@@ -101,6 +102,8 @@ void agent_step(struct agent *a, const struct event *event)
         return;
     struct moment now = agent_now();
     node_step(a->node, event, now, &effects);
+    if (event->kind == EVENT_APPLIED || event->kind == EVENT_RESTORED)
+        agent_settings_applied(a);
     performer_take(a->performer, now.wall, &effects);
     set_tick(a);
 }
@@ -122,7 +125,6 @@ static void tidy(uv_timer_t *timer)
     if (week != NULL)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
     agent_keep_hosts(a);
-    agent_watch_certificates(a);
     malloc_trim(0);
 }
 
@@ -204,17 +206,25 @@ static const struct state *state_to_export(void *arg)
     return plans(a) && !a->stopping ? node_state(a->node) : NULL;
 }
 
-static void open_exporter(struct agent *a)
+int agent_open_senders(struct agent *a, struct err *err)
 {
-    if (a->config->n_report_export == 0)
-        return;
-    struct exporter_conf conf = {.loop = &a->loop,
-                                 .state_dir = a->config->state_dir,
-                                 .targets = (const char *const *)a->config->report_export,
-                                 .n_targets = a->config->n_report_export,
-                                 .state = state_to_export,
-                                 .arg = a};
-    a->exporter = exporter_open(&conf);
+    const struct config *c = a->effective;
+    if (a->exporter == NULL && c->n_report_export > 0)
+        a->exporter =
+            exporter_open(&(struct exporter_conf){.loop = &a->loop,
+                                                  .state_dir = c->state_dir,
+                                                  .targets = (const char *const *)c->report_export,
+                                                  .n_targets = c->n_report_export,
+                                                  .state = state_to_export,
+                                                  .arg = a});
+    if (a->notifier == NULL)
+        a->notifier = notifier_open(&(struct notifier_conf){.loop = &a->loop,
+                                                            .settings = &c->notices,
+                                                            .host = a->node_conf,
+                                                            .node = a->node,
+                                                            .propose = propose,
+                                                            .arg = a});
+    return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
 }
 
 /* ---- opening, in order; closing, in the opposite order ---- */
@@ -291,7 +301,7 @@ static int open_jobs(struct agent *a, struct err *err)
         .firewall_ports = strcmp(config->firewall, "nft") == 0 ? config->migration_ports : NULL,
     };
     struct jobs_conf jobs_conf = {
-        .migrate_threads = (unsigned)config->limits_outflow_per_host,
+        .migrate_threads = MIGRATE_THREADS,
         .done = hypervisor_done,
         .changed = hypervisor_changed_soon,
         .arg = a,
@@ -397,6 +407,8 @@ static int open_all(struct agent *a, struct err *err)
                        "names cluster \"%s\"",
                        a->config->tls_directory, trust_cluster(a->trust)->name, a->config->cluster);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
+    agent_open_settings(a);
+    agent_open_checks(a);
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)
         return rc;
     agent_open_performer(a);
@@ -405,15 +417,9 @@ static int open_all(struct agent *a, struct err *err)
         (rc = open_audit(a, err)) < 0)
         return rc;
     agent_open_roots(a);
-    if ((rc = agent_open_council(a, err)) < 0 || (rc = agent_open_renewer(a, err)) < 0)
+    if ((rc = agent_open_council(a, err)) < 0 || (rc = agent_open_senders(a, err)) < 0)
         return rc;
-    open_exporter(a);
-    a->notifier = notifier_open(&(struct notifier_conf){.loop = &a->loop,
-                                                        .settings = &a->config->notices,
-                                                        .host = a->node_conf,
-                                                        .node = a->node,
-                                                        .propose = propose,
-                                                        .arg = a});
+    agent_start_checks(a);
     uv_timer_init(&a->loop, &a->tick);
     a->tick.data = a;
     a->began = clock_since_power();
@@ -472,6 +478,8 @@ static void stop(struct agent *a)
     close_handle(&a->on_usr1);
     close_handle(&a->on_usr2);
     agent_roll_stop(a);
+    agent_stop_checks(a);
+    agent_stop_settings(a);
     if (a->performer != NULL)
         performer_stop(a->performer);
     if (a->audit != NULL)
@@ -516,6 +524,8 @@ static void agent_done(struct agent *a)
     recorder_free(a->recorder);
     node_free(a->node);
     node_conf_free(a->node_conf);
+    agent_free_checks(a);
+    agent_free_settings(a);
     trust_close(a->trust);
     free(a->store_path);
 }

@@ -55,7 +55,8 @@ static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
     struct agent *a = arg;
     if (!api_metrics_call(a->http, a->node, a->mesh, a->config, agent_now(), token, call) &&
         !api_local_call(a->api_local, token, call) && !agent_roots_call(a, token, call) &&
-        !doctor_call(a->doctor, token, call) && !places_call(a->places, token, call) &&
+        !agent_settings_call(a, token, call) && !doctor_call(a->doctor, token, call) &&
+        !places_call(a->places, token, call) &&
         !history_calls_call(a->history, clock_wall(), token, call) &&
         !agent_audit_call(a->audit, agent_now(), token, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
@@ -66,9 +67,11 @@ static int admit(void *arg, void *session, char ret_name[NAME_SIZE], struct err 
     const struct agent *a = arg;
     struct api_client guest;
     int rc = trust_guest(a->trust, session, clock_wall(), &guest, err);
-    if (rc == 0)
-        memcpy(ret_name, guest.name, sizeof guest.name);
-    return rc;
+    if (rc < 0)
+        return rc;
+    memcpy(ret_name, guest.name, sizeof guest.name);
+    agent_checks_user(a, &guest);
+    return 0;
 }
 
 static int admit_cookie(void *arg, const char *cookie, char ret_name[NAME_SIZE], struct err *err)
@@ -139,7 +142,7 @@ struct doctor_conf agent_doctor_conf(const struct agent *a)
         .libvirt_directory = config_drives_libvirt(a->config) ? LIBVIRT_CONF_DIRECTORY : NULL,
         .pki_directory = LIBVIRT_PKI_DIRECTORY,
         .migration_ports = a->config->migration_ports,
-        .inflow = (unsigned)a->config->limits_inflow_per_host,
+        .inflow = a->node_conf->limit_inflow,
         .jobs = a->jobs,
         .http = a->http,
         .node = a->node};

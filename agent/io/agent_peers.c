@@ -110,7 +110,7 @@ static void raft_received(struct agent *a, const char *host, const ProtobufCBina
 static bool may_say(const struct agent *a, const char *host, unsigned kind)
 {
     bool planners = kind == SKEIN__FRAME__KIND_SNAPSHOT || kind == SKEIN__FRAME__KIND_BULLETIN ||
-                    kind == SKEIN__FRAME__KIND_SOUGHT;
+                    kind == SKEIN__FRAME__KIND_SOUGHT || kind == SKEIN__FRAME__KIND_SETTINGS;
     return !planners || strcmp(node_planner(a->node), host) == 0;
 }
 
@@ -130,6 +130,8 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
         raft_received(a, host, &frame->raft);
     else if (frame->kind_case == SKEIN__FRAME__KIND_SNAPSHOT)
         keep_snapshot(a, host, frame->snapshot);
+    else if (frame->kind_case == SKEIN__FRAME__KIND_SETTINGS)
+        agent_settings_received(a, frame->settings);
     else if (frame->kind_case == SKEIN__FRAME__KIND_ROOTS)
         agent_roots_told(a->roots, host, frame->roots);
     else if (frame->kind_case == SKEIN__FRAME__KIND_AUDIT ||

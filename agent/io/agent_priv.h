@@ -14,7 +14,8 @@
 #include "proto/skein.pb-c.h"
 
 struct agent {
-    const struct config *config;
+    const struct config *config;    /* as in the file */
+    const struct config *effective; /* with the cluster settings for notices, reports and issuers */
     uv_loop_t loop;
     uv_timer_t tick, trim, left;
     msec began, tick_at; /* clock_since_power(): the first tick; the next one, 0: none is set */
@@ -42,6 +43,8 @@ struct agent {
     struct doctor *doctor;
     struct agent_audit *audit;
     struct agent_roots *roots;
+    struct agent_settings *settings;
+    struct agent_checks *checks;
     struct exporter *exporter; /* NULL: nobody is sent reports */
     struct notifier *notifier; /* NULL: nobody is sent notices */
     struct renewer *renewer;   /* NULL: this host does not renew by itself */
@@ -97,6 +100,27 @@ void agent_roll_stop(struct agent *a);
 /* At the start; and every now and then. */
 void agent_recall_hosts(struct agent *a);
 void agent_keep_hosts(struct agent *a);
+
+/* Opens the exporter, the notifier and the renewer, if they are configured and not open. */
+int agent_open_senders(struct agent *a, struct err *err);
+
+/* agent_settings.c: this host's copy of the cluster settings. */
+void agent_open_settings(struct agent *a);
+void agent_settings_applied(struct agent *a); /* the replicated state may have changed */
+void agent_settings_received(struct agent *a, const Skein__Settings *part);
+void agent_settings_report(const struct agent *a, Skein__HostChecks *checks);
+bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
+void agent_stop_settings(struct agent *a);
+void agent_free_settings(struct agent *a);
+
+/* agent_checks.c: the problems that this host reports to the leader. */
+struct api_client;
+void agent_open_checks(struct agent *a);
+void agent_start_checks(struct agent *a);
+void agent_checks_again(struct agent *a); /* certificates or settings have changed */
+void agent_checks_user(const struct agent *a, const struct api_client *user);
+void agent_stop_checks(struct agent *a);
+void agent_free_checks(struct agent *a);
 
 /* With the certificate that its directory holds now. */
 int agent_renew_http(struct agent *a, struct err *err);

@@ -42,7 +42,7 @@ static int use_files(struct agent *a, struct err *err)
     if (a->issuer != NULL && issuer_reload(a->issuer, clock_wall(), &why) < 0)
         log_err(&why, "cannot reload the issuer's files; the previous ones stay in use");
     renewer_look(a->renewer);
-    agent_watch_certificates(a);
+    agent_checks_again(a);
     return agent_renew_http(a, err);
 }
 
@@ -136,10 +136,10 @@ static void renewed(void *arg, const struct err *err)
 
 int agent_open_renewer(struct agent *a, struct err *err)
 {
-    if (a->config->n_issuer_from == 0)
+    if (a->effective->n_issuer_from == 0)
         return 0;
     struct renewer_conf conf = {.loop = &a->loop,
-                                .config = a->config,
+                                .config = a->effective,
                                 .arg = a,
                                 .done = renewed,
                                 .superseded = is_superseded};

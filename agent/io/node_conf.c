@@ -167,6 +167,19 @@ static struct node_manager manager_of(const struct config *config)
                                  .closes_hosts = kind->ops->close_host != NULL};
 }
 
+void node_conf_shared(struct node_conf *conf, const struct config *config)
+{
+    conf->limit_total = (unsigned)config->limits_total;
+    conf->limit_inflow = (unsigned)config->limits_inflow_per_host;
+    conf->limit_outflow = (unsigned)config->limits_outflow_per_host;
+    conf->limit_per_hour = (unsigned)config->limits_moves_per_hour;
+    conf->limit_gain = lround(config->limits_min_gain * 1000);
+    conf->evaluate_every = (msec)config->policies_evaluate_interval_s * 1000;
+    conf->policy_agreement = (unsigned)config->policies_agreement;
+    conf->policy_hold = (msec)config->policies_hold_s * 1000;
+    conf->plan_lifetime = (msec)config->plans_lifetime_s * 1000;
+}
+
 struct node_conf *node_conf_new(const struct config *config, const struct trust_store *trust,
                                 uint64_t incarnation)
 {
@@ -194,21 +207,12 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .n_seeds = config->n_mesh_seeds,
         .policies = (const char *const *)config->policies_active,
         .n_policies = config->n_policies_active,
-        .limit_total = (unsigned)config->limits_total,
-        .limit_inflow = (unsigned)config->limits_inflow_per_host,
-        .limit_outflow = (unsigned)config->limits_outflow_per_host,
-        .limit_per_hour = (unsigned)config->limits_moves_per_hour,
-        .limit_gain = lround(config->limits_min_gain * 1000),
         .limit_mib_s = (uint32_t)config->migration_bandwidth_mib_s,
         .observe_every = 3000, /* events bring it forward; each costs some 10 ms of a core */
         .summary_every = 6000, /* known everywhere within 10 s: 4 s for the way */
         .detail_every = 2000,
-        .evaluate_every = (msec)config->policies_evaluate_interval_s * 1000,
         .policy_params = config->policies_params,
-        .policy_agreement = (unsigned)config->policies_agreement,
-        .policy_hold = (msec)config->policies_hold_s * 1000,
         .stale_after = 15000, /* several observations, and a timeout of one */
-        .plan_lifetime = (msec)config->plans_lifetime_s * 1000,
         .permit_lifetime = 15000,
         .reservation_lifetime = 60000,
         .request_timeout = 3000,
@@ -221,6 +225,7 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .manager = manager_of(config),
         .trust = trust_of(trust),
     };
+    node_conf_shared(conf, config);
     conf->sources = policy_files_read(config, &conf->n_sources);
     return conf;
 }

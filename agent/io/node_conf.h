@@ -12,6 +12,8 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
                                 uint64_t incarnation);
 /* Where voters are replaced: who votes now, and this host's part in it. */
 void node_conf_voters(struct node_conf *conf, const struct voter_groups *council);
+/* Updates the values that cluster settings can change. */
+void node_conf_shared(struct node_conf *conf, const struct config *config);
 void node_conf_free(struct node_conf *conf);
 
 #endif

@@ -130,3 +130,50 @@ tests:
             exp_annotations:
               summary: SKEIN_ADMIN_CERTIFICATE_EXPIRES ada
               description: Skein has reported this health warning for 15 minutes. Run skein status for the details and the remedy.
+  - interval: 1m
+    input_series:
+      - {series: 'skein_health_alert{code="SKEIN_RECEIVER_FAILS",severity="warning",about="notices.to.chat",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_SETTINGS_DIFFER",severity="warning",about="limits.total",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_ISSUER_UNAVAILABLE",severity="warning",about="issuer",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_health_alert{code="SKEIN_USER_CERTIFICATE_EXPIRES",severity="warning",about="olga",instance="hv1"}', values: '1x30'}
+      - {series: 'skein_crl_remaining_seconds{instance="hv1"}', values: '1728000x30'}
+      - {series: 'skein_crl_remaining_seconds{instance="hv2"}', values: '2592000x30'}
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: SkeinHealthWarning # these codes have their own alerts
+        exp_alerts: []
+      - eval_time: 16m
+        alertname: SkeinReceiverFails
+        exp_alerts:
+          - exp_labels: {severity: critical, code: SKEIN_RECEIVER_FAILS, about: notices.to.chat}
+            exp_annotations:
+              summary: "Skein cannot deliver notifications to notices.to.chat"
+              description: "Run skein config test for the error. Repair the receiver, or replace it with skein config set."
+      - eval_time: 16m
+        alertname: SkeinSettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_SETTINGS_DIFFER, about: limits.total}
+            exp_annotations:
+              summary: "the hosts' settings differ: limits.total"
+              description: "Run skein config show for the hosts, then set the value with skein config set."
+      - eval_time: 16m
+        alertname: SkeinIssuerUnavailable
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_ISSUER_UNAVAILABLE, about: issuer}
+            exp_annotations:
+              summary: "hosts cannot renew their certificates"
+              description: "Run skein status for the cause. Start the issuer's agent, or name another issuer in issuer.from."
+      - eval_time: 16m
+        alertname: SkeinUserCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, code: SKEIN_USER_CERTIFICATE_EXPIRES, about: olga}
+            exp_annotations:
+              summary: "the certificate of user olga expires soon or has expired"
+              description: "As an admin, run: skein user renew olga"
+      - eval_time: 16m
+        alertname: SkeinRevocationsOld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: hv1}
+            exp_annotations:
+              summary: the certificate revocation list expires in 20d 0h 0m 0s
+              description: No migration can start with an expired list. As the owner of the CA, run skein cert renew-crl, then skein cert publish.

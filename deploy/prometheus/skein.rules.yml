@@ -13,7 +13,7 @@ groups:
           description: "Skein reports this health error. Run skein status for the details and the remedy."
 
       - alert: SkeinHealthWarning
-        expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_ORDER_.*|SKEIN_POLICY_FAILS"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_(ORDER_.*|POLICY_FAILS|RECEIVER_FAILS|SETTINGS_DIFFER|ISSUER_UNAVAILABLE|USER_CERTIFICATE_EXPIRES)"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -54,6 +54,38 @@ groups:
           summary: "policy {{ $labels.about }} is failing"
           description: "Run skein policy list for the error. Fix the policy, or run: skein policy revert {{ $labels.about }}"
 
+      - alert: SkeinReceiverFails
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_RECEIVER_FAILS"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Skein cannot deliver notifications to {{ $labels.about }}"
+          description: "Run skein config test for the error. Repair the receiver, or replace it with skein config set."
+
+      - alert: SkeinSettingsDiffer
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_SETTINGS_DIFFER"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the hosts' settings differ: {{ $labels.about }}"
+          description: "Run skein config show for the hosts, then set the value with skein config set."
+
+      - alert: SkeinIssuerUnavailable
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_ISSUER_UNAVAILABLE"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "hosts cannot renew their certificates"
+          description: "Run skein status for the cause. Start the issuer's agent, or name another issuer in issuer.from."
+
+      - alert: SkeinUserCertificateExpires
+        expr: max by (code, about) (skein_health_alert{code="SKEIN_USER_CERTIFICATE_EXPIRES"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of user {{ $labels.about }} expires soon or has expired"
+          description: "As an admin, run: skein user renew {{ $labels.about }}"
+
       - alert: SkeinPlanWaits
         expr: max by (plan, class) (skein_plan_remaining_seconds)
         for: 1m
@@ -93,6 +125,7 @@ groups:
           description: "Run skein report for the cause and the remedy of each failure."
 
       # Agents renew at two thirds of a certificate's life: what comes this far is not renewed.
+      # SkeinHealthWarning reports the same certificates 30 days ahead.
       - alert: SkeinCertificateEnds
         expr: skein_certificate_remaining_seconds < 5 * 86400 or skein_hypervisor_certificate_remaining_seconds < 5 * 86400
         labels: {severity: critical}
@@ -109,11 +142,11 @@ groups:
           description: "Replace the certificate: use skein cert rotate-root for a root CA, or skein cert issuer for an issuer."
 
       - alert: SkeinRevocationsOld
-        expr: skein_crl_remaining_seconds < 2 * 86400
+        expr: skein_crl_remaining_seconds < 21 * 86400
         labels: {severity: warning}
         annotations:
           summary: "the certificate revocation list expires in {{ $value | humanizeDuration }}"
-          description: "Create a new revocation list (skein cert revoke) and install it on one host, which distributes it to the others."
+          description: "No migration can start with an expired list. As the owner of the CA, run skein cert renew-crl, then skein cert publish."
 
       - alert: SkeinFilesRunOut
         expr: process_open_fds{job="skein"} / process_max_fds{job="skein"} > 0.8

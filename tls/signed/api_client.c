@@ -23,5 +23,7 @@ int api_client_judge(void *session, const struct anchor *people, const struct ro
         return rc;
     snprintf(ret->name, sizeof ret->name, "%s", person->name);
     ret->roles = person->roles;
+    ret->not_before = subject.not_before;
+    ret->not_after = subject.not_after;
     return 0;
 }

@@ -14,7 +14,8 @@ extern const char api_client_priorities[], host_priorities[];
 
 struct api_client {
     char name[NAME_SIZE];
-    roles roles; /* never empty */
+    roles roles;                /* never empty */
+    msec not_before, not_after; /* of the certificate */
 };
 
 /* session: a gnutls_session_t whose handshake is over. ERR_UNAUTHENTICATED: no certificate, or one

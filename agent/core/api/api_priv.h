@@ -140,6 +140,7 @@ _Static_assert((int)GATE_DRILL < (int)API_ROLLS, "a bit for each");
 #define API_VERB(v) API_BIT(API_VERBS, GATE_##v)
 #define API_ORDER(v) API_BIT(API_ORDERS, ADMIN_##v)
 #define API_ROLL API_BIT(API_ROLLS, 0) /* all of them */
+#define API_SETTINGS (1u << 31)
 #define API_TOKEN(v) API_BIT(API_TOKENS, TOKENS_##v)
 #define API_RULE(v) API_BIT(API_RULES, RULEBOOK_##v)
 #define API_POLICY(v) API_BIT(API_POLICIES, LIBRARY_##v)
@@ -185,6 +186,12 @@ size_t api_host_vms(const struct api_context *c, const char *host);
 /* Own status completed by what the planner said of itself (borrowed; NULL: it said nothing, and
  * why). Takes own. */
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why);
+
+/* ---- api/host_checks.c ---- */
+
+api_show api_show_config;
+/* Adds the findings that hosts report, and findings about settings and users' certificates. */
+void api_check_hosts_reports(const struct api_context *c, json_t *health);
 
 /* ---- api/automation.c ---- */
 

@@ -10,13 +10,22 @@
 struct signed_command {
     unsigned speaks; /* which voters can judge it */
 
-    enum { ABOUT_PLAN, ABOUT_ORDER, ABOUT_POLICY, ABOUT_RULE, ABOUT_TOKEN, ABOUT_ROLL } about;
+    enum {
+        ABOUT_PLAN,
+        ABOUT_ORDER,
+        ABOUT_POLICY,
+        ABOUT_RULE,
+        ABOUT_TOKEN,
+        ABOUT_ROLL,
+        ABOUT_SETTINGS
+    } about;
     struct gate_vote vote;
     struct admin_command order;
     struct library_command policy;
     struct rulebook_command rule;
     struct tokens_command token;
     struct roll_command roll;
+    char settings_person[128];
 };
 
 static void signed_free(struct signed_command *w)
@@ -42,6 +51,8 @@ static const char *person_of(const struct signed_command *w)
         return w->token.person;
     case ABOUT_ROLL:
         return w->roll.person;
+    case ABOUT_SETTINGS:
+        return w->settings_person;
     case ABOUT_PLAN:
         break;
     }
@@ -66,6 +77,9 @@ static const char *verb_of(const struct signed_command *w, unsigned *ret_bit)
     case ABOUT_ROLL:
         *ret_bit = API_ROLL;
         return roll_verb_name(w->roll.verb);
+    case ABOUT_SETTINGS:
+        *ret_bit = API_SETTINGS;
+        return SETTINGS_VERB;
     case ABOUT_PLAN:
         break;
     }
@@ -128,6 +142,11 @@ static int read_command(const struct trust_command *command, struct signed_comma
     if (roll_is_verb(type)) {
         ret->about = ABOUT_ROLL;
         return roll_read(command, &ret->roll, err);
+    }
+    if (strcmp(type, SETTINGS_VERB) == 0) {
+        ret->about = ABOUT_SETTINGS;
+        memcpy(ret->settings_person, command->person, sizeof ret->settings_person);
+        return settings_check(command, err);
     }
     return gate_command(command, &ret->vote, err);
 }
@@ -379,6 +398,12 @@ static int check(const struct api_context *c, const struct signed_command *w, st
         return check_token(c, &w->token, err);
     case ABOUT_ROLL:
         return api_check_roll(c, &w->roll, err);
+    case ABOUT_SETTINGS:
+        if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_SETTINGS))
+            return err_set(err, ERR_UNAVAILABLE,
+                           "not all voters are known to support cluster settings; start or "
+                           "upgrade their agents");
+        break;
     case ABOUT_POLICY:
         break;
     }
@@ -434,6 +459,8 @@ static json_t *answer_of(const struct signed_command *w)
     case ABOUT_ROLL:
         return json_pack("{s:s, s:s, s:s}", "order", roll_verb_name(w->roll.verb), "person",
                          w->roll.person, "roll", w->roll.id);
+    case ABOUT_SETTINGS:
+        return json_pack("{s:s, s:s}", "order", SETTINGS_VERB, "person", w->settings_person);
     case ABOUT_PLAN:
         break;
     }

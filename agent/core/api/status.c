@@ -6,6 +6,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/duplicate_vm.h"
+#include "agent/core/fleet/quorum.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
@@ -91,6 +92,12 @@ void api_no_planner(const struct api_context *c, struct err *err)
                             "hosts, and read the agent's log"
                           : "; no new action starts without a quorum; if the voters are "
                             "permanently lost, see skein recover");
+}
+
+/* A host that is not a voter remembers the last leader, because no voter announces its loss. */
+static bool has_no_leader(const struct api_context *c)
+{
+    return c->leader[0] == '\0' || quorum_is_lost(c->view, c->step->conf, c->leader);
 }
 
 /* Its turn in a roll that watches it: it may be away. */
@@ -476,7 +483,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
                         c->leader[0] == '\0' ? json_null()
                                              : json_pack("{s:s, s:I}", "host", c->leader, "term",
                                                          (json_int_t)c->term));
-    if (c->leader[0] == '\0') {
+    if (has_no_leader(c)) {
         struct err why;
         api_no_planner(c, &why);
         json_object_set_new(o, "idle_reason", json_string(why.msg));
@@ -494,6 +501,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_roll(c, o, health);
     api_check_guards(c, health);
     api_check_automation(c, health);
+    api_check_hosts_reports(c, health);
     if (api_leads(c)) {
         check_copies(c, health);
         put_managed(c, o);

@@ -29,6 +29,18 @@
     X(ADMIN_CERTIFICATE_EXPIRES, "warning", "an admin's certificate expires soon or has expired",  \
       "renew the certificate with skein cert issue --person @ --public-key, then run skein "       \
       "roster set --resign and skein cert publish")                                                \
+    X(USER_CERTIFICATE_EXPIRES, "warning", "a user's certificate expires soon or has expired",     \
+      "as an admin, run skein user renew @, then use the new certificate; or run: skein user "     \
+      "remove @")                                                                                  \
+    X(CRL_EXPIRES, "warning", "the certificate revocation list expires soon or has expired",       \
+      "as the owner of the CA, run skein cert renew-crl, then: skein cert publish")                \
+    X(ISSUER_UNAVAILABLE, "warning", "hosts cannot renew their certificates",                      \
+      "start the agent on the certificate issuer and read its log, or name another issuer: skein " \
+      "config set issuer.from HOST:PORT")                                                          \
+    X(RECEIVER_FAILS, "warning", "a receiver does not accept notifications",                       \
+      "repair the receiver, or replace it with skein config set; then run: skein config test")     \
+    X(SETTINGS_DIFFER, "warning", "a setting differs between hosts",                               \
+      "run skein config show, then set the value for all hosts with skein config set")             \
     X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \
       "on @, check time synchronisation: timedatectl")                                             \
     X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \

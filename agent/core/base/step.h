@@ -109,6 +109,8 @@ struct node_conf {
     unsigned links_max;    /* to other agents, by the limit of open files; 0: as many as it takes */
     bool simulated;        /* the hypervisors' world has a clock of its own */
     struct node_manager manager;
+    const struct settings *settings; /* this host's copy (orders/settings.h); may be NULL */
+    const json_t *shown_settings;    /* for GET /v1/config, without secrets; may be NULL */
     const struct trust *trust;
 };
 

@@ -124,11 +124,18 @@ static bool managed_differs(const Skein__HostCapability *a, const Skein__HostCap
            !codec_equal(&a->managed->base, &b->managed->base);
 }
 
+static bool checks_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
+{
+    return a != NULL && b != NULL && a->checks != NULL && b->checks != NULL &&
+           !codec_equal(&a->checks->base, &b->checks->base);
+}
+
 static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *b)
 {
     if (a->n_vms != b->n_vms || state_is_news(a->summary, b->summary) ||
         heat_is_news(a->summary, b->summary) || load_is_news(a->summary, b->summary) ||
         managed_differs(a->capability, b->capability) ||
+        checks_differ(a->capability, b->capability) ||
         disk_facts_differ(a->capability, b->capability))
         return true;
     for (size_t i = 0; i < a->n_vms; i++)

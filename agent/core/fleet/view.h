@@ -92,6 +92,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_LOSSES 12    /* requests and plans with "accept_loss" */
 #define VIEW_SPEAKS_AUTO 13      /* standing orders with "until_revoked" */
 #define VIEW_SPEAKS_HA 13        /* the VM inventory and high availability */
+#define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */

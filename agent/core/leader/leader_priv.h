@@ -155,6 +155,7 @@ struct leader_told { /* what an agent that does not vote was told of people's or
     char *host;      /* owned */
     msec at;         /* mono; 0: never */
     uint8_t hash[HASH_SIZE];
+    msec settings_sent, settings_at; /* which version of the settings, and when (mono) */
 };
 
 struct leader_absence { /* of a voter */

@@ -183,6 +183,11 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
                      "{s:s, s:s, s:s}", "who", change->who, "rule", change->about, "reason",
                      change->reason);
         break;
+    case STATE_SETTINGS:
+        effect_audit(s, "config.changed", "{s:s, s:s, s:s}", "who", change->who, "about",
+                     change->about, "reason", change->reason);
+        leader_evaluate_now(d);
+        break;
     case STATE_TOKEN:
         effect_audit(s, tokens_event(change->token), "{s:s, s:s, s:s, s:s*}", "who", change->who,
                      "token", change->digest, "of", change->about, "reason",

@@ -8,6 +8,7 @@
 
 #define TELL_LOOK_MS 1000   /* how often is looked for changes */
 #define TELL_AGAIN_MS 15000 /* likewise for those that have been told: as news.c's details */
+#define SETTINGS_PART_BYTES (CODEC_FRAME_MAX / 4)
 
 static int by_host(const void *key, const void *item)
 {
@@ -59,6 +60,46 @@ static void tell_one(struct step *s, const struct state *state, const char *host
     skein__bulletin__free_unpacked(b, NULL);
 }
 
+/* The number of commands, from this one on, that go into one frame. */
+static size_t part_length(const Skein__Settings *all, size_t from)
+{
+    size_t n = 0;
+    for (size_t bytes = 0; from + n < all->n_commands && bytes < SETTINGS_PART_BYTES; n++)
+        bytes += skein__settings_command__get_packed_size(all->commands[from + n]);
+    return n;
+}
+
+static void send_settings(struct step *s, const char *host, const Skein__Settings *all)
+{
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    Skein__Settings part = *all;
+    part.has_part = part.has_parts = 1;
+    part.parts = all->n_commands == 0;
+    for (size_t from = 0; from < all->n_commands; from += part_length(all, from))
+        part.parts++;
+    frame.kind_case = SKEIN__FRAME__KIND_SETTINGS;
+    frame.settings = &part;
+    for (size_t from = 0; part.part < part.parts; from += part.n_commands, part.part++) {
+        part.n_commands = part_length(all, from);
+        part.commands = part.n_commands > 0 ? &all->commands[from] : NULL;
+        effect_send(s, host, &frame);
+    }
+}
+
+/* The cluster settings are sent until the host reports that it has accepted them. */
+static void tell_settings(struct step *s, const struct settings *settings,
+                          const struct view_host *h, struct leader_told *t)
+{
+    const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
+    msec version = settings_changed_at(settings);
+    if (checks == NULL || version == 0 || checks->settings_ms == (uint64_t)version ||
+        (t->settings_sent == version && s->now.mono - t->settings_at < TELL_AGAIN_MS))
+        return;
+    t->settings_sent = version;
+    t->settings_at = s->now.mono;
+    send_settings(s, h->name, settings_message(settings));
+}
+
 void leader_tell_others(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state)
 {
@@ -74,6 +115,7 @@ void leader_tell_others(struct leader *d, struct step *s, const struct view *vie
         struct leader_told *t = told_of(d, h->name);
         if (changed || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)
             tell_one(s, state, h->name, t);
+        tell_settings(s, state_settings(state), h, t);
     }
 }
 

@@ -46,6 +46,8 @@ Skein__StateImage *state_image(const struct state *st)
     admin_image(st->admin, m);
     library_image(st->library, m);
     rulebook_image(st->rulebook, m);
+    if (settings_changed_at(st->settings) != 0)
+        m->settings = (Skein__Settings *)codec_copy(&settings_message(st->settings)->base);
     tokens_image(st->tokens, m);
     m->inventory = ha_image(st->ha);
     m->orders = xcalloc(st->n_orders, sizeof(Skein__Vote *));
@@ -160,6 +162,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
     if (restore_rest(fresh, image, err) < 0 || admin_restore(fresh->admin, image, err) < 0 ||
         library_restore(fresh->library, image, err) < 0 ||
         rulebook_restore(fresh->rulebook, image, err) < 0 ||
+        settings_restore(fresh->settings, image->settings, err) < 0 ||
         tokens_restore(fresh->tokens, image, err) < 0 ||
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)

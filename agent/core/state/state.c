@@ -9,6 +9,7 @@ struct state *state_new(const struct node_conf *conf)
     st->admin = admin_new(votes ? NULL : conf->host);
     st->library = library_new();
     st->rulebook = rulebook_new();
+    st->settings = settings_new();
     st->tokens = tokens_new();
     st->ha = ha_new();
     st->signer_checks = json_object();
@@ -41,6 +42,7 @@ static void clear(struct state *st)
     admin_free(st->admin);
     library_free(st->library);
     rulebook_free(st->rulebook);
+    settings_free(st->settings);
     tokens_free(st->tokens);
     ha_free(st->ha);
 }

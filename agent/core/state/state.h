@@ -16,6 +16,7 @@
 #include "agent/core/orders/gate.h"
 #include "agent/core/orders/library.h"
 #include "agent/core/orders/rulebook.h"
+#include "agent/core/orders/settings.h"
 #include "agent/core/orders/tokens.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/err.h"
@@ -46,6 +47,7 @@ enum state_change_kind {
     STATE_HEAD,      /* of a host's audit log */
     STATE_POLICY,    /* a policy came or changed its stage: about; policy, unless from a file */
     STATE_RULE,      /* a person gave a rule or took one back: about, its name; rule */
+    STATE_SETTINGS,  /* a user changed cluster settings: about, their keys */
     STATE_TOKEN,     /* a token was given, taken back or used: about, its host; token; digest */
     STATE_VOTERS,    /* the group of voters has ended: state_next_group */
     STATE_ROOTS,     /* roots, revocations or roster: about */
@@ -120,6 +122,8 @@ const struct ha *state_ha(const struct state *st);
 const struct library *state_library(const struct state *st);
 /* The rules that people gave; never NULL. */
 const struct rulebook *state_rulebook(const struct state *st);
+/* The cluster settings; never NULL. Only current on a voter; see node_conf for other hosts. */
+const struct settings *state_settings(const struct state *st);
 /* The tokens by which hosts may join; never NULL. */
 const struct tokens *state_tokens(const struct state *st);
 /* What people have ordered of hosts, VMs and the whole; never NULL. */

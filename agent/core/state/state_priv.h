@@ -22,6 +22,7 @@ struct state {
     struct admin *admin;       /* owned */
     struct library *library;   /* owned */
     struct rulebook *rulebook; /* owned */
+    struct settings *settings; /* owned */
     struct tokens *tokens;     /* owned */
     struct ha *ha;             /* owned */
     Skein__AuditHead **heads;  /* sorted by host */
@@ -94,6 +95,11 @@ int state_apply_roll_step(struct state *st, const Skein__RollStep *step, struct 
 void state_roll_moved(struct state *st, const struct plan_move *m);
 void state_roll_clear(struct state *st);
 int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
+
+/* ---- state/cluster_settings.c ---- */
+
+int state_apply_settings(struct state *st, const struct trust_command *c,
+                         const ProtobufCBinaryData *envelope, struct err *err);
 
 /* ---- state/roots.c ---- */
 

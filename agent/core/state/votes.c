@@ -530,6 +530,9 @@ static int apply_command(struct state *st, const struct trust_command *c,
         return apply_policy(st, c, envelope, err);
     if (rulebook_is_verb(type))
         return apply_rule(st, c, envelope, err);
+    if (strcmp(type, SETTINGS_VERB) == 0)
+        return check_unused(st, c, err) < 0 ? -(int)err->code
+                                            : state_apply_settings(st, c, envelope, err);
     if (tokens_is_verb(type))
         return apply_token(st, c, envelope, err);
     if (ha_is_verb(type))

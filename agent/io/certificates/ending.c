@@ -2,9 +2,43 @@
 
 #include "agent/io/config/libvirt_conf.h"
 #include "proto/base/util.h"
+#include "tls/pki/anchor.h"
+#include "tls/pki/file.h"
+#include "tls/pki/handles.h"
 #include "tls/pki/pki.h"
 
 #define NEAR_MS (30 * (msec)86400000)
+#define PEM_MAX (64u << 10)
+
+static bool is_near(msec from, msec to, msec wall)
+{
+    return to - wall <= MIN(NEAR_MS, (to - from) / 4);
+}
+
+/* The intermediate CA follows the host's certificate in the same file. */
+static bool intermediate_is_near(const struct config *config, msec wall, msec *ret_end)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/host.pem", config->tls_directory), *pem = NULL;
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    struct err err;
+    if (file_read(path, PEM_MAX, &pem, NULL, &err) < 0 || chain_read(pem, &chain, &err) < 0 ||
+        chain.n < 2)
+        return false;
+    *ret_end = (msec)gnutls_x509_crt_get_expiration_time(chain.crts[1]) * 1000;
+    return is_near((msec)gnutls_x509_crt_get_activation_time(chain.crts[1]) * 1000, *ret_end, wall);
+}
+
+msec ending_of_crl(const struct config *config, msec wall)
+{
+    _cleanup_(freep) char *root = xasprintf("%s/machines.pem", config->tls_directory);
+    _cleanup_(freep) char *crl = xasprintf("%s/crl.pem", config->tls_directory);
+    _cleanup_(anchor_freep) struct anchor *anchor = NULL;
+    struct err err;
+    if (anchor_load(root, crl, &anchor, &err) < 0)
+        return 0;
+    msec end = anchor_crl_next_update(anchor);
+    return end != QUANTITY_UNKNOWN && end - wall <= NEAR_MS ? end : 0;
+}
 
 const char *ending_find(const struct config *config, msec wall, msec *ret_end)
 {
@@ -33,10 +67,14 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end)
         struct err err;
         msec from, to;
         if (!all[i].used || pki_certificate_life(path, &from, &to, &err) < 0 ||
-            to - wall > MIN(NEAR_MS, (to - from) / 4) || (first != NULL && to >= *ret_end))
+            !is_near(from, to, wall) || (first != NULL && to >= *ret_end))
             continue;
         first = all[i].whose;
         *ret_end = to;
     }
-    return first;
+    msec end;
+    if (!intermediate_is_near(config, wall, &end) || (first != NULL && end >= *ret_end))
+        return first;
+    *ret_end = end;
+    return "the intermediate CA's";
 }

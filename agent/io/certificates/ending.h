@@ -7,5 +7,7 @@
 /* Near is within 30 days, and in the last quarter of its life: renewals come at two thirds.
  * Returns whose it is ("libvirt's"), or NULL when no end is near. */
 const char *ending_find(const struct config *config, msec wall, msec *ret_end);
+/* When this host's revocation list expires, if that is within 30 days; otherwise 0. */
+msec ending_of_crl(const struct config *config, msec wall);
 
 #endif

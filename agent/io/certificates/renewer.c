@@ -1,11 +1,12 @@
 #include "agent/io/certificates/renewer.h"
 
 #include <stdio.h>
-#include <strings.h>
 
+#include "agent/core/base/health_report.h"
 #include "agent/core/base/renew.h"
 #include "agent/io/base/background.h"
 #include "agent/io/base/clock.h"
+#include "agent/io/certificates/issuer_probe.h"
 #include "agent/io/certificates/revoker.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
@@ -14,6 +15,8 @@
 
 #define LOOK_MAX_MS (3600 * (msec)1000) /* clocks are set, files replaced by hand: look again */
 #define LOOK_MIN_MS 1000
+#define OUTAGE_MS                                                                                  \
+    (15 * (msec)60000) /* a shorter one, such as the issuer's reboot, is not reported */
 
 /* One renewal on its way, in the thread. */
 struct work {
@@ -33,6 +36,9 @@ struct renewer {
     uv_async_t async;
     uv_timer_t timer;
     unsigned handles;
+    struct issuer_probe probe;
+    msec failing_since; /* wall; 0: no renewal is failing */
+    struct err failure;
 };
 
 static void work_drop(void *arg)
@@ -83,6 +89,11 @@ static bool is_superseded(const struct renewer *r)
 /* An issuer that has nothing below the newest root yet is asked again, as one that refuses. */
 static void concluded(struct renewer *r, const struct err *err)
 {
+    r->failure = *err;
+    if (err->code == ERR_OK)
+        r->failing_since = 0;
+    else if (r->failing_since == 0)
+        r->failing_since = r->conf.wall();
     if (err->code == ERR_OK && !is_superseded(r)) {
         r->when.failures = 0;
     } else {
@@ -94,23 +105,12 @@ static void concluded(struct renewer *r, const struct err *err)
     look(r);
 }
 
-/* This host's own door is asked where it listens: on Debian a host's own name is 127.0.1.1. */
-static const char *door(const struct config *c, const char *from)
-{
-    size_t n = strlen(c->host);
-    if (strncasecmp(from, c->host, n) != 0 || from[n] != ':' || c->issuer_listen == NULL ||
-        c->issuer_listen[0] == '\0' || strncmp(c->issuer_listen, "0.0.0.0:", 8) == 0 ||
-        strncmp(c->issuer_listen, "[::]:", 5) == 0)
-        return from;
-    return c->issuer_listen;
-}
-
 static void start(struct renewer *r)
 {
     const struct config *c = r->conf.config;
     struct work *w = xcalloc(1, sizeof *w);
     w->out = xstrdup(r->out);
-    w->from = xstrdup(door(c, c->issuer_from[r->next % c->n_issuer_from]));
+    w->from = xstrdup(issuer_address(c, r->next % c->n_issuer_from));
     w->now = r->conf.wall();
     w->renew = r->conf.renew;
     w->reload = r->conf.reload;
@@ -169,6 +169,24 @@ void renewer_look(struct renewer *r)
         uv_timer_start(&r->timer, on_timer, 0, 0);
 }
 
+void renewer_report(struct renewer *r, Skein__HostChecks *checks)
+{
+    if (r == NULL)
+        return;
+    struct renew first_try = r->when; /* an operator may have renewed the certificates since */
+    first_try.failures = 0;
+    msec wall = r->conf.wall();
+    const struct issuer_probe *p = &r->probe;
+    issuer_probe_tick(&r->probe, r->conf.config, wall);
+    if (r->failing_since != 0 && r->when.tried_at - r->failing_since >= OUTAGE_MS &&
+        wall >= renew_at(&first_try))
+        health_report(checks, CHECK_ISSUER_UNAVAILABLE, "issuer",
+                      "the renewal of the host's certificates fails: %s", r->failure.msg);
+    else if (p->failing_since != 0 && p->failed_at - p->failing_since >= OUTAGE_MS)
+        health_report(checks, CHECK_ISSUER_UNAVAILABLE, "issuer",
+                      "no certificate issuer in issuer.from responds: %s", p->failure.msg);
+}
+
 static uint64_t seed_of(const char *host)
 {
     uint8_t hash[HASH_SIZE];
@@ -219,6 +237,7 @@ void renewer_close(struct renewer *r)
     if (r == NULL)
         return;
     background_end(TAKE_PTR(r->errand));
+    issuer_probe_done(&r->probe);
     uv_close((uv_handle_t *)&r->async, handle_closed);
     uv_close((uv_handle_t *)&r->timer, handle_closed);
 }

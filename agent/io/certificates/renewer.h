@@ -9,6 +9,7 @@
 
 #include "agent/io/config/config.h"
 #include "proto/base/err.h"
+#include "proto/skein.pb-c.h"
 #include "tls/authority/renew.h"
 
 /* Everything is borrowed. */
@@ -32,6 +33,9 @@ struct renewer; /* opaque; used on the loop thread only */
 int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct err *err);
 /* The roots, or the certificates, are others: when is it now? r may be NULL. */
 void renewer_look(struct renewer *r);
+/* Adds a finding if renewals fail or no issuer responds. Call it regularly, because it also drives
+ * the probe of the issuers. r may be NULL. */
+void renewer_report(struct renewer *r, Skein__HostChecks *checks);
 /* Nothing is called any more; a thread that hangs is left behind. Run the loop afterwards. */
 void renewer_close(struct renewer *r);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "agent/io/config/keys.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "agent/io/integrations/exporter.h"
@@ -19,18 +20,6 @@
 #include "tls/pki/file.h"
 
 #define CONFIG_FILE_MAX (1 << 20)
-
-enum key_type { KEY_STRING, KEY_INT, KEY_NUMBER, KEY_STRINGS };
-
-/* group ("" is the top level), name, type, field, needed, default, least and most for numbers */
-struct key {
-    const char *group, *name;
-    enum key_type type;
-    size_t offset, count_offset;
-    bool needed;
-    const char *text;        /* default of strings */
-    double number, min, max; /* default and bounds of numbers */
-};
 
 #define AT(field) offsetof(struct config, field)
 #define STRING(group, name, field, needed, text)                                                   \
@@ -171,6 +160,13 @@ static const struct key *key_find(const char *group, const char *name)
     return NULL;
 }
 
+const struct key *config_key(const char *name)
+{
+    const char *dot = strchr(name, '.');
+    _cleanup_(freep) char *group = xasprintf("%.*s", dot != NULL ? (int)(dot - name) : 0, name);
+    return key_find(group, dot != NULL ? dot + 1 : name);
+}
+
 static int unknown_key(const config_setting_t *s, const char *group, const char *path,
                        struct err *err)
 {
@@ -235,6 +231,8 @@ static int read_number(const struct key *key, const config_setting_t *s, const c
 static int read_key(const struct key *key, const config_setting_t *s, const char *path,
                     struct config *c, struct err *err)
 {
+    _cleanup_(freep) char *name = xasprintf("%s.%s", key->group, key->name);
+    json_object_set_new(c->keys_in_file, name, json_true());
     if (key->type == KEY_STRINGS)
         return read_strings(key, s, path, c, err);
     if (key->type != KEY_STRING)
@@ -625,6 +623,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
     config_t file;
     config_init(&file);
     struct config *c = xcalloc(1, sizeof *c);
+    c->keys_in_file = json_object();
     set_defaults(c);
     int rc = parse(&file, path, err);
     if (rc >= 0)
@@ -667,6 +666,7 @@ void config_free(struct config *c)
     }
     free(c->tags);
     json_decref(c->policies_params);
+    json_decref(c->keys_in_file);
     free(c);
 }
 

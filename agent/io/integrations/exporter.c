@@ -126,12 +126,13 @@ static void taken(struct target *t)
 
 static void ended(struct target *t, const struct err *err)
 {
+    ptrdiff_t index = t - t->exporter->targets; /* a URL can be a secret */
     if (err == NULL) {
-        log_info("sent the report of plan %s to %s", t->sent.plan, t->where);
+        log_info("sent the report of plan %s to report.export[%td]", t->sent.plan, index);
         taken(t);
     } else if (++t->tries >= TRIES) {
-        log_warn("giving up on sending the report of plan %s to %s: %s", t->sent.plan, t->where,
-                 err->msg);
+        log_warn("giving up on sending the report of plan %s to report.export[%td]: %s",
+                 t->sent.plan, index, err->msg);
         taken(t);
     } else {
         msec pause = MIN((msec)PAUSE_MS << (t->tries - 1), (msec)PAUSE_MAX_MS);
@@ -147,14 +148,14 @@ struct run {
     struct err err;
 };
 
-int exporter_deliver(const char *where, const char *document, struct err *err)
+int exporter_deliver(const char *where, const char *document, int timeout_ms, struct err *err)
 {
     _cleanup_(buf_done) struct buf answer = {0};
     if (webhook_url_ok(where))
-        return webhook_ask(where, document, PATIENCE_MS, &answer, err);
+        return webhook_ask(where, document, timeout_ms, &answer, err);
     const char *path = where + sizeof COMMAND - 1, *const argv[] = {path, NULL};
     char said[200] = "";
-    int status = 0, rc = command_run(argv, document, PATIENCE_MS, said, sizeof said, &status, err);
+    int status = 0, rc = command_run(argv, document, timeout_ms, said, sizeof said, &status, err);
     if (rc == 0 && status != 0)
         return err_set(err, ERR_IO, "%s exited with status %d: %s", path, status, said);
     return rc;
@@ -163,7 +164,7 @@ int exporter_deliver(const char *where, const char *document, struct err *err)
 static void run_send(void *arg)
 {
     struct run *r = arg;
-    exporter_deliver(r->where, r->report, &r->err);
+    exporter_deliver(r->where, r->report, PATIENCE_MS, &r->err);
 }
 
 static void run_drop(void *arg)

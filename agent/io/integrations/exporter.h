@@ -28,8 +28,8 @@ struct exporter_conf {
 };
 
 int exporter_check(const char *what, const char *target, struct err *err);
-/* One document to a target; blocks, half a minute at most. */
-int exporter_deliver(const char *where, const char *document, struct err *err);
+/* One document to a target; blocks. */
+int exporter_deliver(const char *where, const char *document, int timeout_ms, struct err *err);
 
 struct exporter *exporter_open(const struct exporter_conf *conf);
 /* What is under way is not waited for. NULL is fine. */

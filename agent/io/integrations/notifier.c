@@ -2,6 +2,8 @@
 
 #include <strings.h>
 
+#include "agent/core/base/health_report.h"
+#include "agent/core/fleet/quorum.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/notices/ledger.h"
 #include "agent/core/notices/wanted.h"
@@ -10,6 +12,7 @@
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/webhook.h"
 #include "proto/base/log.h"
+#include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "tls/pki/file.h"
@@ -21,7 +24,7 @@
 #define PATIENCE_MS 30000
 #define PAUSE_MS 5000       /* after a first failure; doubled up to ... */
 #define PAUSE_MAX_MS 300000 /* ... this */
-#define RECEIVERS_MAX 16
+#define RETRY_SLACK_MS 10000
 #define PASSWORD_MAX 1024
 
 /* ---- one message, sent in whichever thread ---- */
@@ -29,6 +32,8 @@
 struct errand {
     char *address, *text;
     char *smtp, *from, *user, *password_file; /* smtp NULL: it is no mail */
+    char *password;                           /* NULL: it is in the file */
+    int timeout_ms;
     struct err err;
 };
 
@@ -43,30 +48,41 @@ static struct errand *errand_new(const struct notifier_settings *s, const struct
     e->smtp = r->form == FORM_MAIL ? xstrdup(s->smtp) : NULL;
     e->user = xstrdup(s->smtp_user);
     e->password_file = xstrdup(s->smtp_password_file);
+    e->password = s->smtp_password != NULL ? xstrdup(s->smtp_password) : NULL;
+    e->timeout_ms = PATIENCE_MS;
     return e;
+}
+
+static int read_password(struct errand *e)
+{
+    if (e->user[0] == '\0' || e->password != NULL)
+        return 0;
+    if (e->password_file[0] == '\0')
+        return err_set(&e->err, ERR_INVALID,
+                       "notices.smtp_user is set, but notices.smtp_password is not");
+    int rc = file_read_text(e->password_file, PASSWORD_MAX, &e->password, NULL, &e->err);
+    if (rc == 0)
+        e->password[strcspn(e->password, "\r\n")] = '\0';
+    return rc;
 }
 
 static void errand_run(void *arg)
 {
     struct errand *e = arg;
-    _cleanup_(freep) char *password = NULL;
     if (e->smtp == NULL) {
-        exporter_deliver(e->address, e->text, &e->err);
+        exporter_deliver(e->address, e->text, e->timeout_ms, &e->err);
         return;
     }
-    if (e->user[0] != '\0' &&
-        file_read_text(e->password_file, PASSWORD_MAX, &password, NULL, &e->err) < 0)
+    if (read_password(e) < 0)
         return;
-    if (password != NULL)
-        password[strcspn(password, "\r\n")] = '\0';
-    const struct mail mail = {e->smtp, e->user, password, e->from, e->address, e->text};
-    webhook_mail(&mail, PATIENCE_MS, &e->err);
+    const struct mail mail = {e->smtp, e->user, e->password, e->from, e->address, e->text};
+    webhook_mail(&mail, e->timeout_ms, &e->err);
 }
 
 static void errand_free(void *arg)
 {
     struct errand *e = arg;
-    char *texts[] = {e->address, e->text, e->smtp, e->from, e->user, e->password_file};
+    char *texts[] = {e->address, e->text, e->smtp, e->from, e->user, e->password_file, e->password};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         free(texts[i]);
     free(e);
@@ -90,9 +106,9 @@ static int check_mail(const struct notifier_settings *s, struct err *err)
 
 int notifier_check(const struct notifier_settings *s, struct err *err)
 {
-    if (s->n_to > RECEIVERS_MAX)
+    if (s->n_to > NOTIFIER_RECEIVERS_MAX)
         return err_set(err, ERR_LIMIT, "notices.to: at most %d receivers are allowed",
-                       RECEIVERS_MAX);
+                       NOTIFIER_RECEIVERS_MAX);
     for (size_t i = 0; i < s->n_to; i++) {
         _cleanup_(receiver_done) struct receiver r = {0};
         if (receiver_parse(s->to[i], &r, err) < 0)
@@ -115,29 +131,58 @@ int notifier_check(const struct notifier_settings *s, struct err *err)
     return check_mail(s, err);
 }
 
-int notifier_try(const struct notifier_settings *s, const char *cluster, const char *host,
-                 FILE *out, struct err *err)
+static char *name_of(const struct notifier_settings *s, size_t i)
 {
+    return s->names != NULL ? xstrdup(s->names[i]) : xasprintf("notices.to[%zu]", i);
+}
+
+json_t *notifier_test(const struct notifier_settings *s, const char *cluster, const char *host,
+                      const json_t *only, int timeout_ms)
+{
+    json_t *results = json_array();
     _cleanup_json_ json_t *message = json_pack(
         "{s:o, s:[{s:s, s:s, s:s, s:s, s:s, s:o, s:s}]}", "id",
         json_sprintf("trial-%lld", (long long)clock_wall()), "notices", "code", "SKEIN_TRIAL",
         "severity", "info", "state", "open", "about", host, "headline", "test notification",
         "message", json_sprintf("this is a test notification from host %s", host), "remedy",
         "nothing");
-    size_t failed = 0;
-    if (s->n_to == 0)
-        return err_set(err, ERR_NOT_FOUND,
-                       "notices.to lists no receivers; see skein-agent.conf(5)");
     for (size_t i = 0; i < s->n_to; i++) {
         _cleanup_(receiver_done) struct receiver r = {0};
-        if (receiver_parse(s->to[i], &r, err) < 0)
-            return -(int)err->code;
+        _cleanup_(freep) char *name = name_of(s, i);
+        struct err err;
+        if (only != NULL && json_object_get(only, name) == NULL)
+            continue;
+        REQUIRE(receiver_parse(s->to[i], &r, &err) == 0);
         struct errand *e = errand_new(s, &r, cluster, host, message);
+        e->timeout_ms = timeout_ms;
         errand_run(e);
-        failed += e->err.code != ERR_OK;
-        fprintf(out, "notices.to[%zu] (%s): %s\n", i, r.kind,
-                e->err.code == ERR_OK ? "delivered" : e->err.msg);
+        bool delivered = e->err.code == ERR_OK;
+        _cleanup_(freep) char *error = text_label(e->err.msg, sizeof e->err.msg);
+        json_array_append_new(results,
+                              json_pack("{s:s, s:s, s:b, s:s?}", "receiver", name, "kind", r.kind,
+                                        "delivered", delivered, "error", delivered ? NULL : error));
         errand_free(e);
+    }
+    return results;
+}
+
+int notifier_try(const struct notifier_settings *s, const char *cluster, const char *host,
+                 FILE *out, struct err *err)
+{
+    size_t failed = 0, i;
+    const json_t *one;
+    if (s->n_to == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "notices.to lists no receivers; see skein-agent.conf(5); to test the "
+                       "receivers in the cluster settings, run: skein config test");
+    _cleanup_json_ json_t *results = notifier_test(s, cluster, host, NULL, PATIENCE_MS);
+    json_array_foreach(results, i, one)
+    {
+        const char *error = json_string_value(json_object_get(one, "error"));
+        failed += error != NULL;
+        fprintf(out, "%s (%s): %s\n", json_string_value(json_object_get(one, "receiver")),
+                json_string_value(json_object_get(one, "kind")),
+                error != NULL ? error : "delivered");
     }
     return failed == 0 ? 0
                        : err_set(err, ERR_UNAVAILABLE,
@@ -149,12 +194,13 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
 
 /* One stream of messages to a receiver. */
 struct channel {
-    size_t index; /* in notices.to */
+    char *name; /* owned */
     struct receiver receiver;
     char digest[HASH_HEX_SIZE];
     struct ledger *ledger; /* the planner's is NULL while another plans */
     struct background *sending;
     msec pause, retry_at; /* mono */
+    struct err failure;   /* of the last delivery; ERR_OK if it succeeded */
 };
 
 struct notifier {
@@ -162,6 +208,7 @@ struct notifier {
     uv_timer_t timer;
     uv_async_t async;
     unsigned handles;
+    msec looked_at;           /* mono */
     struct channel *channels; /* n_to as planner, then n_to of the planner's absence */
 };
 
@@ -193,8 +240,9 @@ static void failed(struct channel *c, const struct err *err)
 {
     c->pause = c->pause == 0 ? PAUSE_MS : MIN(2 * c->pause, (msec)PAUSE_MAX_MS);
     c->retry_at = clock_since_power() + c->pause;
-    log_warn("cannot deliver notifications to notices.to[%zu] (%s): %s; retrying in %lld s",
-             c->index, c->receiver.kind, err->msg, (long long)c->pause / 1000);
+    c->failure = *err;
+    log_warn("cannot deliver notifications to %s (%s): %s; retrying in %lld s", c->name,
+             c->receiver.kind, err->msg, (long long)c->pause / 1000);
 }
 
 static void on_async(uv_async_t *async)
@@ -209,10 +257,10 @@ static void on_async(uv_async_t *async)
         if (e->err.code != ERR_OK) {
             failed(c, &e->err);
         } else {
-            log_info("delivered a notification to notices.to[%zu] (%s)", c->index,
-                     c->receiver.kind);
+            log_info("delivered a notification to %s (%s)", c->name, c->receiver.kind);
             ledger_taken(c->ledger);
             c->pause = 0;
+            c->failure.code = ERR_OK;
             if (i < n_to)
                 have_it_kept(n, c);
         }
@@ -228,6 +276,9 @@ static void tend(struct notifier *n, struct channel *c, const json_t *wanted, ms
     if (c->sending != NULL)
         return;
     _cleanup_json_ json_t *message = ledger_due(c->ledger, wanted, node_state(n->conf.node), now);
+    if (message == NULL &&
+        now >= c->retry_at + RETRY_SLACK_MS + (msec)n->conf.settings->after_s * 1000)
+        c->failure.code = ERR_OK; /* there is nothing to retry with, so it could never end */
     if (message == NULL || now < c->retry_at)
         return;
     struct errand *e = errand_new(n->conf.settings, &c->receiver, n->conf.host->cluster,
@@ -245,25 +296,36 @@ static void tend_as_planner(struct notifier *n, struct channel *c, const json_t 
         c->ledger != NULL && kept != NULL && kept->number > ledger_told(c->ledger)->number;
     if (c->sending == NULL && (wanted == NULL || outrun))
         ledger_free(TAKE_PTR(c->ledger));
-    if (wanted == NULL)
+    if (wanted == NULL) {
+        c->failure.code = ERR_OK;
         return;
+    }
     if (c->ledger == NULL)
         c->ledger = ledger_for(n, c, kept);
     have_it_kept(n, c);
     tend(n, c, wanted, now);
 }
 
-/* Of the voters that it reaches, so that one of them speaks. */
-static bool is_first_voter(const json_t *status, const char *host)
+/* The notification that there is no leader, with the names of the missing voters. */
+static void put_absence(json_t *absence, const json_t *wanted, const json_t *status)
 {
-    const json_t *voter;
+    _cleanup_(buf_done) struct buf names = {0};
+    json_t *notice = json_object_get(wanted, WANTED_NO_PLANNER), *voter;
     size_t i;
+    if (notice == NULL)
+        return;
     json_array_foreach(json_object_get(status, "voters"), i, voter)
     {
-        if (json_is_true(json_object_get(voter, "up")))
-            return strcmp(json_string_value(json_object_get(voter, "host")), host) == 0;
+        if (!json_is_true(json_object_get(voter, "up")))
+            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "; unreachable voters: ",
+                     json_string_value(json_object_get(voter, "host")));
     }
-    return false;
+    if (names.len > 0)
+        json_object_set_new(notice, "message",
+                            json_sprintf("%s%s",
+                                         json_string_value(json_object_get(notice, "message")),
+                                         names.data));
+    json_object_set(absence, WANTED_NO_PLANNER, notice);
 }
 
 static void look(uv_timer_t *timer)
@@ -273,15 +335,18 @@ static void look(uv_timer_t *timer)
     const char *host = n->conf.host->host, *planner = node_planner(n->conf.node);
     struct moment now = {.mono = clock_since_power(), .wall = clock_wall()};
     bool plans = strcmp(planner, host) == 0;
-    bool orphan = planner[0] == '\0' && step_votes(n->conf.host, host);
+    /* A host that wakes from standby has not watched the cluster in the meantime. */
+    bool woke = now.mono - n->looked_at > (msec)4 * LOOK_SLOW_MS;
+    bool orphan = !woke && quorum_reports_loss(node_view(n->conf.node), n->conf.host, planner);
+    n->looked_at = now.mono;
     _cleanup_json_ json_t *status = plans || orphan ? node_status(n->conf.node, now) : NULL;
     _cleanup_json_ json_t *wanted =
         status != NULL ? wanted_now(json_object_get(status, "health"), node_state(n->conf.node),
                                     now.wall, (const char *const *)s->ignore, s->n_ignore)
                        : NULL;
     _cleanup_json_ json_t *absence = json_object();
-    if (orphan && is_first_voter(status, host))
-        json_object_set(absence, WANTED_NO_PLANNER, json_object_get(wanted, WANTED_NO_PLANNER));
+    if (orphan)
+        put_absence(absence, wanted, status);
     for (size_t i = 0; i < s->n_to; i++) {
         tend_as_planner(n, &n->channels[i], plans ? wanted : NULL, now.mono);
         tend(n, &n->channels[s->n_to + i], absence, now.mono);
@@ -302,13 +367,13 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
         struct channel *c = &n->channels[i];
         struct err err;
         uint8_t hash[HASH_SIZE];
-        c->index = i % n_to;
-        REQUIRE(receiver_parse(conf->settings->to[c->index], &c->receiver, &err) == 0);
+        c->name = name_of(conf->settings, i % n_to);
+        REQUIRE(receiver_parse(conf->settings->to[i % n_to], &c->receiver, &err) == 0);
         /* What is told of the planner's absence is not kept: its ids are of this life. */
         _cleanup_(freep) char *name =
             xasprintf("%s %llu %s", conf->host->cluster_uuid,
                       i < n_to ? 0ULL : (unsigned long long)conf->host->incarnation,
-                      conf->settings->to[c->index]);
+                      conf->settings->to[i % n_to]);
         hash_domain("skein.receiver/1", name, strlen(name), hash);
         hash_hex(hash, c->digest);
         c->ledger = i < n_to ? NULL : ledger_for(n, c, NULL);
@@ -319,6 +384,17 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
     n->handles = 2;
     uv_timer_start(&n->timer, look, LOOK_MS, 0);
     return n;
+}
+
+void notifier_report(const struct notifier *n, Skein__HostChecks *checks)
+{
+    for (size_t i = 0; n != NULL && i < 2 * n->conf.settings->n_to; i++) {
+        const struct channel *c = &n->channels[i];
+        if (c->failure.code != ERR_OK)
+            health_report(checks, CHECK_RECEIVER_FAILS, c->name,
+                          "cannot deliver notifications to %s (%s): %s", c->name, c->receiver.kind,
+                          c->failure.msg);
+    }
 }
 
 static void handle_closed(uv_handle_t *handle)
@@ -336,6 +412,7 @@ void notifier_close(struct notifier *n)
         background_end(n->channels[i].sending);
         ledger_free(n->channels[i].ledger);
         receiver_done(&n->channels[i].receiver);
+        free(n->channels[i].name);
     }
     free(n->channels);
     uv_close((uv_handle_t *)&n->timer, handle_closed);

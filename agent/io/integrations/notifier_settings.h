@@ -9,6 +9,9 @@ struct notifier_settings {
     size_t n_to, n_ignore;
     char *console, *from, *smtp, *smtp_user, *smtp_password_file;
     int after_s;
+    /* Only cluster settings provide these; otherwise they are NULL. */
+    char **names; /* of each receiver in messages */
+    char *smtp_password;
 };
 
 #endif

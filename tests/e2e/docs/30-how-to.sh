@@ -48,6 +48,7 @@ went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEE
 follow migrate-vm went_and_returned web1 2
 follow drain-host went_and_returned db1 4
 follow placement-rules listed rule db-apart
+follow cluster-settings prints 10 skein config get limits.total
 follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"
 follow reports grep -q web1 "$SIM_FOLDER/moves.csv"
 follow tune-migration

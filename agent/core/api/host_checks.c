@@ -1,0 +1,241 @@
+/* api/host_checks.c - what the hosts report about their settings and certificates (HostChecks),
+ * combined into health findings and into the response to GET /v1/config. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/base/health.h"
+#include "proto/canon.h"
+
+#define DAY ((msec)86400000)
+#define CERTIFICATE_NOTICE_MS (30 * DAY)
+#define EXPIRED_REPORTED_MS (14 * DAY) /* after that, nobody seems to miss the certificate */
+#define SETTINGS_DELAY_MS 60000        /* in which a change reaches every host */
+
+static bool is_own(const struct api_context *c, const struct view_host *h)
+{
+    return strcmp(h->name, c->step->conf->host) == 0;
+}
+
+static const Skein__HostChecks *own_checks(const struct api_context *c)
+{
+    const Skein__HostDetail *own = c->step->conf->own;
+    return own != NULL && own->capability != NULL ? own->capability->checks : NULL;
+}
+
+/* Only the leader has current reports from other hosts. */
+static bool is_current(const struct api_context *c, const struct view_host *h)
+{
+    return is_own(c, h) || (api_leads(c) && view_reachable(h) && h->capability != NULL);
+}
+
+static const Skein__HostChecks *checks_of(const struct api_context *c, const struct view_host *h)
+{
+    if (is_own(c, h))
+        return own_checks(c);
+    return is_current(c, h) ? h->capability->checks : NULL;
+}
+
+/* ---- findings, one for all hosts that have the same problem ---- */
+
+static void gather(json_t *groups, const struct health_check *check, const char *about,
+                   const char *host, const char *message)
+{
+    _cleanup_(freep) char *key = xasprintf("%s %s", check->code, about);
+    json_t *group = json_object_get(groups, key);
+    if (group == NULL) {
+        group = json_pack("{s:s, s:s, s:s, s:s, s:{}}", "code", check->code, "about", about, "host",
+                          host, "message", message, "hosts");
+        json_object_set_new(groups, key, group);
+    }
+    json_object_set_new(json_object_get(group, "hosts"), host, json_true());
+}
+
+static const char *text_of(const json_t *o, const char *key)
+{
+    return json_string_value(json_object_get(o, key));
+}
+
+static json_t *group_finding(const json_t *group)
+{
+    size_t others = json_object_size(json_object_get(group, "hosts")) - 1;
+    _cleanup_(freep) char *more =
+        others > 0 ? xasprintf(" and %zu more host%s", others, others == 1 ? "" : "s")
+                   : xstrdup("");
+    return health_finding_of(
+        health_named(text_of(group, "code")), text_of(group, "about"),
+        json_sprintf("%s%s: %s", text_of(group, "host"), more, text_of(group, "message")));
+}
+
+static void gather_reported(const struct api_context *c, json_t *groups)
+{
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        const Skein__HostChecks *checks = checks_of(c, h);
+        for (size_t k = 0; checks != NULL && k < checks->n_findings; k++) {
+            const Skein__HostFinding *f = checks->findings[k];
+            const struct health_check *check = f->code != NULL ? health_named(f->code) : NULL;
+            if (check != NULL && f->about != NULL && f->message != NULL)
+                gather(groups, check, f->about, h->name, f->message);
+        }
+    }
+}
+
+/* ---- settings ---- */
+
+static const char *value_in(const Skein__HostChecks *checks, const char *key)
+{
+    for (size_t i = 0; i < checks->n_settings; i++)
+        if (checks->settings[i]->key != NULL && strcmp(checks->settings[i]->key, key) == 0)
+            return checks->settings[i]->value;
+    return NULL;
+}
+
+/* [{"key", "host", "value", "expected"}] for each value that differs from this host's. A host that
+ * has another version of the cluster settings is not compared. */
+static json_t *differences(const struct api_context *c)
+{
+    const Skein__HostChecks *own = own_checks(c);
+    json_t *list = json_array();
+    for (size_t i = 0; own != NULL && i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        const Skein__HostChecks *theirs = checks_of(c, h);
+        if (theirs == NULL || theirs->settings_ms != own->settings_ms)
+            continue;
+        for (size_t k = 0; k < own->n_settings; k++) {
+            const Skein__Tag *t = own->settings[k];
+            const char *value = value_in(theirs, t->key);
+            if (value != NULL && strcmp(value, t->value) != 0)
+                json_array_append_new(list,
+                                      json_pack("{s:s, s:s, s:s, s:s}", "key", t->key, "host",
+                                                h->name, "value", value, "expected", t->value));
+        }
+    }
+    return list;
+}
+
+static void gather_differences(const struct api_context *c, json_t *groups)
+{
+    _cleanup_json_ json_t *list = differences(c);
+    const json_t *d;
+    size_t i;
+    json_array_foreach(list, i, d)
+    {
+        _cleanup_(freep) char *message =
+            xasprintf("%s is \"%s\", but \"%s\" on the leader %s", text_of(d, "key"),
+                      text_of(d, "value"), text_of(d, "expected"), c->step->conf->host);
+        gather(groups, health_check(CHECK_SETTINGS_DIFFER), text_of(d, "key"), text_of(d, "host"),
+               message);
+    }
+}
+
+static void gather_outdated(const struct api_context *c, json_t *groups)
+{
+    const struct health_check *check = health_check(CHECK_SETTINGS_DIFFER);
+    msec version = settings_changed_at(state_settings(c->state));
+    if (!api_leads(c) || sat_sub(c->step->now.wall, version) < SETTINGS_DELAY_MS)
+        return;
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        const Skein__HostChecks *checks = checks_of(c, h);
+        if (!is_current(c, h))
+            continue;
+        if (checks == NULL && json_object_size(settings_values(c->step->conf->settings)) > 0)
+            gather(groups, check, "version", h->name,
+                   "the agent ignores the cluster settings; upgrade the agent");
+        else if (checks != NULL && checks->settings_ms > (uint64_t)version)
+            gather(groups, check, "lost", h->name,
+                   "the host has newer cluster settings than the voters, which have lost state; "
+                   "the next change replaces them, so set all values again");
+        else if (checks != NULL && checks->settings_ms < (uint64_t)version)
+            gather(groups, check, "cluster", h->name,
+                   "the host has not accepted the latest cluster settings");
+    }
+}
+
+int api_show_config(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                    struct err *err _unused_)
+{
+    const json_t *shown = c->step->conf->shown_settings;
+    *ret = json_pack("{s:s, s:o, s:o, s:b}", "host", c->step->conf->host, "settings",
+                     shown != NULL ? json_deep_copy(shown) : json_array(), "differences",
+                     differences(c), "partial", !api_leads(c));
+    return 0;
+}
+
+/* ---- users' certificates ---- */
+
+/* Name to [since, expires] of the newest certificate that any host has seen. */
+static json_t *newest_certificates(const struct api_context *c)
+{
+    json_t *newest = json_object();
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
+        for (size_t k = 0; checks != NULL && k < checks->n_users; k++) {
+            const Skein__UserCertificate *u = checks->users[k];
+            if (u->person == NULL || u->expires_at_ms > TIME_MAX || u->since_ms > TIME_MAX)
+                continue;
+            json_int_t known =
+                json_integer_value(json_array_get(json_object_get(newest, u->person), 1));
+            if ((json_int_t)u->expires_at_ms > known)
+                json_object_set_new(
+                    newest, u->person,
+                    json_pack("[I, I]", (json_int_t)u->since_ms, (json_int_t)u->expires_at_ms));
+        }
+    }
+    return newest;
+}
+
+/* A host that is unreachable still reports users who have been removed since. */
+static bool is_reported_now(const struct api_context *c, const char *person)
+{
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const Skein__HostChecks *checks = checks_of(c, view_at(c->view, i));
+        for (size_t k = 0; checks != NULL && k < checks->n_users; k++)
+            if (checks->users[k]->person != NULL && strcmp(checks->users[k]->person, person) == 0)
+                return true;
+    }
+    return false;
+}
+
+static bool is_reported_as_admin(const json_t *health, const char *person)
+{
+    const char *code = health_check(CHECK_ADMIN_CERTIFICATE_EXPIRES)->code;
+    for (size_t i = 0; i < json_array_size(health); i++)
+        if (strcmp(text_of(json_array_get(health, i), "code"), code) == 0 &&
+            strcmp(text_of(json_array_get(health, i), "about"), person) == 0)
+            return true;
+    return false;
+}
+
+static void check_users(const struct api_context *c, json_t *health)
+{
+    _cleanup_json_ json_t *newest = newest_certificates(c);
+    const char *person;
+    json_t *life;
+    json_object_foreach(newest, person, life)
+    {
+        char at[TIME_TEXT_SIZE];
+        msec since = json_integer_value(json_array_get(life, 0));
+        msec end = json_integer_value(json_array_get(life, 1)), left = end - c->step->now.wall;
+        if (left > MIN(CERTIFICATE_NOTICE_MS, (end - since) / 3) || left < -EXPIRED_REPORTED_MS ||
+            is_reported_as_admin(health, person) || !is_reported_now(c, person))
+            continue;
+        time_format(end, at);
+        json_array_append_new(
+            health, health_finding(CHECK_USER_CERTIFICATE_EXPIRES, person,
+                                   json_sprintf("the certificate with which %s connects %s at %s",
+                                                person, left > 0 ? "expires" : "expired", at)));
+    }
+}
+
+void api_check_hosts_reports(const struct api_context *c, json_t *health)
+{
+    _cleanup_json_ json_t *groups = json_object();
+    const char *key;
+    json_t *group;
+    gather_reported(c, groups);
+    gather_differences(c, groups);
+    gather_outdated(c, groups);
+    json_object_foreach(groups, key, group) json_array_append_new(health, group_finding(group));
+    if (api_leads(c))
+        check_users(c, health);
+}

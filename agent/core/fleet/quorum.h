@@ -1,0 +1,15 @@
+/* quorum.h - the loss of the leader as one host sees it, and which host reports the loss. Pure. */
+#ifndef SKEIN_AGENT_CORE_FLEET_QUORUM_H
+#define SKEIN_AGENT_CORE_FLEET_QUORUM_H
+
+#include "agent/core/fleet/view.h"
+
+/* leader: the last one that this host knows, or "". True if the leader and at least half of the
+ * voters are unreachable. */
+bool quorum_is_lost(const struct view *view, const struct node_conf *conf, const char *leader);
+
+/* Must this host report that there is no leader? In each network partition one host does: the
+ * first voter by name, or the first host if the partition has no voter. */
+bool quorum_reports_loss(const struct view *view, const struct node_conf *conf, const char *leader);
+
+#endif

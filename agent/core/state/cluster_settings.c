@@ -1,0 +1,28 @@
+/* state/cluster_settings.c - the cluster settings in the replicated state. */
+#include "agent/core/state/state_priv.h"
+#include "proto/base/tidy.h"
+
+const struct settings *state_settings(const struct state *st)
+{
+    return st->settings;
+}
+
+int state_apply_settings(struct state *st, const struct trust_command *c,
+                         const ProtobufCBinaryData *envelope, struct err *err)
+{
+    _cleanup_(buf_done) struct buf keys = {0};
+    const char *key;
+    json_t *value;
+    if (settings_apply(st->settings, c, envelope, st->last.at, err) < 0)
+        return -(int)err->code;
+    /* For the audit log, which must not contain the values. */
+    json_object_foreach(settings_command_values(c), key, value) buf_addf(
+        &keys, "%s%s %s", keys.len > 0 ? ", " : "", json_is_null(value) ? "unset" : "set", key);
+    _cleanup_(freep) char *about = buf_take(&keys);
+    text_cut(about, sizeof st->last.about - 1);
+    st->last.kind = STATE_SETTINGS;
+    set_text(st->last.about, sizeof st->last.about, about);
+    set_text(st->last.reason, sizeof st->last.reason,
+             json_string_value(json_object_get(c->command, "reason")));
+    return 0;
+}

@@ -1,0 +1,23 @@
+/* keys.h - the table of configuration keys, for the files of this directory. */
+#ifndef SKEIN_AGENT_IO_CONFIG_KEYS_H
+#define SKEIN_AGENT_IO_CONFIG_KEYS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum key_type { KEY_STRING, KEY_INT, KEY_NUMBER, KEY_STRINGS };
+
+/* group ("" is the top level), name, type, field, needed, default, least and most for numbers */
+struct key {
+    const char *group, *name;
+    enum key_type type;
+    size_t offset, count_offset;
+    bool needed;
+    const char *text;        /* default of strings */
+    double number, min, max; /* default and bounds of numbers */
+};
+
+/* name is "group.name", or a key of the top level. NULL if there is no such key. */
+const struct key *config_key(const char *name);
+
+#endif
