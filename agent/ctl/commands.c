@@ -59,6 +59,7 @@ static const struct command commands[] = {
     {"vms", "List VMs with their hosts and resource usage", cmd_vms},
     {"leftovers", "List files that migrations have left on hosts", cmd_leftovers},
     {"top", "Show a live view of the busiest hosts and VMs", cmd_top},
+    {"history", "Show who moved which VM, when and why", cmd_history},
     {"events", "Show or follow cluster events", cmd_events},
     {"console", "Open the web console", cmd_console},
     {NULL, "Migrate VMs", NULL},

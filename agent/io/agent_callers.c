@@ -145,7 +145,9 @@ struct doctor_conf agent_doctor_conf(const struct agent *a)
         .inflow = a->node_conf->limit_inflow,
         .jobs = a->jobs,
         .http = a->http,
-        .node = a->node};
+        .node = a->node,
+        .send = send_frame,
+        .arg = (void *)a};
 }
 
 int agent_open_http(struct agent *a, struct err *err)

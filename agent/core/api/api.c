@@ -267,6 +267,7 @@ static const struct route {
     {"GET", "/v1/tokens", PLANNER, api_show_tokens, 0},
     {"POST", "/v1/tokens", PLANNER, NULL, API_TOKEN(CREATE) | API_TOKEN(REVOKE)},
     {"POST", "/v1/tokens/use", PLANNER, NULL, 0},
+    {"GET", "/v1/timeline", PLANNER, api_show_timeline, 0},
     {"GET", "/v1/report", PLANNER, api_show_report, 0},
     {"GET", "/v1/audit", SHELL, NULL, 0},
     {"GET", "/v1/audit/verify", SHELL, NULL, 0},
@@ -358,6 +359,16 @@ static void show_status(struct api_context *c, const struct caller *caller, cons
     api_answer(c, caller, 200, api_merge_status(own, planner, why));
 }
 
+/* The leader's answer completes this agent's own; planner is NULL if there is none. */
+static void show_merged(struct api_context *c, const struct call *call, const json_t *planner,
+                        const char *why)
+{
+    if (strcmp(call->call->path, "/v1/hosts") == 0)
+        api_answer_hosts(c, &call->caller, call->call->query, planner);
+    else
+        show_status(c, &call->caller, planner, why);
+}
+
 static void read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
                             const struct api_request *r, const struct route *route)
 {
@@ -379,11 +390,14 @@ static void read_here(struct api *api, struct api_context *c, const struct calle
                       const struct api_request *r, const struct route *route)
 {
     struct err err = {0};
-    bool status = route->show == api_show_status && !caller->remote && !api_leads(c);
-    if (!status || c->leader[0] == '\0')
+    if (caller->remote || api_leads(c) || c->leader[0] == '\0')
         show(c, caller, r, route->show);
-    else if (api_hand_on(api, c, caller, r, true, &err) < 0)
+    else if (api_hand_on(api, c, caller, r, true, &err) == 0)
+        return;
+    else if (route->show == api_show_status)
         show_status(c, caller, NULL, err.msg);
+    else
+        show(c, caller, r, route->show);
 }
 
 /* Paths and queries of ours are printable ASCII. */
@@ -414,6 +428,8 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
         api_answer_err(c, caller, &err);
         return;
     }
+    if (api_forward(api, c, caller, &r))
+        return;
     for (size_t i = 0; i < ARRAY_SIZE(routes); i++) {
         const struct route *route = &routes[i];
         if (route->place == SHELL || strcmp(r.method, route->method) != 0 ||
@@ -486,7 +502,7 @@ static void give_answer(struct api_context *c, const struct call *call,
                          NULL);
     bool sound = body != NULL && given->status >= 200 && given->status <= 599;
     if (call->merges_status) {
-        show_status(c, &call->caller, sound && given->status == 200 ? body : NULL,
+        show_merged(c, call, sound && given->status == 200 ? body : NULL,
                     "the leader's status could not be read");
     } else if (sound) {
         api_answer(c, &call->caller, given->status, TAKE_PTR(body));
@@ -502,7 +518,7 @@ static void give_refusal(struct api_context *c, const struct call *call, const S
     err_set(&err, reply->code != NULL ? err_from_name(reply->code) : ERR_UNKNOWN, "%s",
             reply->message != NULL ? reply->message : "the leader gave no reason");
     if (call->merges_status)
-        show_status(c, &call->caller, NULL, err.msg);
+        show_merged(c, call, NULL, err.msg);
     else
         api_answer_err(c, &call->caller, &err);
 }
@@ -538,10 +554,12 @@ static void expire(struct api_context *c, const struct call *call)
     bool reads = call->call != NULL && strcmp(call->call->method, "GET") == 0;
     if (call->merges_status) {
         err_set(&err, ERR_TIMEOUT, "the leader %s is not responding", call->asked);
-        show_status(c, &call->caller, NULL, err.msg);
+        show_merged(c, call, NULL, err.msg);
         return;
     }
-    if (reads)
+    if (call->to_host)
+        err_set(&err, ERR_TIMEOUT, "%s did not respond in time; try: skein status", call->asked);
+    else if (reads)
         err_set(&err, ERR_TIMEOUT, "the leader %s did not respond in time; try: skein status",
                 call->asked);
     else if (call->stage == CALL_PLANNING)
@@ -557,8 +575,9 @@ static void expire(struct api_context *c, const struct call *call)
 /* A reading call is asked of the new planner too; a signed one may have been recorded already. */
 static bool leader_changed(const struct api_context *c, const struct call *call)
 {
-    return call->stage == CALL_RELAYED && strcmp(call->call->method, "GET") == 0 &&
-           c->leader[0] != '\0' && strcmp(c->leader, call->asked) != 0;
+    return call->stage == CALL_RELAYED && !call->to_host &&
+           strcmp(call->call->method, "GET") == 0 && c->leader[0] != '\0' &&
+           strcmp(c->leader, call->asked) != 0;
 }
 
 /* Goes on with one call; when it leaves the list, the last one takes its place. */

@@ -43,6 +43,7 @@ struct call {
     char asked[HV_NAME_MAX];    /* RELAYED: whom */
     Skein__ApiCall *call;       /* RELAYED, RESEND: owned */
     bool merges_status;         /* RELAYED: the answer completes this agent's own status */
+    bool to_host;               /* RELAYED: to a host that the caller named, not to the leader */
     json_t *answer;             /* PROPOSED: when applied; owned. NULL: what became of the plan */
     enum gate_verb verb;        /* PROPOSED, PLANNING ... */
     char person[128];           /* ... who signed */
@@ -95,11 +96,20 @@ api_show api_show_status, api_show_hosts, api_show_vms, api_show_snapshot, api_s
     api_show_plan, api_show_plan_report, api_show_report, api_show_maintenance, api_show_orders,
     api_show_freezes, api_show_holds, api_show_exceptions, api_show_policies, api_show_policy,
     api_show_rules, api_show_tokens, api_show_roll;
-api_show api_show_leftovers;
+api_show api_show_leftovers, api_show_timeline;
 
 /* To the planner; it is answered when that has answered. */
 int api_hand_on(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r, bool merges_status, struct err *err);
+
+/* ---- api/forward.c ---- */
+
+/* True if the request names another host (?host=); it is then forwarded or refused. */
+bool api_forward(struct api *api, struct api_context *c, const struct caller *caller,
+                 const struct api_request *r);
+/* Completes this agent's list of hosts with the leader's answer (NULL: there is none). */
+void api_answer_hosts(struct api_context *c, const struct caller *caller, const char *query,
+                      const json_t *leader);
 
 /* ---- api/parts.c ---- */
 

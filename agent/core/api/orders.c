@@ -29,6 +29,18 @@ static json_t *vms_json(const struct view_host *host)
     return list;
 }
 
+/* A new leader has a host's summary before it has the host's VMs. That happens whenever the
+ * leader's own host is drained, and the host must not seem empty then. */
+static json_int_t unlisted_vms(const struct view_host *host, const json_t *vms)
+{
+    if (host == NULL || host->summary == NULL || !view_reachable(host) || json_array_size(vms) > 0)
+        return 0;
+    json_int_t n = host->summary->vms; /* includes crashed VMs, which a drain leaves alone */
+    for (size_t i = 0; i < host->n_vms; i++)
+        n -= host->vms[i]->state == SKEIN__VM_STATE__VM_CRASHED;
+    return MAX(n, 0);
+}
+
 /* A leftover definition of a VM that runs elsewhere is not listed. */
 static json_t *shut_off_json(const struct view *view, const struct view_host *host)
 {
@@ -164,6 +176,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "host", json_string(r->host));
     json_object_set_new(o, "state", json_string(admin_state_name(r->state)));
     json_object_set_new(o, "vms", vms);
+    json_object_set_new(o, "unlisted", json_integer(unlisted_vms(host, vms)));
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_object_set_new(o, "away", away_json(r));

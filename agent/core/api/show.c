@@ -59,6 +59,11 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
     json_object_set_new(o, "suspected", json_boolean(host->suspected));
     json_object_set_new(o, "planner", json_boolean(strcmp(host->name, c->leader) == 0));
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));
+    /* Only the leader receives changes of another host's pools, huge pages and tags. */
+    json_object_set_new(
+        o, "stale",
+        json_boolean(!own && (!api_leads(c) || host->detail_mono == 0 ||
+                              !view_fresh(host, c->step->now, c->step->conf->stale_after))));
     if (s != NULL && s->has_vms)
         json_object_set_new(o, "vms", json_integer(s->vms));
     json_t *memory = json_object_get(o, "memory");

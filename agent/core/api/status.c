@@ -489,6 +489,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
         json_object_set_new(o, "idle_reason", json_string(why.msg));
         add_health(health, CHECK_NO_PLANNER, "", "%s", why.msg);
     }
+    json_object_set_new(o, "stale", json_boolean(!api_leads(c)));
     const struct gate_rules *rules = state_gates(c->state);
     json_object_set_new(o, "one_person", json_boolean(rules != NULL && rules->one_person));
     if (conf->simulated)
@@ -543,6 +544,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
         add_health(health, CHECK_PLANNER_SILENT, "", "%s", why);
         return own;
     }
+    json_object_set_new(own, "stale", json_false());
     for (size_t i = 0; i < ARRAY_SIZE(theirs); i++) {
         json_t *value = json_object_get(planner, theirs[i]);
         if (value != NULL)

@@ -66,7 +66,8 @@ static void note(struct manual_moves *h, struct step *s, const Skein__VmDetail *
     r.has_by_hand = r.by_hand = 1;
     r.uuid = vm->uuid;
     r.vm = vm->name;
-    r.has_reserved_until_ms = 1;
+    r.has_started_at_ms = r.has_reserved_until_ms = 1;
+    r.started_at_ms = (uint64_t)s->now.wall;
     r.reserved_until_ms = (uint64_t)(moment_world(&s->now) + SNAPSHOT_HUMAN_MS);
     add(h, &r);
     journal(s, vm->uuid, &r);
@@ -98,6 +99,8 @@ static void hold(struct manual_moves *h, struct step *s, const Skein__HostDetail
         vm->hold_until_ms =
             MAX(vm->has_hold_until_ms ? vm->hold_until_ms : 0, r->reserved_until_ms);
         vm->has_hold_until_ms = 1;
+        vm->has_manual_move_ms = r->has_started_at_ms;
+        vm->manual_move_ms = r->started_at_ms;
         h->records[kept++] = r;
     }
     h->n = kept;

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
+#include "agent/core/state/timeline.h"
 
 #define DAY_MS ((msec)24 * 3600 * 1000)
 
@@ -179,6 +180,20 @@ static void put_hold(json_t *o, const Skein__VmDetail *vm, const struct moved *m
     put_time(o, "hold_until", true, MIN(until, (uint64_t)TIME_MAX));
 }
 
+/* A migration outside Skein counts as the last one if no plan has moved the VM since. */
+static void put_manual_move(json_t *o, const char *host, const Skein__VmDetail *vm,
+                            const struct moved *moved, const struct state *state,
+                            const struct moment *now)
+{
+    const Skein__TimelineRecord *r =
+        state != NULL ? timeline_manual_move(state_timeline(state), vm->uuid) : NULL;
+    if (r == NULL || strcmp(r->to, host) != 0 || (moved != NULL && moved->ended > (msec)r->at_ms))
+        return;
+    put_time(o, "last_move", true, in_world(now, r->at_ms));
+    json_object_del(o, "previous_host");
+    put_text(o, "previous_host", r->host);
+}
+
 /* What the drain of its host orders of this VM alone. */
 static void put_fallback(json_t *o, const char *host, const Skein__VmDetail *vm,
                          const struct state *state)
@@ -211,6 +226,7 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     put_time(o, "last_move", true, moved != NULL ? MAX(last, moved->last_ms) : last);
     if (moved != NULL && strcmp(moved->move->to, host->name) == 0)
         put_text(o, "previous_host", moved->move->from);
+    put_manual_move(o, host->name, vm, moved, state, now);
     put_number(o, "moves_24h", true, moved != NULL ? moved->within_day : 0);
     put_hold(o, vm, moved, state, now);
     put_fallback(o, host->name, vm, state);

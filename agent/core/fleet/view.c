@@ -60,6 +60,7 @@ struct entry {
     Skein__HostCapability *capability; /* owned; NULL: none */
     Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */
     msec *runs_since;                  /* owned, of each VM */
+    unsigned recalled_speaks;          /* its protocol version before this agent restarted */
     struct stamp summary_stamp, detail_stamp;
     struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
     size_t n_samples;
@@ -294,6 +295,7 @@ static void miss_silent(struct view *view, struct moment now)
     {
         struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
         e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
+        e->recalled_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
         if (e->host.failure_domain == NULL)
             set_domain(e, json_string_value(json_object_get(o, "failure_domain")));
     }
@@ -444,13 +446,30 @@ void view_member(struct view *view, const char *host, const struct view_member *
 
 /* ---- from one life to the next ---- */
 
-static json_t *host_kept(const struct view_host *host, struct moment now)
+/* The last known protocol version of a host, even if it has been down since this agent started. */
+static unsigned last_speaks(const struct view *view, const char *host)
+{
+    bool found;
+    size_t at = entry_place(view, host, &found);
+    if (found && view->entries[at]->capability != NULL)
+        return view->entries[at]->capability->speaks;
+    for (size_t i = 0; i < json_array_size(view->recalled); i++) {
+        const json_t *o = json_array_get(view->recalled, i);
+        if (strcmp(json_string_value(json_object_get(o, "name")), host) == 0)
+            return (unsigned)json_integer_value(json_object_get(o, "speaks"));
+    }
+    return found ? view->entries[at]->recalled_speaks : 0;
+}
+
+static json_t *host_kept(const struct view *view, const struct view_host *host, struct moment now)
 {
     json_t *o = json_pack("{s:s, s:b}", "name", host->name, "gone", !view_reachable(host));
     msec silence = view_silence(host, now), heard = now.wall - silence;
     msec step = view_reachable(host) ? HEARD_EVERY : SILENT_SINCE_MS;
     if (silence >= 0 && heard > 0)
         json_object_set_new(o, "heard_ms", json_integer((heard + step / 2) / step * step));
+    if (last_speaks(view, host->name) > 0)
+        json_object_set_new(o, "speaks", json_integer(last_speaks(view, host->name)));
     if (host->failure_domain != NULL)
         json_object_set_new(o, "failure_domain", json_string(host->failure_domain));
     return o;
@@ -461,7 +480,7 @@ json_t *view_hosts(const struct view *view, const char *own, struct moment now)
     json_t *list = view->recalled != NULL ? json_deep_copy(view->recalled) : json_array();
     for (size_t i = 0; view->recalled == NULL && i < view->n; i++)
         if (strcmp(view->entries[i]->name, own) != 0)
-            json_array_append_new(list, host_kept(&view->entries[i]->host, now));
+            json_array_append_new(list, host_kept(view, &view->entries[i]->host, now));
     return json_pack("{s:o}", "hosts", list);
 }
 
@@ -606,11 +625,9 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host)
 
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version)
 {
-    for (size_t i = 0; version > 0 && i < conf->n_voters; i++) {
-        const struct view_host *h = view_find(view, conf->voters[i]);
-        if (h == NULL || h->capability == NULL || h->capability->speaks < version)
+    for (size_t i = 0; i < conf->n_voters; i++)
+        if (last_speaks(view, conf->voters[i]) < version)
             return false;
-    }
     return true;
 }
 

@@ -36,8 +36,8 @@ struct view_member {
 void view_member(struct view *view, const char *host, const struct view_member *member);
 
 /* The hosts but this one (own), for the next life: {"hosts": [{"failure_domain", "gone",
- * "heard_ms", "name"}]}; a new reference. heard_ms: wall, of those that live to some minutes;
- * absent: never. */
+ * "heard_ms", "name", "speaks"}]}; a new reference. heard_ms: wall, of those that live to some
+ * minutes; absent: never. */
 json_t *view_hosts(const struct view *view, const char *own, struct moment now);
 /* What an earlier life knew. Those who do not speak up soon are then known as silent since. */
 void view_recall(struct view *view, const json_t *hosts);
@@ -93,6 +93,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_AUTO 13      /* standing orders with "until_revoked" */
 #define VIEW_SPEAKS_HA 13        /* the VM inventory and high availability */
 #define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
+#define VIEW_SPEAKS_TIMELINE 13  /* Entry.manual_move */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */

@@ -135,7 +135,9 @@ void leader_put_plan(struct leader *d, struct step *s, const struct view *view,
     entry.kind_case = SKEIN__ENTRY__KIND_PLAN;
     entry.plan = &put;
     leader_keep_snapshot(d, s, q);
+    leader_origins(state, body, &put);
     struct proposal *p = leader_propose(d, s, origin->key, &entry);
+    leader_origins_free(&put);
     if (origin->request != NULL)
         snprintf(p->request, sizeof p->request, "%s", origin->request);
 }

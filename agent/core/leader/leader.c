@@ -24,6 +24,7 @@ void leader_free(struct leader *d)
     leader_evaluators_free(d);
     leader_told_clear(d);
     leader_roll_clear(d);
+    json_decref(d->vm_hosts);
     free(d->runs);
     free(d->validations);
     free(d->proposals);
@@ -65,6 +66,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
     leader_evaluators_reset(d, s);
     d->explain_at = 0;
     d->yield_at = 0;
+    json_decref(TAKE_PTR(d->vm_hosts));
     d->n_absences = 0;
     /* until it has heard of all */
     d->voters_at = s->now.mono + MIN(d->conf->stale_after, d->conf->voters_patience);
@@ -369,6 +371,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);
+    leader_manual_moves(d, s, view, state);
     leader_evaluate(d, s, view, state);
     leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);

@@ -216,6 +216,8 @@ struct leader {
     msec revisit_at;   /* mono: of what needs an operator */
     msec shutdowns_at; /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;
+    json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
+    msec manual_moves_at; /* mono: the next search for migrations outside Skein */
 };
 
 /* ---- leader/leader.c ---- */
@@ -240,6 +242,15 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
  * changes, every second. */
 void leader_explain(struct leader *d, const struct step *s, const struct view *view,
                     const struct state *state);
+
+/* ---- leader/origins.c ---- */
+
+/* Sets put->origins; release them with leader_origins_free(). */
+void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put);
+void leader_origins_free(Skein__PlanPut *put);
+/* Records the migrations that hosts have seen happen outside Skein. */
+void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
+                         const struct state *state);
 
 /* ---- leader/compose.c ---- */
 

@@ -220,6 +220,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         leader_inventory_audit(s, change);
         break;
     case STATE_TOLD:   /* the log of whoever sent it says so */
+    case STATE_MANUAL: /* the destination has audited it */
     case STATE_VOTERS: /* every host does, when it learns of it */
     case STATE_HEAD:   /* a record of it would want a new head */
         break;

@@ -2,6 +2,7 @@
 #include "agent/core/base/hv.h"
 #include "agent/core/base/trust.h"
 #include "agent/core/plan/failure.h"
+#include "agent/core/plan/origin.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
@@ -101,6 +102,7 @@ static void set_life(const struct plan *p, json_t *o)
     json_object_set_new(o, "state", json_string(plan_state_name(p->state)));
     json_object_set_new(o, "state_reason", text_json(p->reason));
     json_object_set_new(o, "author", text_json(p->put->author));
+    json_object_set_new(o, "origins", plan_origins_json(p));
     json_object_set_new(o, "made_at", canon_time((uint64_t)p->made_at));
     json_object_set_new(o, "changed_at", canon_time((uint64_t)p->changed_at));
     json_object_set_new(o, "expires_at", canon_time(p->put->expires_at_ms));
@@ -147,6 +149,7 @@ json_t *plan_summary(const struct plan *p)
     set_life(p, o);
     set_counts(p, o);
     json_object_set_new(o, "approvals", votes_json(p, "approve"));
+    json_object_set_new(o, "vms", plan_vm_names(p));
     return o;
 }
 
@@ -155,12 +158,8 @@ json_t *plan_summary(const struct plan *p)
 /* Who let it happen: "anna, bert". */
 static void set_approvers(const struct plan *p, json_t *o)
 {
-    struct buf names = {0};
-    for (size_t i = 0; i < p->n_votes; i++)
-        if (strcmp(p->votes[i]->verdict, "approve") == 0)
-            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", p->votes[i]->person);
-    json_object_set_new(o, "approvers", text_json(names.data));
-    buf_done(&names);
+    _cleanup_(freep) char *names = plan_approvers(p);
+    json_object_set_new(o, "approvers", text_json(names));
 }
 
 /* A word of a shell command: names of VMs may hold anything. */

@@ -50,6 +50,7 @@ Skein__StateImage *state_image(const struct state *st)
         m->settings = (Skein__Settings *)codec_copy(&settings_message(st->settings)->base);
     tokens_image(st->tokens, m);
     m->inventory = ha_image(st->ha);
+    timeline_image(st->timeline, m);
     m->orders = xcalloc(st->n_orders, sizeof(Skein__Vote *));
     for (size_t i = 0; i < st->n_orders; i++)
         m->orders[m->n_orders++] = (Skein__Vote *)codec_copy(&st->orders[i]->base);
@@ -167,6 +168,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
+    timeline_restore(fresh->timeline, image);
     struct state old = *st;
     *st = *fresh;
     *fresh = old;

@@ -12,6 +12,7 @@ struct state *state_new(const struct node_conf *conf)
     st->settings = settings_new();
     st->tokens = tokens_new();
     st->ha = ha_new();
+    st->timeline = timeline_new();
     st->signer_checks = json_object();
     return st;
 }
@@ -45,6 +46,7 @@ static void clear(struct state *st)
     settings_free(st->settings);
     tokens_free(st->tokens);
     ha_free(st->ha);
+    timeline_free(st->timeline);
 }
 
 void state_free(struct state *st)
@@ -202,6 +204,7 @@ static void retain(struct state *st)
             (ended > STATE_ENDED_MAX || (bytes > STATE_ENDED_BYTES && ended > 1))) {
             ended--;
             bytes -= p->put->body.len;
+            timeline_keep_plan(st->timeline, p);
             plan_free(p);
             continue;
         }
@@ -243,6 +246,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_permit(st, entry->permit, err);
     case SKEIN__ENTRY__KIND_REPORT:
         return state_apply_report(st, entry->report, err);
+    case SKEIN__ENTRY__KIND_MANUAL_MOVE:
+        return state_apply_manual_move(st, entry->manual_move, err);
     case SKEIN__ENTRY__KIND_CLOSE:
         return state_apply_close(st, entry->close, err);
     case SKEIN__ENTRY__KIND_ORDER_USE:
@@ -299,6 +304,7 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
         st->last.err = *err;
         return rc;
     }
+    state_note_change(st);
     retain(st);
     return 0;
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/state/state.h"
+#include "agent/core/state/timeline.h"
 #include "proto/codec.h"
 
 struct state {
@@ -23,6 +24,7 @@ struct state {
     struct library *library;   /* owned */
     struct rulebook *rulebook; /* owned */
     struct settings *settings; /* owned */
+    struct timeline *timeline; /* owned */
     struct tokens *tokens;     /* owned */
     struct ha *ha;             /* owned */
     Skein__AuditHead **heads;  /* sorted by host */
@@ -100,6 +102,10 @@ int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
 
 int state_apply_settings(struct state *st, const struct trust_command *c,
                          const ProtobufCBinaryData *envelope, struct err *err);
+/* ---- state/timeline.c ---- */
+
+int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *r, struct err *err);
+void state_note_change(struct state *st); /* records st->last, if the timeline shows its kind */
 
 /* ---- state/roots.c ---- */
 

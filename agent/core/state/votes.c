@@ -309,6 +309,15 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
                        v->verb == GATE_PAUSE && !ended ? "early" : "late", gate_verb_name(v->verb),
                        v->verb == GATE_REJECT && !ended ? "; try: skein plan cancel" : "");
     }
+    if (v->verb == GATE_APPROVE && !alone && state_gates(st) != NULL &&
+        state_gates(st)->one_person &&
+        (gate_ordered_by(v, &facts, p->body) ||
+         (p->put->request != NULL && strcmp(p->put->author, v->person) == 0)))
+        return err_set(err, ERR_DENIED,
+                       "plan %s: %s cannot approve it, because a voter had an old or unknown "
+                       "version when the plan was made; start or upgrade that voter (see skein "
+                       "status), then cancel the plan and request it again",
+                       p->body->id, v->person);
     if (v->verb == GATE_APPROVE && !alone && gate_ordered_by(v, &facts, p->body))
         return err_set(err, ERR_DENIED,
                        "plan %s: %s issued the command that caused this plan and cannot approve "
@@ -455,6 +464,7 @@ static int apply_admin(struct state *st, const struct trust_command *t,
         return -(int)err->code;
     for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
         admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
+    timeline_note_command(st->timeline, c, st->last.at);
     st->last.kind = STATE_ADMIN;
     st->last.admin = c->verb;
     describe(c, st->last.about, sizeof st->last.about);

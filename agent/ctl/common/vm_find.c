@@ -42,3 +42,14 @@ int vm_find(const json_t *list, const char *word, const json_t **ret, struct err
                        word, uuids.data);
     return 0;
 }
+
+int vm_find_in(const json_t *response, const char *word, const json_t **ret, struct err *err)
+{
+    int rc = vm_find(json_object_get(response, "vms"), word, ret, err);
+    if (rc == -ERR_NOT_FOUND && json_is_true(json_object_get(response, "partial")))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "cannot look up VM \"%.64s\", because no leader is available and this agent "
+                       "knows only its own VMs; try again, or see: skein status",
+                       word);
+    return rc;
+}

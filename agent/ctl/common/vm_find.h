@@ -8,5 +8,7 @@
 
 /* list: of /v1/vms; *ret is borrowed from it. */
 int vm_find(const json_t *list, const char *word, const json_t **ret, struct err *err);
+/* The same in a response of /v1/vms, which is incomplete while there is no leader. */
+int vm_find_in(const json_t *response, const char *word, const json_t **ret, struct err *err);
 
 #endif

@@ -17,7 +17,8 @@
 
 static const char list_help[] =
     "usage: skein audit list [--from SEQ] [--limit N] [-o table|json] [--socket PATH]\n\n"
-    "List the newest records in this host's audit log.\n\n"
+    "List the newest records in this host's audit log. To see who moved which VM in the whole\n"
+    "cluster, use skein history.\n\n"
     "  --from SEQ  start at this sequence number instead\n"
     "  --limit N   show at most N records (default: 100)\n\n"
     "Examples:\n"

@@ -1,6 +1,7 @@
 /* skein doctor: what is wrong with this host, or in the way of a move. */
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_codes.h"
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/show/table.h"
@@ -8,52 +9,43 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein doctor [-o table|json] [--socket PATH] [VM HOST]\n"
+    "usage: skein doctor [-o table|json] [--socket PATH] [HOST | VM HOST]\n"
     "       skein doctor --codes [-o table|json]\n\n"
-    "Without arguments, check this agent's host: libvirt and QEMU settings, certificates, lock\n"
-    "manager, clock and limits.\n\n"
-    "With VM and HOST, list everything that prevents the migration of VM to HOST. Run the command\n"
-    "on the host where the VM runs. It checks both hosts through libvirt, and also placement\n"
-    "rules, memory and disk capacity, and operator commands such as cordon and hold. The same\n"
-    "checks run again before every migration.\n\n"
+    "Check a host: libvirt and QEMU settings, certificates, lock manager, clock and limits. The\n"
+    "default is the host of the agent that you are connected to.\n\n"
+    "With VM and HOST, list everything that prevents the migration of VM to HOST. The command\n"
+    "checks both hosts through libvirt, and also placement rules, memory and disk capacity, and\n"
+    "operator commands such as cordon and hold. The same checks run again before every\n"
+    "migration.\n\n"
     "Each finding has a code, the evidence and a remedy. A finding that does not block migrations\n"
     "is marked as advice. The exit status is 1 if there are any findings.\n\n"
     "  --codes  explain every reason code, including those that appear in plans\n\n"
     "Examples:\n"
     "  skein doctor\n"
+    "  skein doctor hv2\n"
     "  skein doctor web1 hv2\n"
     "  skein doctor -o json | jq -r '.findings[].code'\n";
 
 static const struct table_column columns[] = {
     {.name = "CODE"}, {.name = "FOUND", .wrap = true}, {.name = "TO DO", .wrap = true}};
 
-/* The VM's UUID, if it runs on the host of this agent and is to leave it. */
+/* The VM's UUID, and the API path that examines its migration on its host (to be freed). */
 static int find_vm(const struct cli *cli, const char *name, const char *to, char uuid[UUID_SIZE],
-                   struct err *err)
+                   char **ret_path, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *status = NULL;
-    size_t i;
-    const json_t *vm;
-    if (cli_get(cli, "/v1/vms", &vms, err) < 0 || cli_get(cli, "/v1/status", &status, err) < 0)
+    const json_t *vm = NULL;
+    if (cli_get(cli, "/v1/vms", &vms, err) < 0 || cli_get(cli, "/v1/status", &status, err) < 0 ||
+        vm_find_in(vms, name, &vm, err) < 0)
         return -(int)err->code;
-    const char *own = text_or(status, "host", "");
-    json_array_foreach(json_object_get(vms, "vms"), i, vm)
-    {
-        const char *host = text_or(vm, "host", "?");
-        if (strcmp(text_or(vm, "name", ""), name) != 0 &&
-            strcmp(text_or(vm, "uuid", ""), name) != 0)
-            continue;
-        if (strcmp(host, to) == 0)
-            return err_set(err, ERR_CONFLICT, "%s is on %s already", name, to);
-        if (own[0] != '\0' && strcmp(own, host) != 0)
-            return err_set(
-                err, ERR_CONFLICT,
-                "%s is on %s: run the command on that host, or connect to its agent with --url",
-                name, host);
-        snprintf(uuid, UUID_SIZE, "%s", text_or(vm, "uuid", ""));
-        return 0;
-    }
-    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"; see: skein vms", name);
+    const char *host = text_or(vm, "host", "?");
+    if (strcmp(host, to) == 0)
+        return err_set(err, ERR_CONFLICT, "%s is on %s already", name, to);
+    snprintf(uuid, UUID_SIZE, "%s", text_or(vm, "uuid", ""));
+    *ret_path = strcmp(text_or(status, "host", host), host) == 0
+                    ? xasprintf("/v1/doctor/%s?to=%s", uuid, to)
+                    : xasprintf("/v1/doctor/%s?to=%s&host=%s", uuid, to, host);
+    return 0;
 }
 
 /* Asked of a host that nobody has heard of, its hypervisor would seem to be silent. */
@@ -130,19 +122,24 @@ int cmd_doctor(int argc, char **argv)
         return rc;
     if (codes)
         return print_codes(&cli);
-    if (cli.n_operands == 1) {
-        fprintf(stderr,
-                "skein doctor: specify both VM and HOST, or neither; see skein doctor --help\n");
-        return 2;
-    }
     const char *vm = cli.n_operands == 2 ? cli.operands[0] : NULL;
-    const char *to = vm != NULL ? cli.operands[1] : "";
-    if (vm != NULL && (check_host(&cli, to, &err) < 0 || find_vm(&cli, vm, to, uuid, &err) < 0))
+    const char *to = cli.n_operands > 0 ? cli.operands[cli.n_operands - 1] : "";
+    _cleanup_(freep) char *path = NULL;
+    if (cli.n_operands > 0 && check_host(&cli, to, &err) < 0) {
+        if (vm == NULL && err.code == ERR_NOT_FOUND)
+            return cli_usage(&cli, "%s; to check a VM, specify both VM and HOST", err.msg);
         return cli_failed(&err);
-    _cleanup_(freep) char *path =
-        vm != NULL ? xasprintf("/v1/doctor/%s?to=%s", uuid, to) : xstrdup("/v1/doctor");
+    }
+    if (vm == NULL)
+        path = xasprintf("/v1/doctor%s%s", to[0] != '\0' ? "?host=" : "", to);
+    else if (find_vm(&cli, vm, to, uuid, &path, &err) < 0)
+        return cli_failed(&err);
     if (cli_get(&cli, path, &answer, &err) < 0)
         return cli_failed(&err);
+    if (vm == NULL && to[0] != '\0' && strcmp(text_or(answer, "host", to), to) != 0) {
+        err_set(&err, ERR_UNSUPPORTED, "this agent is too old to forward the check to %s", to);
+        return cli_failed(&err);
+    }
     doctor_rename(json_object_get(answer, "findings"));
     if (vm != NULL)
         add_planners(&cli, uuid, to, answer);

@@ -27,6 +27,16 @@ struct listing {
     const struct fleet_view *view;
 };
 
+static void warn_of_stale(const json_t *list)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(list); i++)
+        n += json_is_true(json_object_get(json_array_get(list, i), "stale"));
+    if (n > 0)
+        fprintf(stderr, "warning: the versions and tags of %zu host%s may be out of date\n", n,
+                n == 1 ? "" : "s");
+}
+
 static int show_list(const struct listing *l, int argc, char **argv)
 {
     struct cli cli = {
@@ -47,6 +57,8 @@ static int show_list(const struct listing *l, int argc, char **argv)
         fleet_print(stdout, l->view, list, FLEET_BY_NAME, SIZE_MAX, cli.format == CLI_WIDE);
     if (json_is_true(json_object_get(doc, "partial")))
         fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
+    if (cli.format == CLI_WIDE)
+        warn_of_stale(list);
     return 0;
 }
 

@@ -85,6 +85,8 @@ static void print_head(FILE *to, const json_t *status)
             json_is_true(json_object_get(status, "one_person"))
                 ? ";  users may approve their own plans"
                 : "");
+    if (json_is_true(json_object_get(status, "stale")))
+        fputs("         without a leader, the plans and migrations shown may be out of date\n", to);
 }
 
 static void print_roll(FILE *to, const json_t *roll)

@@ -21,10 +21,9 @@ static const char help[] =
     "       skein drain --dry-run HOST...\n"
     "       skein drain --follow HOST...\n"
     "       skein drain --list [-o json]\n\n"
-    "Migrate all VMs off the hosts, and stop placing VMs on them. The migrations are proposed as\n"
-    "plans that need approval. The command first lists the VMs that cannot migrate; these VMs do\n"
-    "not delay the others. Without --wait, it returns as soon as there is a plan to approve.\n"
-    "Requires the operator or admin role, except with --dry-run, --follow and --list.\n\n"
+    "Migrate all VMs off the hosts, and stop placing VMs on them. The command first lists the VMs\n"
+    "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"
+    "except with --dry-run, --follow and --list.\n\n" SELF_APPROVAL_HELP
     "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
     "skein cordon. If you drain a host again, the new options replace all earlier "
     "ones.\n\n" SIGN_HELP
@@ -154,7 +153,8 @@ static int follow_shut_off(const struct cli *cli, const struct drain_hosts *host
 
 /* shut_off: the VMs whose offline migration was requested; NULL: they are to stay. */
 static int follow(const struct cli *cli, const struct drain_args *a,
-                  const struct drain_hosts *hosts, const json_t *shut_off, struct err *err)
+                  const struct drain_hosts *hosts, struct self_approval *approval,
+                  const json_t *shut_off, struct err *err)
 {
     _cleanup_json_ json_t *records = NULL, *plans = NULL;
     int seconds = 0;
@@ -163,8 +163,8 @@ static int follow(const struct cli *cli, const struct drain_args *a,
         args_number("--wait", a->wait.seconds, DEADLINE_MAX_S, &seconds, err) < 0)
         return -(int)err->code;
     msec began = follow_now(), limit = (msec)seconds * 1000;
-    int rc = drain_follow(cli, hosts, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit, to,
-                          &records, &plans, err);
+    int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,
+                          to, &records, &plans, err);
     if (a->wait.given)
         drain_print_report(cli, plans, to);
     if (rc == 0 && a->wait.given && shut_off != NULL) {
@@ -181,33 +181,50 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     return rc;
 }
 
+static int start(const struct cli *cli, struct drain_args *a, const struct drain_hosts *hosts,
+                 const json_t *preview, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *answer = NULL;
+    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
+    json_t *shut_off = a->include_shut_off ? json_object_get(preview, "shut_off") : NULL;
+    int rc = sign_open(cli, &a->sign, &signer, err);
+    if (rc < 0)
+        return rc;
+    struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
+    bool ask = approval.enabled && approval.ask;
+    drain_print_preview(to, preview, ask);
+    if (ask && !confirm("Start the drain and approve its plans as %s?", sign_name(signer)))
+        return err_set(err, ERR_CANCELLED, "nothing was signed");
+    /* The preview has found every host, so their names are valid UTF-8. */
+    rc = sign_post(cli, signer, command_of(a, hosts), "/v1/maintenance", &answer, err);
+    if (rc < 0)
+        return rc;
+    self_approval_hint(&approval);
+    a->wait.given = a->wait.given || approval.enabled;
+    shut_off_request(&approval, hosts, shut_off, to);
+    return follow(cli, a, hosts, &approval, shut_off, err);
+}
+
 static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *preview = NULL, *answer = NULL;
+    _cleanup_json_ json_t *doc = NULL, *preview = NULL;
     struct drain_hosts hosts = {0};
-    bool json = cli->format == CLI_JSON;
     int rc = find_hosts(cli, a, &doc, &hosts, err);
     _cleanup_(freep) const char **names _unused_ = hosts.names;
     if (rc == 0 && a->follow)
-        return follow(cli, a, &hosts, NULL, err);
+        return follow(cli, a, &hosts, NULL, NULL, err);
     if (rc < 0 || (rc = drain_fallbacks_find(cli, &hosts, &a->fallbacks, err)) < 0 ||
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
         return rc;
-    if (json && a->dry_run)
+    if (!a->dry_run)
+        return start(cli, a, &hosts, preview, err);
+    if (cli->format == CLI_JSON)
         cli_print_json(preview);
     else
-        drain_print_preview(json ? stderr : stdout, preview, a->dry_run);
-    if (a->dry_run)
-        return 0;
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    json_t *shut_off = a->include_shut_off ? json_object_get(preview, "shut_off") : NULL;
-    /* The preview has found every host, so their names are valid UTF-8. */
-    if ((rc = sign_open(cli, &a->sign, &signer, err)) < 0 ||
-        (rc = sign_post(cli, signer, command_of(a, &hosts), "/v1/maintenance", &answer, err)) < 0)
-        return rc;
-    shut_off_request(cli, signer, shut_off, json ? stderr : stdout);
-    return follow(cli, a, &hosts, shut_off, err);
+        drain_print_preview(stdout, preview, true);
+    return 0;
 }
 
 int cmd_drain(int argc, char **argv)

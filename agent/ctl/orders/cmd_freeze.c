@@ -175,7 +175,7 @@ static int order_vm(const struct cli *cli, const struct sign_args *sign, json_t 
     const json_t *vm = NULL;
     int rc;
     if ((rc = cli_call(cli, "/v1/vms", NULL, &vms, err)) < 0 ||
-        (rc = vm_find(json_object_get(vms, "vms"), cli->operands[0], &vm, err)) < 0)
+        (rc = vm_find_in(vms, cli->operands[0], &vm, err)) < 0)
         return rc;
     json_object_set(command, "vm", json_object_get(vm, "name"));
     json_object_set(command, "uuid", json_object_get(vm, "uuid"));

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/orders/restore_follow.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -38,9 +39,10 @@ static const char maintenance_help[] =
     "  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n";
 
 static const char restore_help[] =
-    "usage: skein restore --key FILE [--reason TEXT] [--no-return] HOST...\n\n"
-    "Return hosts to service after a drain or maintenance. A plan, which needs approval, migrates\n"
-    "the drained VMs back. Requires the operator or admin role.\n\n" SIGN_HELP
+    "usage: skein restore --key FILE [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
+    "Return hosts to service after a drain or maintenance, and migrate the drained VMs back.\n"
+    "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP SIGN_HELP
+    "  --wait[=SECONDS]        wait until the VMs are back, at most SECONDS\n"
     "  --no-return             leave the drained VMs on their current hosts\n"
     "  --dry-run               show the command without signing or sending it\n"
     "  -o json                 print the agent's response\n\n"
@@ -126,24 +128,50 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }
 
+/* Takes command. */
+static int restore_and_return(const struct cli *cli, const struct sign_args *sign,
+                              const struct wait_args *wait, json_t *command, struct err *err)
+{
+    const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *owned = command, *answer = NULL;
+    if (sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    struct self_approval approval = self_approval_open(cli, signer, sign, wait);
+    if (restore_confirm(&approval, &hosts, err) < 0 ||
+        sign_post(cli, signer, TAKE_PTR(owned), "/v1/maintenance", &answer, err) < 0)
+        return -(int)err->code;
+    say_done(cli, &orders[3], answer);
+    if (!approval.enabled && cli->format != CLI_JSON)
+        printf("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
+               "that the drain shut down are not started\n");
+    fflush(stdout);
+    self_approval_hint(&approval);
+    return approval.enabled || wait->given ? restore_follow(&approval, &hosts, wait, err) : 0;
+}
+
 static int give(const struct order *order, int argc, char **argv)
 {
     struct sign_args sign = {0};
+    struct wait_args wait = {0};
     bool force = false, no_return = false, dry_run = false;
     bool maintenance = strcmp(order->type, "maintenance") == 0,
          restore = strcmp(order->type, "restore") == 0;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign),
-                                         {"dry-run", '\0', &dry_run, NULL},
-                                         {maintenance ? "force"
-                                          : restore   ? "no-return"
-                                                      : NULL,
-                                          '\0', maintenance ? &force : &no_return, NULL},
-                                         {0}};
+    const struct cli_option options[] = {
+        SIGN_OPTIONS(sign),
+        {"dry-run", '\0', &dry_run, NULL},
+        {maintenance ? "force"
+         : restore   ? "no-return"
+                     : NULL,
+         '\0', maintenance ? &force : &no_return, NULL},
+        {restore ? "wait" : NULL, '\0', &wait.given, &wait.seconds},
+        {0}};
     struct cli cli = {.command = order->type, .help = order->help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 1, HOST_ORDER_MAX);
-    if (rc != CLI_GO || (!dry_run && (rc = sign_check(&cli, &sign)) != 0))
+    if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 ||
+        (!dry_run && (rc = sign_check(&cli, &sign)) != 0))
         return rc;
     json_t *command = host_order(order->type, cli.operands, (size_t)cli.n_operands);
     if (no_return && command != NULL)
@@ -159,6 +187,8 @@ static int give(const struct order *order, int argc, char **argv)
         json_decref(command);
         return 0;
     }
+    if (restore && !no_return && command != NULL)
+        return restore_and_return(&cli, &sign, &wait, command, &err) < 0 ? cli_failed(&err) : 0;
     if (host_order_sign(&cli, &sign, command, &answer, &err) < 0)
         return cli_failed(&err);
     if (shut_off != NULL)
@@ -166,9 +196,6 @@ static int give(const struct order *order, int argc, char **argv)
     say_done(&cli, order, answer);
     if (cli.format != CLI_JSON)
         shut_off_print(stdout, shut_off);
-    if (restore && !no_return && cli.format != CLI_JSON)
-        printf("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
-               "that the drain shut down are not started\n");
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
@@ -20,10 +21,9 @@ static const char help[] =
     "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM HOST\n"
     "       skein migrate --key FILE [...] --storage DISK=POOL VM\n"
     "\n"
-    "Request the migration of one VM, and print the ID of the resulting plan or the reason for\n"
-    "the refusal. The plan must satisfy every rule, and waits for another user's approval.\n"
+    "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
-    "\n"
+    "\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n"
     "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"
     "                          converge; postcopy-after-precopy: switch after the first pass;\n"
@@ -158,16 +158,15 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
     return 0;
 }
 
-static int request(const struct cli *cli, const struct sign_args *args, json_t *how, json_t **ret,
-                   struct err *err)
+static int request(const struct cli *cli, const struct sign_args *args, json_t *how,
+                   struct signer **signer, json_t **ret, struct err *err)
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *vms = NULL;
     const json_t *vm = NULL;
     int rc;
     if ((rc = cli_call(cli, "/v1/vms", NULL, &vms, err)) < 0 ||
-        (rc = vm_find(json_object_get(vms, "vms"), cli->operands[0], &vm, err)) < 0 ||
-        (rc = sign_open(cli, args, &signer, err)) < 0)
+        (rc = vm_find_in(vms, cli->operands[0], &vm, err)) < 0 ||
+        (rc = sign_open(cli, args, signer, err)) < 0)
         return rc;
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
     json_t *command = json_pack("{s:s, s:s, s:s, s:s}", "type", "migrate", "vm",
@@ -176,7 +175,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (how != NULL)
         json_object_set(command, "parameters", how);
-    return sign_post(cli, signer, command, "/v1/migrations", ret, err);
+    return sign_post(cli, *signer, command, "/v1/migrations", ret, err);
 }
 
 int cmd_migrate(int argc, char **argv)
@@ -218,7 +217,9 @@ int cmd_migrate(int argc, char **argv)
     _cleanup_json_ json_t *parameters = way_given(&args) || args.place != NULL || how.accepted != 0
                                             ? migration_request(&how)
                                             : NULL;
-    if (request(&cli, &sign, parameters, &answer, &err) < 0)
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (request(&cli, &sign, parameters, &signer, &answer, &err) < 0)
         return cli_failed(&err);
-    return wait_answered(&cli, answer, true, &wait);
+    struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
+    return self_approve_request(&approval, answer, &wait);
 }

@@ -135,7 +135,7 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
         return rc;
     json_array_foreach(words, i, word)
     {
-        if ((rc = vm_find(json_object_get(doc, "vms"), json_string_value(word), &vm, err)) < 0)
+        if ((rc = vm_find_in(doc, json_string_value(word), &vm, err)) < 0)
             return rc;
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }

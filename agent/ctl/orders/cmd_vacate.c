@@ -117,7 +117,8 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
     for (msec began = args_now(), moved = began, heard = began;; sleep(1)) {
         _cleanup_json_ json_t *record = NULL;
         int rc = find(cli, "/v1/maintenance", "host", host, &record, err);
-        size_t left = json_array_size(json_object_get(record, "vms"));
+        size_t left = json_array_size(json_object_get(record, "vms")) +
+                      (size_t)MAX(number_at(record, "unlisted"), 0);
         msec now = args_now();
         if (record == NULL || strcmp(text_or(record, "state", ""), "cordoned") == 0) {
             if (now - heard < SILENT_MS)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/plan/self_approval.h"
 #include "proto/base/units.h"
 
 struct drain_hosts {
@@ -56,9 +57,10 @@ enum drain_until {
  * /v1/maintenance) and in *ret_plans the ids of the plans seen (an array). limit 0: as long as it
  * takes. ERR_TIMEOUT when the limit came first, ERR_CANCELLED when the drain was taken back,
  * ERR_CONFLICT when VMs stay that cannot move (unless they may be skipped): *ret is filled then
- * too. */
-int drain_follow(const struct cli *cli, const struct drain_hosts *hosts, enum drain_until until,
-                 msec limit, FILE *to, json_t **ret, json_t **ret_plans, struct err *err);
+ * too. approval approves the drain's plans; NULL: they wait. */
+int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
+                 struct self_approval *approval, enum drain_until until, msec limit, FILE *to,
+                 json_t **ret, json_t **ret_plans, struct err *err);
 
 /* What moved, from where to where, how long; from the plans' own reports. */
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to);

@@ -12,9 +12,11 @@
 struct watch {
     const struct cli *cli;
     const struct drain_hosts *hosts;
+    struct self_approval *approval; /* NULL: plans wait for an approver */
     FILE *to;
     json_t *plans;                  /* ids seen; owned */
     char plan[64];                  /* that is shown now */
+    char offered[64];               /* the last plan that approval has dealt with */
     struct plan_follower *follower; /* of it; owned */
     char *said;                     /* last line about the hosts; owned */
     msec idle_since;                /* mono; 0: something goes on */
@@ -47,6 +49,9 @@ static void add_record(struct seen *s, json_t *record)
     const char *state = text_or(record, "state", "");
     json_array_append(s->records, record);
     s->vms += json_array_size(json_object_get(record, "vms"));
+    size_t unlisted = (size_t)MAX(number_at(record, "unlisted"), 0);
+    s->vms += unlisted;
+    s->bound += unlisted;
     s->blocked += json_array_size(json_object_get(record, "blocked"));
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
@@ -139,6 +144,11 @@ static void say_seen(struct watch *w, const struct seen *s)
     if (other) { /* the end of the one that ran */
         show_plan(w, w->plan);
         w->plan[0] = '\0';
+    }
+    if (waits && w->approval != NULL && w->approval->enabled && strcmp(w->offered, s->plan) != 0) {
+        if (self_approve_for_hosts(w->approval, s->plan, "from", w->hosts->names, w->hosts->n))
+            snprintf(w->offered, sizeof w->offered, "%s", s->plan);
+        return;
     }
     if (s->plan != NULL && !waits) {
         show_plan(w, s->plan);
@@ -237,10 +247,12 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
     }
 }
 
-int drain_follow(const struct cli *cli, const struct drain_hosts *hosts, enum drain_until until,
-                 msec limit, FILE *to, json_t **ret, json_t **ret_plans, struct err *err)
+int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
+                 struct self_approval *approval, enum drain_until until, msec limit, FILE *to,
+                 json_t **ret, json_t **ret_plans, struct err *err)
 {
-    struct watch w = {.cli = cli, .hosts = hosts, .to = to, .plans = json_array()};
+    struct watch w = {
+        .cli = cli, .hosts = hosts, .approval = approval, .to = to, .plans = json_array()};
     *ret = NULL;
     int rc = follow(&w, until, limit, ret, err);
     plan_follower_free(w.follower);

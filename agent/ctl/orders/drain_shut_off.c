@@ -128,7 +128,8 @@ void shut_off_print(FILE *to, const json_t *list)
 
 /* ---- moving them ---- */
 
-void shut_off_request(const struct cli *cli, const struct signer *signer, json_t *list, FILE *to)
+void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
+                      FILE *to)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *o = json_array_get(list, i);
@@ -140,8 +141,14 @@ void shut_off_request(const struct cli *cli, const struct signer *signer, json_t
             json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm", text_at(o, "vm"),
                       "uuid", text_at(o, "uuid"), "to", text_at(o, "to"), "parameters",
                       migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
-        int rc = sign_post(cli, signer, command, "/v1/migrations", &answer, &err);
+        int rc =
+            sign_post(approval->cli, approval->signer, command, "/v1/migrations", &answer, &err);
         const char *plan = rc == 0 ? text_or(answer, "plan", "") : "";
+        if (rc == 0)
+            json_object_set_new(o, "plan", json_string(plan));
+        if (rc == 0 && approval->enabled &&
+            self_approve_for_hosts(approval, plan, "from", hosts->names, hosts->n))
+            continue;
         _cleanup_(freep) char *line =
             rc < 0 ? xasprintf("%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"), err.msg)
                    : xasprintf("%s: the offline migration to %s needs approval: skein plan approve "
@@ -150,8 +157,6 @@ void shut_off_request(const struct cli *cli, const struct signer *signer, json_t
         _cleanup_(freep) char *shown = text_escape(line);
         fprintf(to, "%s\n", shown);
         fflush(to);
-        if (rc == 0)
-            json_object_set_new(o, "plan", json_string(plan));
     }
 }
 

@@ -22,7 +22,8 @@ void shut_off_print(FILE *to, const json_t *list);
 
 /* Requests an offline migration of each VM that has a destination, and adds "plan" to it. Each
  * request has a plan of its own. A refusal is printed and does not stop the other requests. */
-void shut_off_request(const struct cli *cli, const struct signer *signer, json_t *list, FILE *to);
+void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
+                      FILE *to);
 
 /* Waits until those plans have ended; limit 0: as long as that takes. ERR_CONFLICT if one of the
  * VMs has not moved. */

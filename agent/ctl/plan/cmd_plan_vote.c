@@ -7,6 +7,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
@@ -79,39 +80,6 @@ static bool is_drain(const json_t *doc)
     return strcmp(text_or(doc, "body.class", ""), "drain") == 0;
 }
 
-/* The plan asked for, unaltered. Afterwards *doc is safe to print. */
-static int check_plan(const char *asked, json_t **doc, char ret_digest[HASH_HEX_SIZE],
-                      struct err *err)
-{
-    json_t *body = json_object_get(*doc, "body");
-    if (!json_is_object(body))
-        return err_set(err, ERR_INTERNAL, "the agent's response is not a plan");
-    int rc = plan_body_digest(body, ret_digest, err);
-    if (rc < 0)
-        return rc;
-    const char *stated = text_or(*doc, "digest", "");
-    if (strcmp(ret_digest, stated) != 0)
-        return err_set(err, ERR_CONFLICT,
-                       "plan %.12s was altered: its content has the digest %s, but the agent "
-                       "reports %.64s; nothing was signed",
-                       asked, ret_digest, stated);
-    if (strncmp(ret_digest, asked, strlen(asked)) != 0)
-        return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
-                       asked, ret_digest);
-    text_tidy_json(doc);
-    return 0;
-}
-
-static bool ask_person(const struct verb *verb, const char *digest, const char *name)
-{
-    char line[16] = "";
-    fprintf(stderr, "%s plan %.12s as %s? [y/N] ", verb->type, digest, name);
-    fflush(stderr);
-    if (fgets(line, sizeof line, stdin) == NULL)
-        return false;
-    return strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0;
-}
-
 static json_t *command_json(const struct verb *verb, const struct vote_args *args,
                             const char *digest)
 {
@@ -130,17 +98,16 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", cli->operands[0]);
-    int rc;
-    if ((rc = cli_call(cli, path, NULL, &doc, err)) < 0 ||
-        (rc = check_plan(cli->operands[0], &doc, ret_digest, err)) < 0)
+    int rc = plan_fetch_verified(cli, cli->operands[0], &doc, ret_digest, err);
+    if (rc < 0)
         return rc;
     *ret_drain = is_drain(doc);
     plan_view(cli->format == CLI_JSON ? stderr : stdout, doc, true);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    if (!args->sign.yes && !ask_person(verb, ret_digest, sign_name(signer)))
+    if (!args->sign.yes &&
+        !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *to = xasprintf("/v1/plans/%.12s/%s", ret_digest, verb->path);
     return sign_post(cli, signer, command_json(verb, args, ret_digest), to, ret, err);

@@ -3,6 +3,7 @@
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/canon.h"
 
 bool plan_has_ended(const char *state)
 {
@@ -304,12 +305,27 @@ void plan_view_refusals(FILE *to, const json_t *doc, const char *vm)
 
 /* ---- the frame ---- */
 
+void plan_view_origins(FILE *to, const json_t *doc, const char *prefix)
+{
+    size_t i;
+    const json_t *origin;
+    json_array_foreach(json_object_get(doc, "origins"), i, origin)
+    {
+        if (text_at(origin, "person") != NULL)
+            fprintf(to, "%sordered by %s: %s\n", prefix, text_at(origin, "person"),
+                    text_or(origin, "text", "?"));
+        else
+            fprintf(to, "%scaused by the %s\n", prefix, text_or(origin, "text", "?"));
+    }
+}
+
 static void view_head(FILE *to, const json_t *doc)
 {
     const char *policy = text_at(doc, "body.policy.name"), *author = text_at(doc, "author");
     fprintf(to, "plan %s  %s  (%s, %s)\n", text_or(doc, "id", "?"), text_or(doc, "state", "DRAFT"),
             text_or(doc, "body.class", "?"), policy != NULL ? policy : "no policy");
     fprintf(to, "why: %s\n", text_or(doc, "body.reason", "-"));
+    plan_view_origins(to, doc, "");
     if (text_at(doc, "made_at") != NULL)
         fprintf(to, "made %s by %s; expires %s\n", text_at(doc, "made_at"),
                 author != NULL ? author : "?", text_or(doc, "expires_at", "never"));
@@ -351,6 +367,20 @@ static void view_differences(FILE *to, const json_t *doc)
     }
 }
 
+/* A plan can list several refusals for one VM, one for each destination. */
+static size_t count_left_behind(const json_t *doc)
+{
+    size_t i;
+    const json_t *refusal;
+    _cleanup_json_ json_t *names = json_object();
+    json_array_foreach(json_at(doc, "body.refused"), i, refusal)
+    {
+        if (text_at(refusal, "vm") != NULL)
+            json_object_set_new(names, text_at(refusal, "vm"), json_true());
+    }
+    return json_object_size(names);
+}
+
 static void view_sum(FILE *to, const json_t *doc)
 {
     size_t i, k, moves = 0;
@@ -374,7 +404,7 @@ static void view_sum(FILE *to, const json_t *doc)
         fprintf(to, ", %s", text_mib(mib, size));
     if (span > 0)
         fprintf(to, ", ~%s", text_ms(span, time));
-    size_t refused = json_array_size(json_at(doc, "body.refused"));
+    size_t refused = count_left_behind(doc);
     if (refused > 0)
         fprintf(to, "; %zu not moved", refused);
     fputc('\n', to);

@@ -12,6 +12,8 @@
 /* Its moves step by step, hosts before and after, what is not moved, approvals, one line in sum.
  * full: parameters of each move too. */
 void plan_view(FILE *to, const json_t *doc, bool full);
+/* One line for each drain, restore, rolling update or shutdown behind a plan or its report. */
+void plan_view_origins(FILE *to, const json_t *doc, const char *prefix);
 /* Is this refusal about that VM (NULL: any), or about the whole plan? */
 bool plan_view_concerns(const json_t *refusal, const char *vm);
 /* Why not: all refusals with what would allow them; only of one VM when vm is not NULL. */

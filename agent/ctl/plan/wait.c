@@ -22,6 +22,13 @@ int wait_check(const struct cli *cli, const struct wait_args *args)
     return limit_of(args, &seconds, &err) < 0 ? cli_usage(cli, "%s", err.msg) : 0;
 }
 
+msec wait_limit_ms(const struct wait_args *args)
+{
+    struct err err;
+    int seconds;
+    return limit_of(args, &seconds, &err) < 0 ? 0 : (msec)seconds * 1000;
+}
+
 int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args *args)
 {
     _cleanup_json_ json_t *doc = NULL;

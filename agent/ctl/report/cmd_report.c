@@ -126,6 +126,7 @@ static void print_head(const json_t *report)
     printf("what  class %s, policy %s, made %s by %s\n", text_or(report, "class", "?"),
            text_or(report, "policy", "none"), text_or(report, "made_at", "?"),
            text_or(report, "author", "?"));
+    plan_view_origins(stdout, report, "who   ");
     json_array_foreach(json_object_get(report, "approvals"), i, vote)
     {
         printf("who   %s by %s (%s) at %s%s%s\n", text_verdict(vote), text_or(vote, "person", "?"),

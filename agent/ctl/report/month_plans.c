@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -148,6 +149,9 @@ static json_t *actions_of(const json_t *reports)
             json_t *action = json_copy(of);
             json_object_update_missing(action, move);
             json_object_del(action, "virsh");
+            /* The plan has ended, for example as REJECTED, without starting this action. */
+            if (has_state(action, "PENDING") && plan_has_ended(text_or(report, "state", "")))
+                json_object_set(action, "state", json_object_get(report, "state"));
             json_array_append_new(list, action);
         }
     }

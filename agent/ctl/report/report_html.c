@@ -92,6 +92,14 @@ static void put_head(FILE *to, const json_t *report)
     page_state(to, "span", text_or(report, "state", "?"));
     fputs("</h1>\n<p class=\"why\">", to);
     html_put(to, text_or(report, "why", "-"));
+    for (size_t i = 0; i < json_array_size(json_object_get(report, "origins")); i++) {
+        const json_t *origin = json_array_get(json_object_get(report, "origins"), i);
+        _cleanup_(freep) char *line =
+            xasprintf("Ordered by %s: %s", text_or(origin, "person", "the host"),
+                      text_or(origin, "text", "?"));
+        fputs("<br>", to);
+        html_put(to, line);
+    }
     if (reason != NULL) {
         fputs("<br><small>", to);
         html_put(to, reason);

@@ -85,6 +85,19 @@ static void show_assessed(size_t done, size_t of)
     show_stage(stage);
 }
 
+static int none_answered(const json_t *silent, struct err *err)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    size_t n = json_array_size(silent), shown = MIN(n, (size_t)3);
+    buf_adds(&text, "no host answered");
+    for (size_t i = 0; i < shown; i++)
+        buf_addf(&text, "; %.64s: %.160s", text_or(json_array_get(silent, i), "host", "?"),
+                 text_or(json_array_get(silent, i), "why", "?"));
+    if (n > shown)
+        buf_addf(&text, "; and %zu more", n - shown);
+    return err_set(err, ERR_UNAVAILABLE, "%s; if the hosts are slow, raise --timeout", text.data);
+}
+
 static int look(const struct options *o, char **ret, size_t *ret_len, json_t **ret_silent,
                 struct err *err)
 {
@@ -98,11 +111,8 @@ static int look(const struct options *o, char **ret, size_t *ret_len, json_t **r
     if (rc < 0)
         return rc;
     text_tidy_json(ret_silent);
-    if (json_array_size(json_object_get(snapshot, "hosts")) == 0) {
-        const json_t *first = json_array_get(*ret_silent, 0);
-        return err_set(err, ERR_UNAVAILABLE, "no host answered; %s: %s",
-                       text_or(first, "host", "?"), text_or(first, "why", "?"));
-    }
+    if (json_array_size(json_object_get(snapshot, "hosts")) == 0)
+        return none_answered(*ret_silent, err);
     return canon_dump(snapshot, ret, ret_len, err);
 }
 

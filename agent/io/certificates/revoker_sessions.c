@@ -66,6 +66,9 @@ int revoker_reload_libvirt(const struct revoked *revoked, unsigned *ret_ended, s
     _cleanup_(freep) char *names = names_text(revoked), *said = xmalloc(SAID_MAX);
     int status;
     int rc = command_run(self, names, PATIENCE, said, SAID_MAX, &status, err);
+    if (rc == -ERR_TIMEOUT)
+        return err_set(err, ERR_TIMEOUT, "libvirtd's admin interface did not respond within %d s",
+                       (int)(PATIENCE / 1000));
     if (rc < 0)
         return rc;
     char *rest = said;

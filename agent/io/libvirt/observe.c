@@ -574,7 +574,8 @@ static int get_stats(virConnectPtr conn, virDomainStatsRecordPtr **ret, struct e
     return n >= 0 ? n : libvirt_error(err, "the VMs' statistics");
 }
 
-static Skein__VmDetail *observe_domain(struct observer *o, const virDomainStatsRecord *r)
+static Skein__VmDetail *observe_domain(struct observer *o, const virDomainStatsRecord *r,
+                                       msec sampled_at)
 {
     char uuid[VIR_UUID_STRING_BUFLEN];
     int state = VIR_DOMAIN_NOSTATE, reason = 0;
@@ -587,7 +588,7 @@ static Skein__VmDetail *observe_domain(struct observer *o, const virDomainStatsR
     k->round = o->round;
     known_refresh(o, k, r->dom, state);
     if (virTypedParamsGetULLong(r->params, r->nparams, "cpu.time", &ns) == 1)
-        cpu_rate_add(&k->cpu, (int64_t)(ns / 1000), clock_mono());
+        cpu_rate_add(&k->cpu, (int64_t)(ns / 1000), sampled_at);
     measure_dirty(o, k, r, state);
     return detail_make(o, k, r, state, reason);
 }
@@ -621,11 +622,12 @@ static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDe
 {
     virDomainStatsRecordPtr *records = NULL;
     int n = get_stats(conn, &records, err);
+    msec sampled_at = clock_mono(); /* fetching the definitions afterwards can take seconds */
     if (n < 0)
         return n;
     detail->vms = xcalloc((size_t)n, sizeof *detail->vms);
     for (int i = 0; i < n; i++) {
-        Skein__VmDetail *vm = observe_domain(o, records[i]);
+        Skein__VmDetail *vm = observe_domain(o, records[i], sampled_at);
         if (vm != NULL)
             detail->vms[detail->n_vms++] = vm;
     }

@@ -136,9 +136,12 @@ static enum fit_code refuse_feature(const struct model_vm *vm, const struct mode
 static enum fit_code refuse_model(const struct model_vm *vm, const struct model_host *h,
                                   const char *want, const struct lacks *l, struct fit_refusal *ret)
 {
-    enum fit_code c = fit_refuse(ret, FIT_CPU_MODEL, "%s needs CPU %s, %s has %s%s%s", vm_label(vm),
-                                 want, h->name, h->cpu_model != NULL ? h->cpu_model : "another",
-                                 l->n > 0 ? ", without " : "", l->names);
+    /* libvirt's name for a host's CPU is only its nearest model, so the features come first. */
+    enum fit_code c =
+        l->n > 0 ? fit_refuse(ret, FIT_CPU_MODEL, "%s needs CPU %s, but the CPU of %s lacks %s",
+                              vm_label(vm), want, h->name, l->names)
+                 : fit_refuse(ret, FIT_CPU_MODEL, "%s needs CPU %s, %s has %s", vm_label(vm), want,
+                              h->name, h->cpu_model != NULL ? h->cpu_model : "another");
     return fit_relax(ret, c, "cpu_model", QUANTITY_UNKNOWN, h->cpu_model,
                      "give %s a CPU model that %s can run", vm_label(vm), h->name);
 }

@@ -45,8 +45,9 @@ in_roster() { has "\"$1\"" <"$cluster/hosts/hv2/pki/skein/roster.json"; }
 serial_of() { openssl x509 -noout -serial -in "$1" | cut -d= -f2; }
 went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEEDED)" = "$2" ]; } # VM PLANS
 
-follow migrate-vm went_and_returned web1 2
-follow drain-host went_and_returned db1 4
+follow migrate-vm went_and_returned web1 4
+follow drain-host went_and_returned db1 8
+follow history prints "drain of hv1" skein history db1
 follow placement-rules listed rule db-apart
 follow cluster-settings prints 10 skein config get limits.total
 follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"

@@ -109,7 +109,7 @@ static void all_missing_features_are_named(void **state)
     other.cpu_features = features;
     other.n_cpu_features = 5;
     assert_string_equal(judge(&vm, &host, &other, false, false), "CPU_MODEL");
-    assert_string_equal(text, "web1 needs CPU EPYC, hv2 has EPYC, without bmi2, erms");
+    assert_string_equal(text, "web1 needs CPU EPYC, but the CPU of hv2 lacks bmi2, erms");
 }
 
 int main(void)

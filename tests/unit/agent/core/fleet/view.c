@@ -376,6 +376,39 @@ static void voters_speak_the_oldest_version_among_them(void **state)
     view_free(v);
 }
 
+/* After a power cut, one voter may stay down while the other agents restart any number of times. */
+static void the_version_of_an_absent_voter_survives_restarts(void **state)
+{
+    (void)state;
+    struct view *v = view_new();
+    const char *voters[] = {"hv2"};
+    struct node_conf conf = {.voters = voters, .n_voters = ARRAY_SIZE(voters)};
+    Skein__HostCapability c = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__HostSummary own = SKEIN__HOST_SUMMARY__INIT;
+    own.host = (char *)"hv1";
+    c.host = (char *)"hv2";
+    c.has_speaks = 1;
+    c.speaks = VIEW_SPEAKS;
+    view_capability(v, &c, at(1));
+    for (int restart = 0; restart < 2; restart++) {
+        json_t *kept = view_hosts(v, "hv1", at(60000));
+        view_free(v);
+        v = view_new();
+        view_recall(v, kept);
+        json_decref(kept);
+        assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+        for (own.sequence = 1; own.sequence < 3; own.sequence++)
+            view_summary(v, &own, at((msec)own.sequence * 30000), 0);
+        assert_non_null(view_find(v, "hv2"));
+        assert_true(view_voters_speak(v, &conf, VIEW_SPEAKS));
+        assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS + 1));
+    }
+    c.speaks = VIEW_SPEAKS - 1; /* the host returns with an older agent */
+    view_capability(v, &c, at(70000));
+    assert_false(view_voters_speak(v, &conf, VIEW_SPEAKS));
+    view_free(v);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +423,7 @@ int main(void)
         cmocka_unit_test(a_dead_host_is_not_reached_over_the_link_it_had),
         cmocka_unit_test(a_host_that_stays_off_is_known_to_the_next_life),
         cmocka_unit_test(hosts_say_where_memory_goes),
+        cmocka_unit_test(the_version_of_an_absent_voter_survives_restarts),
         cmocka_unit_test(voters_speak_the_oldest_version_among_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,118 @@
+/* api/forward.c - questions that another agent can answer better than this one. */
+#include <stdio.h>
+
+#include "agent/core/api/api_priv.h"
+#include "proto/canon.h"
+#include "proto/codec.h"
+
+#define DOCTOR_PATH "/v1/doctor"
+#define SPEAKS_DOCTOR 13 /* the first version that answers forwarded doctor requests */
+
+/* ---- to the host that a request names ---- */
+
+static int check_target(const struct api_context *c, const char *name, struct err *err)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (host == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
+    if (!view_reachable(host))
+        return err_set(err, ERR_UNAVAILABLE, "%s is unreachable; try: skein status", name);
+    if (host->capability != NULL && host->capability->speaks < SPEAKS_DOCTOR)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the agent on %s is too old to answer a forwarded request; run the command "
+                       "on that host",
+                       name);
+    return 0;
+}
+
+bool api_forward(struct api *api, struct api_context *c, const struct caller *caller,
+                 const struct api_request *r)
+{
+    if (caller->remote || strcmp(r->method, "GET") != 0 ||
+        strncmp(r->path, DOCTOR_PATH, strlen(DOCTOR_PATH)) != 0)
+        return false;
+    _cleanup_(freep) char *host = api_query_text(r->query, "host");
+    struct err err;
+    if (host == NULL || strcmp(host, c->step->conf->host) == 0)
+        return false;
+    if (check_target(c, host, &err) < 0 || !api_can_wait(api, &err)) {
+        api_answer_err(c, caller, &err);
+        return true;
+    }
+    Skein__ApiCall forwarded = SKEIN__API_CALL__INIT;
+    Skein__Request request = SKEIN__REQUEST__INIT;
+    forwarded.method = (char *)r->method;
+    forwarded.path = (char *)r->path;
+    forwarded.query = (char *)r->query;
+    request.kind_case = SKEIN__REQUEST__KIND_API;
+    request.api = &forwarded;
+    struct call call = {.stage = CALL_RELAYED,
+                        .caller = *caller,
+                        .key = effect_request(c->step, OWNER_API, host, &request),
+                        .call = (Skein__ApiCall *)codec_copy(&forwarded.base),
+                        .to_host = true};
+    call.caller.planner_by = 0;
+    snprintf(call.asked, sizeof call.asked, "%s", host);
+    api_add_call(api, &call);
+    return true;
+}
+
+/* ---- the list of hosts ---- */
+
+/* These members come from host summaries or from the mesh, so every agent has current values. */
+static bool is_current_here(const char *key)
+{
+    static const char *const keys[] = {"name",        "state",     "voter",       "linked",
+                                       "alive",       "suspected", "planner",     "age_seconds",
+                                       "vms",         "in_flight", "observed_at", "incarnation",
+                                       "temperature", "pressure",  "trust",       "hypervisor_ok"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(keys[i], key) == 0)
+            return true;
+    return false;
+}
+
+static void take_from_leader(json_t *own, json_t *leader)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(own, next, key, value)
+    {
+        if (!is_current_here(key) && json_object_get(leader, key) == NULL)
+            json_object_del(own, key);
+    }
+    json_object_foreach(leader, key, value)
+    {
+        if (!is_current_here(key))
+            json_object_set(own, key, value);
+    }
+}
+
+void api_answer_hosts(struct api_context *c, const struct caller *caller, const char *query,
+                      const json_t *leader)
+{
+    _cleanup_json_ json_t *doc = NULL, *by_name = json_object();
+    const struct api_request request = {.query = query != NULL ? query : ""};
+    struct err err;
+    if (api_show_hosts(c, &request, &doc, &err) < 0) {
+        api_answer_err(c, caller, &err);
+        return;
+    }
+    json_t *theirs = json_object_get(leader, "hosts"), *own = json_object_get(doc, "hosts");
+    for (size_t i = 0; i < json_array_size(theirs); i++) {
+        json_t *host = json_array_get(theirs, i);
+        const char *name = json_string_value(json_object_get(host, "name"));
+        if (name != NULL)
+            json_object_set(by_name, name, host);
+    }
+    for (size_t i = 0; i < json_array_size(own); i++) {
+        json_t *host = json_array_get(own, i);
+        const char *name = json_string_value(json_object_get(host, "name"));
+        json_t *known = name != NULL ? json_object_get(by_name, name) : NULL;
+        /* A new leader may not have the host's details yet. */
+        if (known != NULL && !json_is_true(json_object_get(known, "stale")))
+            take_from_leader(host, known);
+    }
+    api_answer(c, caller, 200, TAKE_PTR(doc));
+}

@@ -1,0 +1,123 @@
+/* leader/origins.c - records why VMs move, for skein history: the commands behind a plan, and the
+ * migrations that happen outside Skein. */
+#include <stdio.h>
+
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/timeline.h"
+#include "proto/base/tidy.h"
+
+#define ORIGIN_REASON_MAX 200
+#define MANUAL_MOVES_MS 2000 /* between two searches; a host samples its VMs every 3 s */
+#define VM_HOSTS_SPARE 1000  /* entries of deleted VMs that may accumulate */
+
+/* ---- the commands behind a plan ---- */
+
+static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__HostAdmin *order,
+                                     bool restore)
+{
+    const struct admin *admin = state_admin(state);
+    const Skein__Roll *roll = state_roll(state);
+    Skein__PlanOrigin *o = xmalloc(sizeof *o);
+    skein__plan_origin__init(o);
+    o->host = xstrdup(order->host);
+    if (admin_is_taken(admin, order->host, ADMIN_SHUTDOWN)) {
+        o->cause = xstrdup("shutdown");
+        return o;
+    }
+    o->person = xstrdup(order->vote->person);
+    o->reason = text_label(order->vote->reason, ORIGIN_REASON_MAX);
+    if (roll != NULL && admin_is_taken(admin, order->host, roll->id)) {
+        o->cause = xstrdup("roll");
+        o->roll = xstrdup(roll->id);
+        o->program = xstrdup(state_roll_terms(state)->program);
+    } else {
+        o->cause = xstrdup(restore ? "restore" : "drain");
+    }
+    return o;
+}
+
+static bool has_origin(const Skein__PlanPut *put, const char *host)
+{
+    for (size_t i = 0; i < put->n_origins; i++)
+        if (strcmp(put->origins[i]->host, host) == 0)
+            return true;
+    return false;
+}
+
+void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put)
+{
+    const struct admin *admin = state_admin(state);
+    bool restore = strcmp(body->class, "restore") == 0;
+    put->origins = xcalloc(ADMIN_COMMAND_HOSTS, sizeof *put->origins);
+    for (size_t i = 0; i < body->n_moves && put->n_origins < ADMIN_COMMAND_HOSTS; i++) {
+        const char *host = restore ? body->moves[i].to : body->moves[i].from;
+        if (admin_orderer(admin, body, &body->moves[i]) != NULL &&
+            (restore || admin_drains(admin, host)) && !has_origin(put, host))
+            put->origins[put->n_origins++] = origin_new(state, admin_host(admin, host), restore);
+    }
+}
+
+void leader_origins_free(Skein__PlanPut *put)
+{
+    for (size_t i = 0; i < put->n_origins; i++)
+        skein__plan_origin__free_unpacked(put->origins[i], NULL);
+    free(TAKE_PTR(put->origins));
+    put->n_origins = 0;
+}
+
+/* ---- migrations outside Skein ---- */
+
+/* source: the host on which the VM was last seen; NULL if this leader has not seen it before. */
+static void propose_manual_move(struct leader *d, struct step *s, const Skein__VmDetail *vm,
+                                const char *source, const char *destination)
+{
+    Skein__TimelineRecord record = SKEIN__TIMELINE_RECORD__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    char key[LEADER_KEY_SIZE];
+    snprintf(key, sizeof key, "manual move %.40s", vm->uuid);
+    if (leader_busy(d, key))
+        return;
+    record.has_at_ms = 1;
+    record.at_ms = vm->manual_move_ms;
+    record.vm = vm->name;
+    record.uuid = vm->uuid;
+    record.host = source != NULL && strcmp(source, destination) != 0 ? (char *)source : NULL;
+    record.to = (char *)destination;
+    entry.kind_case = SKEIN__ENTRY__KIND_MANUAL_MOVE;
+    entry.manual_move = &record;
+    leader_propose(d, s, key, &entry);
+}
+
+static void look_at_vm(struct leader *d, struct step *s, const struct state *state,
+                       const char *host, const Skein__VmDetail *vm)
+{
+    const char *before = json_string_value(json_object_get(d->vm_hosts, vm->uuid));
+    const Skein__TimelineRecord *known = timeline_manual_move(state_timeline(state), vm->uuid);
+    if (vm->manual_move_ms > (known != NULL ? known->at_ms : 0))
+        propose_manual_move(d, s, vm, before, host);
+    else if (before == NULL || strcmp(before, host) != 0)
+        json_object_set_new(d->vm_hosts, vm->uuid, json_string(host));
+}
+
+void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
+                         const struct state *state)
+{
+    size_t n_vms = 0;
+    if (s->now.mono < d->manual_moves_at)
+        return;
+    d->manual_moves_at = s->now.mono + MANUAL_MOVES_MS;
+    if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_TIMELINE))
+        return;
+    if (d->vm_hosts == NULL)
+        d->vm_hosts = json_object();
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        bool current = !h->gone && (h->detail_mono >= d->trusted_since);
+        n_vms += h->n_vms;
+        for (size_t k = 0; current && k < h->n_vms; k++)
+            if (h->runs_since[k] != 0)
+                look_at_vm(d, s, state, h->name, h->vms[k]);
+    }
+    if (json_object_size(d->vm_hosts) > n_vms + VM_HOSTS_SPARE)
+        json_object_clear(d->vm_hosts);
+}

@@ -1,0 +1,249 @@
+#include "agent/core/state/timeline.h"
+
+#include "agent/core/plan/origin.h"
+#include "agent/core/state/state_priv.h"
+#include "proto/base/tidy.h"
+
+#define TEXT_MAX 240 /* bytes of each text of a record; within CODEC_NAME_MAX */
+#define MANUAL "manual"
+
+struct timeline {
+    Skein__TimelineRecord **records; /* owned */
+    size_t n, cap;
+    size_t dropped; /* a record's serial number is its index plus this */
+    json_t *manual; /* by UUID, the serial numbers for timeline_manual_move() */
+};
+
+struct timeline *timeline_new(void)
+{
+    struct timeline *t = xcalloc(1, sizeof *t);
+    t->manual = json_object();
+    return t;
+}
+
+void timeline_free(struct timeline *t)
+{
+    if (t == NULL)
+        return;
+    for (size_t i = 0; i < t->n; i++)
+        skein__timeline_record__free_unpacked(t->records[i], NULL);
+    json_decref(t->manual);
+    free(t->records);
+    free(t);
+}
+
+const struct timeline *state_timeline(const struct state *st)
+{
+    return st->timeline;
+}
+
+size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret)
+{
+    *ret = t->records;
+    return t->n;
+}
+
+const Skein__TimelineRecord *timeline_manual_move(const struct timeline *t, const char *uuid)
+{
+    const json_t *serial = uuid != NULL ? json_object_get(t->manual, uuid) : NULL;
+    return serial != NULL ? t->records[(size_t)json_integer_value(serial) - t->dropped] : NULL;
+}
+
+/* ---- adding ---- */
+
+static bool is_text(const char *text, const char *wanted)
+{
+    return text != NULL && strcmp(text, wanted) == 0;
+}
+
+static void drop_oldest(struct timeline *t)
+{
+    Skein__TimelineRecord *oldest = t->records[0];
+    if (timeline_manual_move(t, oldest->uuid) == oldest)
+        json_object_del(t->manual, oldest->uuid);
+    skein__timeline_record__free_unpacked(oldest, NULL);
+    memmove(t->records, t->records + 1, --t->n * sizeof *t->records);
+    t->dropped++;
+}
+
+/* Takes r. */
+static void add(struct timeline *t, Skein__TimelineRecord *r)
+{
+    if (t->n == TIMELINE_MAX)
+        drop_oldest(t);
+    const Skein__TimelineRecord *manual = timeline_manual_move(t, r->uuid);
+    if (r->uuid != NULL && r->to != NULL && is_text(r->cause, MANUAL))
+        json_object_set_new(t->manual, r->uuid,
+                            json_integer((json_int_t)t->dropped + (json_int_t)t->n));
+    else if (manual != NULL && r->to != NULL && is_text(r->state, "SUCCEEDED") &&
+             r->at_ms > manual->at_ms)
+        json_object_del(t->manual, r->uuid);
+    ARRAY_RESERVE(t->records, t->cap, t->n + 1);
+    t->records[t->n++] = r;
+}
+
+/* A copy that the codec accepts; NULL for an empty text. */
+static char *label(const char *text)
+{
+    return text != NULL && text[0] != '\0' ? text_label(text, TEXT_MAX) : NULL;
+}
+
+static Skein__TimelineRecord *record_new(const char *event, msec at, const char *person)
+{
+    Skein__TimelineRecord *r = xmalloc(sizeof *r);
+    skein__timeline_record__init(r);
+    r->has_at_ms = 1;
+    r->at_ms = (uint64_t)at;
+    r->event = label(event);
+    r->person = label(person);
+    return r;
+}
+
+/* ---- the actions of plans ---- */
+
+static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const struct plan_move *m)
+{
+    const Skein__PlanOrigin *origin = plan_origin(p, m);
+    _cleanup_(freep) char *why = NULL;
+    if (origin != NULL) {
+        r->cause = label(origin->cause);
+        r->person = label(origin->person);
+        r->roll = label(origin->roll);
+        why = plan_origin_text(origin);
+    } else if (p->body->policy[0] != '\0') {
+        r->cause = label("policy");
+        why = xasprintf("policy %s: %s", p->body->policy,
+                        m->reason != NULL && m->reason[0] != '\0' ? m->reason : p->body->reason);
+    } else {
+        r->cause = label("request");
+        r->person = label(p->put->author);
+        why = xstrdup(p->body->reason);
+    }
+    r->reason = label(why);
+}
+
+Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item)
+{
+    const struct plan_move *m = item->move;
+    const Skein__ActionReport *report = item->report;
+    Skein__ActionState state = plan_item_state(item);
+    if (item->permit == NULL)
+        return NULL;
+    bool ended = report != NULL && plan_action_ended(state) && report->ended_at_ms != 0;
+    Skein__TimelineRecord *r =
+        record_new(plan_action_type_name(m->type),
+                   (msec)(ended ? report->ended_at_ms : item->permit->issued_at_ms), NULL);
+    _cleanup_(freep) char *approvers = plan_approvers(p);
+    r->vm = plan_move_is_power(m) ? NULL : label(m->vm);
+    r->uuid = label(m->uuid);
+    r->host = label(m->from);
+    r->to = m->type == PLAN_MIGRATE ? label(m->to) : NULL;
+    r->state = label(plan_action_name(state));
+    r->approvers = label(approvers);
+    r->plan = label(p->body->id);
+    r->policy = label(p->body->policy);
+    set_cause(r, p, m);
+    if (report != NULL) {
+        r->message = state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED ? label(report->message) : NULL;
+        r->has_downtime_ms = report->has_downtime_ms;
+        r->downtime_ms = report->downtime_ms;
+    }
+    return r;
+}
+
+void timeline_keep_plan(struct timeline *t, const struct plan *p)
+{
+    for (size_t i = 0; i < p->body->n_moves; i++) {
+        Skein__TimelineRecord *r = timeline_record_of(p, &p->items[i]);
+        if (r != NULL)
+            add(t, r);
+    }
+}
+
+/* ---- signed commands ---- */
+
+void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at)
+{
+    for (size_t i = 0; i < MAX(c->n_hosts, (size_t)1); i++) {
+        Skein__TimelineRecord *r = record_new(admin_verb_name(c->verb), at, c->person);
+        r->host = c->n_hosts > 0 ? label(c->hosts[i]) : NULL;
+        r->vm = label(c->vm);
+        r->uuid = label(c->uuid);
+        r->cause = label("request");
+        r->reason = label(c->reason);
+        add(t, r);
+    }
+}
+
+/* host NULL: the record is about the whole rolling update. */
+static void note_roll(struct state *st, const char *event, const char *person, const char *host)
+{
+    Skein__TimelineRecord *r = record_new(event, st->last.at, person);
+    _cleanup_(freep) char *why =
+        xasprintf("rolling update %s (%s)%s%s", st->roll->id, st->roll_terms.program,
+                  st->last.reason[0] != '\0' ? ": " : "", st->last.reason);
+    r->host = label(host);
+    r->cause = label("roll");
+    r->roll = label(st->roll->id);
+    r->reason = label(why);
+    add(st->timeline, r);
+}
+
+static void note_roll_step(struct state *st)
+{
+    const char *stage = st->last.stage;
+    if (stage != NULL && strcmp(stage, roll_stage_name(ROLL_STAGE(DONE))) != 0)
+        return;
+    _cleanup_(freep) char *hosts = xstrdup(st->last.about);
+    char *rest = NULL;
+    for (char *h = strtok_r(hosts, ", ", &rest); h != NULL; h = strtok_r(NULL, ", ", &rest))
+        note_roll(st, stage != NULL ? "roll-done" : "roll-failed", st->roll->vote->person, h);
+}
+
+void state_note_change(struct state *st)
+{
+    if (st->last.kind == STATE_ROLL)
+        note_roll(st, roll_verb_name(st->last.roll), st->last.who, NULL);
+    else if (st->last.kind == STATE_ROLL_STEP)
+        note_roll_step(st);
+}
+
+/* ---- migrations outside Skein ---- */
+
+int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *seen, struct err *err)
+{
+    if (seen->uuid == NULL || !uuid_is_valid(seen->uuid) || seen->to == NULL ||
+        !admin_is_host_name(seen->to) || seen->at_ms == 0 || seen->at_ms > (uint64_t)TIME_MAX)
+        return err_set(err, ERR_INVALID, "the record of a manual migration is incomplete");
+    const Skein__TimelineRecord *known = timeline_manual_move(st->timeline, seen->uuid);
+    if (known != NULL && known->at_ms >= seen->at_ms)
+        return err_set(err, ERR_EXISTS, "the manual migration is already recorded");
+    Skein__TimelineRecord *r =
+        record_new(plan_action_type_name(PLAN_MIGRATE), (msec)seen->at_ms, NULL);
+    r->vm = label(seen->vm);
+    r->uuid = label(seen->uuid);
+    r->host = label(seen->host);
+    r->to = xstrdup(seen->to);
+    r->state = label(plan_action_name(SKEIN__ACTION_STATE__ACTION_SUCCEEDED));
+    r->cause = label(MANUAL);
+    r->reason = label("migrated outside Skein, with virsh or another tool");
+    add(st->timeline, r);
+    st->last.kind = STATE_MANUAL;
+    return 0;
+}
+
+/* ---- the image ---- */
+
+void timeline_image(const struct timeline *t, Skein__StateImage *image)
+{
+    image->timeline = xcalloc(t->n, sizeof *image->timeline);
+    for (size_t i = 0; i < t->n; i++)
+        image->timeline[image->n_timeline++] =
+            (Skein__TimelineRecord *)codec_copy(&t->records[i]->base);
+}
+
+void timeline_restore(struct timeline *t, const Skein__StateImage *image)
+{
+    for (size_t i = 0; i < image->n_timeline; i++)
+        add(t, (Skein__TimelineRecord *)codec_copy(&image->timeline[i]->base));
+}

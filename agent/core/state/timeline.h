@@ -1,0 +1,32 @@
+/* timeline.h - who moved what, when and why: the records behind skein history. Pure.
+ *
+ * The timeline is part of the replicated state, so it outlives every single host. It is not an
+ * input of any vote. The actions of a plan enter the timeline only when the state drops the plan;
+ * until then, readers take them from the plan with timeline_record_of(). */
+#ifndef SKEIN_AGENT_CORE_STATE_TIMELINE_H
+#define SKEIN_AGENT_CORE_STATE_TIMELINE_H
+
+#include "agent/core/state/state.h"
+
+#define TIMELINE_MAX 10000 /* records; about 2 MiB of the state image */
+
+struct timeline; /* opaque */
+
+struct timeline *timeline_new(void);
+void timeline_free(struct timeline *t);
+const struct timeline *state_timeline(const struct state *st); /* never NULL */
+
+/* The record of one action, new; NULL if the action was never started. */
+Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
+void timeline_keep_plan(struct timeline *t, const struct plan *p);
+void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
+
+/* In the order of recording, which is not the order of time; borrowed until the next change. */
+size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret);
+/* The VM's last recorded migration if that happened outside Skein, or NULL. */
+const Skein__TimelineRecord *timeline_manual_move(const struct timeline *t, const char *uuid);
+
+void timeline_image(const struct timeline *t, Skein__StateImage *image);
+void timeline_restore(struct timeline *t, const Skein__StateImage *image);
+
+#endif

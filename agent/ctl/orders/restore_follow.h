@@ -1,0 +1,16 @@
+/* restore_follow.h - the VMs that migrate back after skein restore. */
+#ifndef SKEIN_AGENT_CTL_ORDERS_RESTORE_FOLLOW_H
+#define SKEIN_AGENT_CTL_ORDERS_RESTORE_FOLLOW_H
+
+#include "agent/ctl/orders/drain.h"
+#include "agent/ctl/plan/self_approval.h"
+
+/* Lists the VMs that will migrate back, and asks for confirmation. ERR_CANCELLED: declined. */
+int restore_confirm(const struct self_approval *approval, const struct drain_hosts *hosts,
+                    struct err *err);
+
+/* Approves the plans if approval is enabled, and waits until the VMs are back. */
+int restore_follow(struct self_approval *approval, const struct drain_hosts *hosts,
+                   const struct wait_args *wait, struct err *err);
+
+#endif

@@ -1,0 +1,224 @@
+#include "agent/ctl/plan/self_approval.h"
+
+#include <stdarg.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/plan/plan_doc.h"
+#include "proto/canon.h"
+
+struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
+                                        const struct sign_args *sign, const struct wait_args *wait)
+{
+    _cleanup_json_ json_t *status = NULL;
+    struct err ignored;
+    bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
+    bool possible = cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 &&
+                    json_is_true(json_object_get(status, "one_person"));
+    return (struct self_approval){.cli = cli,
+                                  .signer = signer,
+                                  .enabled = possible && (terminal || (sign->yes && wait->given)),
+                                  .ask = !sign->yes,
+                                  .possible = possible};
+}
+
+void self_approval_hint(const struct self_approval *a)
+{
+    if (a->possible && !a->enabled)
+        fputs("hint: with --yes --wait, this command also approves and runs its plan\n", stderr);
+}
+
+bool confirm(const char *format, ...)
+{
+    char line[64] = "";
+    va_list args;
+    fflush(stdout);
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    fputs(" [y/N] ", stderr);
+    fflush(stderr);
+    if (fgets(line, sizeof line, stdin) == NULL)
+        return false;
+    text_trim(line);
+    return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
+}
+
+int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
+                        char ret_digest[HASH_HEX_SIZE], struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
+    int rc = cli_call(cli, path, NULL, &doc, err);
+    if (rc < 0)
+        return rc;
+    json_t *body = json_object_get(doc, "body");
+    if (!json_is_object(body))
+        return err_set(err, ERR_INTERNAL, "the agent's response is not a plan");
+    rc = plan_body_digest(body, ret_digest, err);
+    if (rc < 0)
+        return rc;
+    const char *stated = text_or(doc, "digest", "");
+    if (strcmp(ret_digest, stated) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "plan %.12s was altered: its content has the digest %s, but the agent "
+                       "reports %.64s; nothing was signed",
+                       id, ret_digest, stated);
+    if (strncmp(ret_digest, id, strlen(id)) != 0)
+        return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
+                       id, ret_digest);
+    text_tidy_json(&doc);
+    *ret = TAKE_PTR(doc);
+    return 0;
+}
+
+bool plan_awaits_approval(const json_t *doc)
+{
+    const char *state = text_or(doc, "state", "");
+    return strcmp(state, "PENDING_APPROVAL") == 0 || strcmp(state, "RECOMMENDED") == 0;
+}
+
+bool plan_approved_by(const json_t *doc, const char *user)
+{
+    const json_t *votes = json_object_get(doc, "approvals");
+    for (size_t i = 0; i < json_array_size(votes); i++)
+        if (strcmp(text_or(json_array_get(votes, i), "verdict", ""), "approve") == 0 &&
+            strcmp(text_or(json_array_get(votes, i), "person", ""), user) == 0)
+            return true;
+    return false;
+}
+
+static FILE *output(const struct self_approval *a)
+{
+    return a->cli->format == CLI_JSON ? stderr : stdout;
+}
+
+static int post_vote(const struct self_approval *a, const char *digest, bool approve,
+                     struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_(freep) char *path =
+        xasprintf("/v1/plans/%.12s/%s", digest, approve ? "approvals" : "cancel");
+    json_t *command = json_pack("{s:s, s:s%, s:s}", "type", approve ? "approve" : "cancel", "plan",
+                                digest, (size_t)(PLAN_ID_SIZE - 1), "digest", digest);
+    if (approve)
+        json_object_set_new(command, "rollback", json_false());
+    int rc = sign_post(a->cli, a->signer, command, path, &answer, err);
+    if (rc == 0 && plan_awaits_approval(answer))
+        fprintf(stderr, "plan %.12s needs further approvals; see: skein plan show %.12s\n", digest,
+                digest);
+    return rc;
+}
+
+static void report_refusal(const char *id, const struct err *err)
+{
+    _cleanup_(freep) char *message = text_escape(err->msg);
+    fprintf(stderr,
+            "warning: your approval was not recorded: %s\n"
+            "the plan is waiting for approval; try: skein plan approve %s\n",
+            message, id);
+}
+
+/* ---- drains and restores ---- */
+
+enum coverage {
+    COVERED,
+    OTHER_MIGRATIONS, /* for example, to free capacity on a destination */
+    OTHER_ACTIONS,    /* for example, a shutdown that another user's drain has ordered */
+};
+
+static bool is_listed(const char *const *hosts, size_t n, const char *host)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(hosts[i], host) == 0)
+            return true;
+    return false;
+}
+
+static enum coverage coverage_of(const json_t *doc, const char *side, const char *const *hosts,
+                                 size_t n_hosts)
+{
+    enum coverage coverage = COVERED;
+    const char *class = text_or(doc, "body.class", "");
+    const json_t *steps = json_at(doc, "body.steps");
+    if (strcmp(class, "drain") != 0 && strcmp(class, "restore") != 0 && strcmp(class, "user") != 0)
+        return OTHER_ACTIONS;
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        const json_t *actions = json_object_get(json_array_get(steps, i), "actions");
+        for (size_t k = 0; k < json_array_size(actions); k++) {
+            const json_t *action = json_array_get(actions, k);
+            if (is_listed(hosts, n_hosts, text_or(action, side, text_or(action, "host", ""))))
+                continue;
+            if (!text_is_move(action) && strcmp(text_or(action, "type", ""), "wake") != 0)
+                return OTHER_ACTIONS;
+            coverage = OTHER_MIGRATIONS;
+        }
+    }
+    return coverage;
+}
+
+bool self_approve_for_hosts(struct self_approval *a, const char *id, const char *side,
+                            const char *const *hosts, size_t n_hosts)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    char digest[HASH_HEX_SIZE];
+    struct err err = {0};
+    if (!a->enabled)
+        return true;
+    int rc = plan_fetch_verified(a->cli, id, &doc, digest, &err);
+    if (rc == 0 && (!plan_awaits_approval(doc) || plan_approved_by(doc, sign_name(a->signer))))
+        return true;
+    if (rc == 0) {
+        enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
+        plan_view(output(a), doc, false);
+        fflush(output(a));
+        if (coverage == OTHER_ACTIONS)
+            rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
+        else if (coverage == OTHER_MIGRATIONS && a->ask &&
+                 !confirm("This plan also involves other hosts. Run it?"))
+            rc = err_set(&err, ERR_CANCELLED, "you did not confirm the plan");
+        else
+            rc = post_vote(a, digest, true, &err);
+    }
+    if (rc < 0 && follow_may_pass(&err))
+        return false;
+    if (rc < 0 && err.code != ERR_STALE) { /* stale: the plan was replaced and has a successor */
+        report_refusal(id, &err);
+        a->enabled = a->possible = false;
+    }
+    return true;
+}
+
+/* ---- single requests ---- */
+
+int self_approve_request(struct self_approval *a, const json_t *answer,
+                         const struct wait_args *wait)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    char digest[HASH_HEX_SIZE];
+    struct err err = {0};
+    const char *id = text_or(answer, "plan", "");
+    if (!a->enabled || id[0] == '\0' || id[strspn(id, "0123456789abcdef")] != '\0') {
+        self_approval_hint(a);
+        return wait_answered(a->cli, answer, true, wait);
+    }
+    if (plan_fetch_verified(a->cli, id, &doc, digest, &err) < 0)
+        return cli_failed(&err);
+    if (a->cli->format != CLI_JSON && !isatty(STDOUT_FILENO))
+        puts(id); /* scripts read the ID from the first line */
+    plan_view(output(a), doc, true);
+    fflush(stdout);
+    if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
+        if (post_vote(a, digest, false, &err) == 0)
+            err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);
+        return cli_failed(&err);
+    }
+    if (plan_awaits_approval(doc) && post_vote(a, digest, true, &err) < 0) {
+        report_refusal(id, &err);
+        if (!wait->given)
+            return 0;
+    }
+    return wait_for_plan(a->cli, id, wait);
+}
