@@ -29,6 +29,8 @@ int node_new(const struct node_conf *conf, uint64_t seed,
     node->duty = leader_new(conf);
     node->reporter = reporter_new(node->view, node->state);
     node->exec = exec_new(node->view, node->state);
+    exec_reporter(node->exec, node->reporter);
+    node->gate = start_gate_new(node->view, node->state, node->reporter);
     node->reserve = reserve_new(node->view, node->state);
     node->handmade = manual_moves_new();
     node->member = conf->manager.name != NULL ? member_new(conf) : NULL;
@@ -57,6 +59,7 @@ void node_free(struct node *node)
     holder_free(node->holder);
     member_free(node->member);
     exec_free(node->exec);
+    start_gate_free(node->gate);
     reporter_free(node->reporter);
     leader_free(node->duty);
     state_free(node->state);
@@ -386,6 +389,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
         break;
     case OWNER_INVENTORY:
         reporter_reply(node->reporter, s, from, reply);
+        start_gate_tick(node->gate, s);
         break;
     case OWNER_FENCE:
     case OWNER_GATE:
@@ -469,7 +473,8 @@ static void frame_received(struct node *node, struct step *s, const char *from,
 static bool is_busy(const struct node *node)
 {
     return leader_leads(node->duty) || exec_waits(node->exec) || reserve_waits(node->reserve) ||
-           api_waits(node->api) || voter_discovery_waits(node->electorate, node->conf);
+           start_gate_waits(node->gate) || api_waits(node->api) ||
+           voter_discovery_waits(node->electorate, node->conf);
 }
 
 msec node_deadline(const struct node *node, msec now)
@@ -496,6 +501,7 @@ static void tick(struct node *node, struct step *s)
     node_observe_and_tell(node, s);
     node_manager_tick(node, s);
     reporter_tick(node->reporter, s);
+    start_gate_tick(node->gate, s);
     reserve_tick(node->reserve, s);
     exec_arrivals(node->exec, reserve_count(node->reserve));
     exec_tick(node->exec, s);
@@ -540,6 +546,8 @@ static void hypervisor_answered(struct node *node, struct step *s, const struct 
         node_manager_hv(node, s, result);
     else if (token_owner(result->job) == OWNER_INVENTORY)
         reporter_hv(node->reporter, s, result);
+    else if (token_owner(result->job) == OWNER_GATE)
+        start_gate_hv(node->gate, s, result);
     else if (result->job == node->observing)
         node_own_observed(node, s, result);
 }
@@ -611,7 +619,10 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
                          event->evaluated);
         break;
     case EVENT_API:
-        api_call(node->api, &context, event->token, event->call);
+        if (start_gate_is_token(event->token))
+            start_gate_ask(node->gate, s, event->token, event->call, node->leader[0] != '\0');
+        else
+            api_call(node->api, &context, event->token, event->call);
         break;
     case EVENT_CHANGED:
         node->observe_at = MIN(node->observe_at, s->now.mono + CHANGED_DELAY_MS);

@@ -6,6 +6,7 @@
 #include "agent/core/base/skew.h"
 #include "agent/core/base/tally.h"
 #include "agent/core/execution/manual_moves.h"
+#include "agent/core/execution/start_gate.h"
 #include "agent/core/fleet/news.h"
 #include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/sought.h"
@@ -23,6 +24,7 @@ struct node {
     struct state *state;
     struct leader *duty;
     struct reporter *reporter;
+    struct start_gate *gate;
     struct exec *exec;
     struct reserve *reserve;
     struct manual_moves *handmade;

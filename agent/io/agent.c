@@ -14,6 +14,7 @@
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_roots.h"
+#include "agent/io/agent_start_gate.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/base/sd_notify.h"
 #include "agent/io/base/state_file.h"
@@ -420,6 +421,7 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = agent_open_council(a, err)) < 0 || (rc = agent_open_senders(a, err)) < 0)
         return rc;
     agent_start_checks(a);
+    a->gate_socket = gate_socket_open(a);
     uv_timer_init(&a->loop, &a->tick);
     a->tick.data = a;
     a->began = clock_since_power();
@@ -493,6 +495,7 @@ static void stop(struct agent *a)
         api_local_stop(a->api_local);
     if (a->doctor != NULL)
         doctor_stop(a->doctor);
+    gate_socket_close(TAKE_PTR(a->gate_socket));
     places_close(TAKE_PTR(a->places));
     history_calls_close(TAKE_PTR(a->history));
     if (a->http != NULL)

@@ -2,6 +2,7 @@
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
+#include "agent/io/agent_start_gate.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/effects/evaluate.h"
@@ -89,7 +90,8 @@ static void do_propose(void *arg, struct effect *e)
 static void do_answer(void *arg, struct effect *e)
 {
     struct agent *a = arg;
-    if (!agent_issuer_answered(a, e->token, e->status, e->data, e->len) &&
+    if (!gate_socket_answered(a->gate_socket, e->token, e->data, e->len) &&
+        !agent_issuer_answered(a, e->token, e->status, e->data, e->len) &&
         !places_answered(a->places, e->token, e->status, e->data, e->len))
         http_answer(a->http, e->token, e->status, e->data, e->len);
 }

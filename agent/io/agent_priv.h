@@ -41,6 +41,7 @@ struct agent {
     struct agent_places *places;
     struct history_calls *history;
     struct doctor *doctor;
+    struct gate_socket *gate_socket; /* NULL: it could not be opened */
     struct agent_audit *audit;
     struct agent_roots *roots;
     struct agent_settings *settings;

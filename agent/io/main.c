@@ -9,6 +9,7 @@
 #include "agent/io/agent.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/consensus/recover.h"
+#include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/show_sensors.h"
 #include "planner/worker/worker.h"
@@ -19,10 +20,14 @@ static const char help[] =
     "skein-agent - run the Skein agent on this host\n\n"
     "usage: skein-agent -c FILE [-n | --try-notices] [-d]\n"
     "       skein-agent -c FILE --recover ...   see: skein recover --help\n"
+    "       skein-agent [-c FILE] --override-start-gate VM\n"
     "       skein-agent [-c FILE] --sensors     see: skein sensors --help\n\n"
     "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
     "  -n             check the configuration and the files that it names, then exit\n"
     "  --try-notices  send a test notification to each receiver in notices.to, then exit\n"
+    "  --override-start-gate VM\n"
+    "                 let libvirt start this protected VM once, without asking the voters;\n"
+    "                 the audit log records the start. The VM must run on no other host\n"
     "  -d             log debug messages too\n"
     "  -V, --version  print the version and exit\n"
     "  -h, --help     print this help and exit\n\n"
@@ -38,7 +43,16 @@ static const char help[] =
 #define DEFAULT_CONFIG "/etc/skein/agent.conf"
 
 /* Options without a short form. */
-enum { OPT_RECOVER = 256, OPT_REASON, OPT_OUT, OPT_FROM, OPT_YES, OPT_SENSORS, OPT_NOTICES };
+enum {
+    OPT_RECOVER = 256,
+    OPT_REASON,
+    OPT_OUT,
+    OPT_FROM,
+    OPT_YES,
+    OPT_SENSORS,
+    OPT_NOTICES,
+    OPT_OVERRIDE
+};
 
 /* Before there is a configuration, and for people who may not read it, too: path NULL is the usual
  * one. */
@@ -58,13 +72,28 @@ static int sensors_main(const char *path)
     return rc < 0 ? 1 : 0;
 }
 
-static int recover_now(struct recover_conf *recover, const struct config *config, struct err *err)
+static char *user_name(void)
 {
     const struct passwd *user = getpwuid(getuid());
     const char *sudo = getenv("SUDO_USER");
-    _cleanup_(freep) char *who =
-        sudo != NULL ? xasprintf("%s (%s)", user != NULL ? user->pw_name : "?", sudo)
-                     : xasprintf("%s", user != NULL ? user->pw_name : "?");
+    return sudo != NULL ? xasprintf("%s (%s)", user != NULL ? user->pw_name : "?", sudo)
+                        : xasprintf("%s", user != NULL ? user->pw_name : "?");
+}
+
+static int override_gate(const struct config *config, const char *vm, struct err *err)
+{
+    _cleanup_(freep) char *who = user_name();
+    int rc = start_gate_override(config->state_dir, vm, who, err);
+    if (rc == 0)
+        printf("VM %s can pass the start gate once in the next 10 minutes.\n"
+               "If the VM is also running on another host, a start can corrupt its disks.\n",
+               vm);
+    return rc;
+}
+
+static int recover_now(struct recover_conf *recover, const struct config *config, struct err *err)
+{
+    _cleanup_(freep) char *who = user_name();
     recover->config = config;
     recover->who = who;
     recover->wall = (msec)time(NULL) * 1000;
@@ -88,7 +117,8 @@ static void do_without_thread_caches(char **argv)
 }
 
 struct args {
-    const char *path; /* NULL: the usual one */
+    const char *path;     /* NULL: the usual one */
+    const char *override; /* a VM, or NULL */
     struct recover_conf recover;
     bool recovers, sensors, notices, check, debug;
 };
@@ -127,6 +157,9 @@ static int take_option(struct args *a, int c)
     case OPT_NOTICES:
         a->notices = true;
         return -1;
+    case OPT_OVERRIDE:
+        a->override = optarg;
+        return -1;
     case 'V':
         puts("skein-agent " SKEIN_VERSION);
         return 0;
@@ -147,7 +180,9 @@ static int run(struct args *a)
         return sensors_main(a->path);
     a->path = a->path != NULL ? a->path : DEFAULT_CONFIG;
     int rc = config_load(a->path, &config, &err);
-    if (rc >= 0) {
+    if (rc >= 0 && a->override != NULL) {
+        rc = override_gate(config, a->override, &err);
+    } else if (rc >= 0) {
         log_init("skein-agent", a->debug ? LOG_LEVEL_DEBUG : config_log_level(config));
         rc = a->recovers ? recover_now(&a->recover, config, &err)
              : a->notices
@@ -165,19 +200,22 @@ static int run(struct args *a)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"help", no_argument, NULL, 'h'},
-                                            {"version", no_argument, NULL, 'V'},
-                                            {"recover", no_argument, NULL, OPT_RECOVER},
-                                            {"reason", required_argument, NULL, OPT_REASON},
-                                            {"out", required_argument, NULL, OPT_OUT},
-                                            {"from", required_argument, NULL, OPT_FROM},
-                                            {"yes", no_argument, NULL, OPT_YES},
-                                            {"sensors", no_argument, NULL, OPT_SENSORS},
-                                            {"try-notices", no_argument, NULL, OPT_NOTICES},
-                                            {0}};
+    static const struct option options[] = {
+        {"help", no_argument, NULL, 'h'},
+        {"version", no_argument, NULL, 'V'},
+        {"recover", no_argument, NULL, OPT_RECOVER},
+        {"reason", required_argument, NULL, OPT_REASON},
+        {"out", required_argument, NULL, OPT_OUT},
+        {"from", required_argument, NULL, OPT_FROM},
+        {"yes", no_argument, NULL, OPT_YES},
+        {"sensors", no_argument, NULL, OPT_SENSORS},
+        {"try-notices", no_argument, NULL, OPT_NOTICES},
+        {"override-start-gate", required_argument, NULL, OPT_OVERRIDE},
+        {0}};
     struct args args = {0};
     worker_main_if_asked(argc, argv);
     revoker_main_if_asked(argc, argv);
+    start_gate_main_if_asked(argc, argv);
     for (int c; (c = getopt_long(argc, argv, "c:ndVh", options, NULL)) != -1;) {
         int status = take_option(&args, c);
         if (status >= 0)

@@ -578,7 +578,8 @@ static bool answers(struct sim *s, const struct sim_host *h, const struct sim_ho
 static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *job,
                       struct hv_result *r)
 {
-    bool about_vm = job->kind != HV_OBSERVE && job->kind != HV_STANDBY && job->kind != HV_WAKE;
+    bool about_vm = job->kind != HV_OBSERVE && job->kind != HV_STANDBY && job->kind != HV_WAKE &&
+                    job->kind != HV_GATE;
     int vm = !about_vm ? 0 : sim_vm_index(s, job->move.uuid);
     struct sim_host *target =
         job->kind == HV_LOOK_REMOTE ? &s->hosts[sim_host_index(s, job->move.to)] : h;

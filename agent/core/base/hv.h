@@ -94,8 +94,8 @@ enum hv_kind {
     HV_DESCRIBE, /* before a start: the VM of the job's definition, or else the VM that is defined
                   * on this host -> vm, seen */
     HV_START,    /* define the VM if the job has a definition, and start it. Blocks until done */
-    HV_FORGET,   /* destroy this host's copy of a VM that belongs to another host, and remove its
-                  * definition and saved memory. Keeps its disks, NVRAM and TPM state */
+    HV_FORGET,   /* remove this host's obsolete copy of a VM, as move.forget says, with its saved
+                  * memory. Keeps its disks, NVRAM and TPM state */
     HV_GATE,     /* the job's definition lists the protected UUIDs, one per line: install the start
                   * gate with that list. NULL: remove the start gate */
     HV_DISK_LOOK, /* source: the disk of a VM that stays, and the copy that move.copy names -> disk.
@@ -137,6 +137,14 @@ enum hv_kind {
 
 #define HV_PATH_MAX 512
 
+/* What HV_FORGET may remove. It refuses anything else with ERR_CONFLICT. */
+enum hv_forget {
+    HV_FORGET_NOTHING,
+    HV_FORGET_DEFINITION, /* of a VM that is shut off */
+    HV_FORGET_COPY,       /* the definition, after destroying the VM if it is active */
+    HV_FORGET_MIGRATION,  /* destroy one half of an unfinished migration; keep the definition */
+};
+
 /* One move. Empty strings and 0 mean "not asked for". */
 struct hv_move {
     char uuid[UUID_SIZE];
@@ -152,6 +160,8 @@ struct hv_move {
     bool restarts;            /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
                                * NVRAM and TPM state must be on shared storage */
     bool autostart;           /* START, with a definition: set the autostart flag */
+    bool console_password;    /* START, with a definition: give the console a random password */
+    enum hv_forget forget;    /* FORGET */
     bool arrived;             /* TRANSFER: the VM is at the destination */
     uint32_t bandwidth_mib_s; /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */

@@ -357,6 +357,7 @@ void action_remove(struct exec *e, struct step *s, struct action *a)
 {
     char key[2 * HV_NAME_MAX + 32];
     journal_key(a, key, sizeof key);
+    restart_end_claim(e, a);
     if (a->journaled)
         effect_journal(s, key, NULL);
     for (size_t i = 0; i < e->n; i++)

@@ -81,6 +81,15 @@ struct state_transfer {
     struct err err;    /* of the last attempt */
 };
 
+/* Of a start that a recovery plan orders (execution/restart.c). */
+struct restart {
+    bool in_place;        /* this host ran the VM last, and uses its own definition if it has one */
+    msec down_since;      /* wall */
+    uint64_t fingerprint; /* of the record */
+    uint64_t claim;       /* the reporter's handle; 0: none */
+    bool claiming;        /* the start waits for the claim's result */
+};
+
 struct action {
     Skein__JournalRecord *record; /* as the journal has it, or will; owned */
     enum plan_action_type type;   /* as of a plan_move */
@@ -148,6 +157,7 @@ struct action {
 
     /* start */
     char *definition; /* owned; NULL: the VM is defined on this host */
+    struct restart restart;
 
     /* standby and wake */
     char mac[HV_MAC_SIZE]; /* of the host to be woken; "": not known */
@@ -170,7 +180,8 @@ struct exec {
     const struct view *view;   /* borrowed */
     const struct state *state; /* borrowed */
     char leader[HV_NAME_MAX];
-    const char *holder; /* borrowed; see exec_holder() */
+    struct reporter *reporter; /* borrowed; NULL: this agent restarts no VMs */
+    const char *holder;        /* borrowed; see exec_holder() */
     uint64_t term;
     struct action **actions; /* sorted by plan and action */
     size_t n, cap;
@@ -274,6 +285,18 @@ bool power_is_sleeping(const struct action *a); /* it tells everybody that it sl
 extern const struct action_way start_way;
 bool start_reply(struct exec *e, struct action *a, struct step *s, const char *from,
                  const Skein__Reply *reply);
+/* In the state LOOK; a may be freed. */
+void start_continue(struct exec *e, struct action *a, struct step *s);
+
+/* execution/restart.c */
+/* Verifies the consent and, for a start, the signed definition. *ret is NULL for other actions. */
+int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,
+                   const struct plan_move *move, const Skein__StartAction *start,
+                   Skein__VmDefinition **ret, struct err *err);
+void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t fingerprint);
+/* True once the voters have made this host the VM's holder. A refusal ends the action. */
+bool restart_claim(const struct exec *e, struct action *a, struct step *s);
+void restart_end_claim(const struct exec *e, struct action *a);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */
 extern const struct action_way disk_way; /* execution/disk.c: copy-storage */

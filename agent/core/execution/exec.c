@@ -77,6 +77,9 @@ static void take_parameters(struct action *a, const struct plan_move *m)
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->estimate_ms;
     a->move.autostart = m->autostart;
+    a->move.restarts = m->definition_digest != NULL;
+    a->restart.in_place = plan_move_restarts_in_place(m);
+    a->restart.down_since = m->down_since;
     a->definition = m->definition != NULL ? xstrdup(m->definition) : NULL;
 }
 
@@ -143,6 +146,11 @@ void exec_role(struct exec *e, const char *leader, uint64_t term)
 void exec_holder(struct exec *e, const char *holder)
 {
     e->holder = holder;
+}
+
+void exec_reporter(struct exec *e, struct reporter *reporter)
+{
+    e->reporter = reporter;
 }
 
 /* ---- starting ---- */
@@ -280,6 +288,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         const struct action *a = e->actions[i];
         bool busy = !action_is_terminal(a) && a->way != &power_way;
         bool open = a->state == EXEC_NEEDS_OPERATOR;
+        if (move->definition_digest != NULL && (a->type != PLAN_START || open))
+            continue; /* a migration that a host's failure has left open delays no restart */
         if ((busy || open) && strcmp(a->record->uuid, move->uuid) == 0)
             return err_set(err, ERR_CONFLICT, "%s is already part of action %s/%s, which %s",
                            move->vm, a->record->plan, a->record->action,
@@ -358,12 +368,14 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     const struct plan_move *move = NULL;
     struct gate_verdict verdict;
+    Skein__VmDefinition *definition = NULL;
     if (verify_action(s, &start->body, start->approvals, start->n_approvals, permit,
                       &(struct verify_facts){.view = e->view, .orders = state_admin(e->state)},
                       &verdict, &body, &move, &err) < 0 ||
         check_budget(e, &verdict, body, move, s->now.wall, &err) < 0 ||
         verify_orders(s, e->state, body, move, permit, &err) < 0 ||
-        check_start(e, s, permit, move, &err) < 0) {
+        check_start(e, s, permit, move, &err) < 0 ||
+        restart_verify(e, s, body, move, start, &definition, &err) < 0) {
         verify_refused(&e->refusals, s, "start.refused", from, permit, &err);
         effect_reply(s, from, id, NULL, &err);
         return;
@@ -377,6 +389,9 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
     take_parameters(a, move);
+    if (definition != NULL)
+        restart_take(a, definition, start->fingerprint);
+    skein__vm_definition__free_unpacked(definition, NULL);
     if (start->target != NULL && start->target->wake_mac != NULL)
         snprintf(a->mac, sizeof a->mac, "%s", start->target->wake_mac);
     a->asker = xstrdup(from);
@@ -505,6 +520,12 @@ static void find_cancelled(struct exec *e, struct step *s)
 void exec_tick(struct exec *e, struct step *s)
 {
     find_cancelled(e, s);
+    for (size_t i = e->n; i-- > 0;) {
+        if (action_is_terminal(e->actions[i]))
+            restart_end_claim(e, e->actions[i]);
+        else if (e->actions[i]->restart.claiming)
+            start_continue(e, e->actions[i], s);
+    }
     for (size_t i = 0; i < e->n;) {
         struct action *a = e->actions[i];
         bool freed = a->loaded && load_tick(e, a, s);
@@ -593,7 +614,8 @@ bool exec_waits(const struct exec *e)
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
         bool open = a->state == EXEC_NEEDS_OPERATOR;
-        if (a->loaded || open || !action_is_terminal(a) || !a->record->reported)
+        if (a->loaded || open || a->restart.claim != 0 || !action_is_terminal(a) ||
+            !a->record->reported)
             return true;
     }
     return false;

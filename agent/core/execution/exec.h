@@ -32,6 +32,7 @@
 #include "agent/core/fleet/view.h"
 #include "planner/core/planner.h" /* enum plan_action_type */
 
+struct reporter;
 struct state;
 struct exec; /* opaque */
 
@@ -86,6 +87,9 @@ void exec_role(struct exec *e, const char *leader, uint64_t term);
 /* Which host is asked for the moves of VMs that another manager runs; "": none can be. The name is
  * borrowed for the object's life. */
 void exec_holder(struct exec *e, const char *holder);
+
+/* Restarts claim their VMs through this reporter, which is borrowed for the object's life. */
+void exec_reporter(struct exec *e, struct reporter *reporter);
 
 /* What the journal of this source holds of an action; JOURNAL_NONE when it knows nothing of it. */
 Skein__JournalState exec_journal(const struct exec *e, const char *plan, const char *action);

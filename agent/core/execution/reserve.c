@@ -372,6 +372,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     h->record = record_new(body, move, q);
     h->order = order;
     h->how = move->how;
+    h->returns = plan_move_restarts_in_place(move);
     h->vm = (Skein__VmDetail *)codec_copy(&q->vm->base);
     hold_wait_for(h, from, id);
     h->deadline_mono = MIN(verify_start_by(s, q->permit), s->now.mono + CHECK_PATIENCE);
@@ -403,6 +404,10 @@ static void hold_keep(struct reserve *reserve, struct step *s, struct hold *h)
 static void hold_admit(struct reserve *r, struct step *s, struct hold *h, const struct room *room)
 {
     struct err err = {0};
+    if (h->returns) { /* a rebooted host takes its VMs back even beyond its overcommit limits */
+        hold_keep(r, s, h);
+        return;
+    }
     if (reserve_check_room(r, room, h, &err) < 0) {
         hold_refuse(r, s, h, &err);
         return;

@@ -38,9 +38,10 @@ static void call_start(struct action *a, struct step *s)
 
 /* ---- before the start ---- */
 
-static void begin(struct exec *e, struct action *a, struct step *s)
+void start_continue(struct exec *e, struct action *a, struct step *s)
 {
-    if (!action_may_begin(e, a, s))
+    if (a->cancelled || a->confirm != NULL || (a->move.restarts && !restart_claim(e, a, s)) ||
+        !action_may_begin(e, a, s))
         return;
     a->record->has_started_at_ms = 1;
     a->record->started_at_ms = (uint64_t)s->now.wall;
@@ -104,6 +105,8 @@ static void described(struct exec *e, struct action *a, struct step *s,
     }
     a->record->has_persistent = 1;
     a->record->persistent = result->seen.present; /* the definition is not this action's */
+    if (a->restart.in_place && result->seen.present)
+        free(TAKE_PTR(a->definition));
     bool first = !a->hooks_asked;
     a->hooks_asked = true;
     if (first && move_ask_hooks(e, a, s))
@@ -111,7 +114,7 @@ static void described(struct exec *e, struct action *a, struct step *s,
     if (a->record->reservation == NULL)
         ask_reserve(a, s, result->vm);
     else
-        begin(e, a, s);
+        start_continue(e, a, s);
 }
 
 bool start_reply(struct exec *e, struct action *a, struct step *s, const char *from,
@@ -120,8 +123,8 @@ bool start_reply(struct exec *e, struct action *a, struct step *s, const char *f
     if (a->way != &start_way || a->state != EXEC_LOOK || a->request == 0 ||
         a->request != reply->id || strcmp(from, a->record->to) != 0)
         return false;
-    if (move_keep_reservation(a, s, reply) && !a->cancelled && a->confirm == NULL)
-        begin(e, a, s);
+    if (move_keep_reservation(a, s, reply))
+        start_continue(e, a, s);
     return true;
 }
 
@@ -170,6 +173,16 @@ static void did_not_start(struct action *a, struct step *s, const struct hv_seen
     action_undone(a, s, &err);
 }
 
+static void started(struct action *a, struct step *s)
+{
+    char text[96] = "";
+    msec outage = MAX(s->now.wall - a->restart.down_since, (msec)0);
+    if (a->restart.down_since > 0)
+        snprintf(text, sizeof text, "restarted %lld.%lld s after the failure was detected",
+                 (long long)(outage / 1000), (long long)(outage % 1000 / 100));
+    action_done(a, s, text);
+}
+
 static void seen_after(struct action *a, struct step *s, const struct hv_seen *seen)
 {
     bool runs = seen->present && seen->state == SKEIN__VM_STATE__VM_RUNNING;
@@ -177,7 +190,7 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
     if (a->state == EXEC_NEEDS_OPERATOR && (runs || !is_active(seen)))
         action_resolved(a, s, runs, runs ? "the VM is running" : "the VM is not running");
     else if (a->state == EXEC_SETTLE && (runs || hv_paused_by_user(seen)))
-        action_done(a, s, "");
+        started(a, s);
     else if (a->state == EXEC_SETTLE && !is_active(seen))
         did_not_start(a, s, seen);
 }

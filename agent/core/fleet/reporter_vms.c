@@ -79,7 +79,7 @@ static Skein__VmPresence presence_of(const Skein__VmDetail *vm)
         return HA_PRESENCE(ACTIVE);
     if (vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return vm->crashed ? HA_PRESENCE(CRASHED) : HA_PRESENCE(STOPPED);
-    if (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user)
+    if ((vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_postcopy) || vm->paused_by_user)
         return HA_PRESENCE(RUNS);
     return HA_PRESENCE(ACTIVE);
 }
@@ -91,6 +91,7 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
     d.has_state = d.has_migrated = d.has_leaving = d.has_paused_by_user = d.has_crashed = 0;
     d.state = SKEIN__VM_STATE__VM_RUNNING;
     d.migrated = d.leaving = d.paused_by_user = d.crashed = 0;
+    d.has_in_postcopy = d.in_postcopy = 0;
     d.has_cpu_used_millicores = d.has_memory_used_mib = d.has_dirty_milli_mib_s = 0;
     d.has_wset_mib = d.has_last_move_ms = d.has_hold_until_ms = 0;
     d.local_disk_mib = MIN(d.local_disk_mib, (uint64_t)1);

@@ -146,6 +146,12 @@ static void ask_source(const struct drive *v)
     question.permit = v->i->permit;
     if (v->i->move->type == PLAN_WAKE)
         question.target = (Skein__HostCapability *)(uintptr_t)leader_sleeper(v);
+    const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
+    if (start && v->i->move->definition_digest != NULL && record != NULL) {
+        question.definition = record->definition;
+        question.has_fingerprint = 1;
+        question.fingerprint = record->fingerprint;
+    }
     if (start) {
         request.kind_case = SKEIN__REQUEST__KIND_START;
         request.start = &question;
@@ -326,11 +332,30 @@ static void note_permit(const struct drive *v)
     r->answered = v->s->now.mono;
 }
 
+/* A restart does not wait for its permit to expire or for its host to return. The next recovery
+ * plan takes the VM over as soon as the inventory shows that no host holds it. */
+static bool restart_has_failed(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *to = view_find(v->view, m->to);
+    struct err why = v->run->err;
+    if (m->definition_digest == NULL)
+        return false;
+    if (to != NULL && to->gone)
+        err_set(&why, ERR_UNAVAILABLE, "%s became unreachable during the start", m->to);
+    else if (plan_item_state(v->i) != PERMITTED || (why.code != ERR_STALE && !v->run->stop))
+        return false;
+    leader_found_cause(v, FAILED, why.code, why.cause, why.msg, "");
+    return true;
+}
+
 static void drive_live(const struct drive *v)
 {
     char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
+    if (restart_has_failed(v))
+        return;
     if (given_up(v, why, sizeof why)) {
         leader_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
         return;

@@ -36,7 +36,8 @@ static bool may_recover(const char *code)
 
 bool leader_may_return(const struct plan *p, const struct plan_item *item)
 {
-    return item->permit != NULL && item->permit->attempt < LEADER_ATTEMPTS &&
+    return item->move->definition_digest == NULL && item->permit != NULL &&
+           item->permit->attempt < LEADER_ATTEMPTS &&
            (p->state == SKEIN__PLAN_STATE__PLAN_ONGOING ||
             p->state == SKEIN__PLAN_STATE__PLAN_PAUSED) &&
            plan_report_allowed(plan_item_state(item), PENDING);

@@ -25,6 +25,7 @@ void leader_free(struct leader *d)
     leader_told_clear(d);
     leader_roll_clear(d);
     json_decref(d->vm_hosts);
+    json_decref(d->recovery.waiting);
     free(d->runs);
     free(d->validations);
     free(d->proposals);
@@ -185,7 +186,7 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
 {
     struct plan *const *plans;
     size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !plan_class_is_recovery(body->class); i++) {
         if (plans[i] == p || !plan_state_running(plans[i]->state))
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
@@ -368,6 +369,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     d->ticks++;
     leader_open_losses(d, s, view, state);
     tend_all(d, s, view, state);
+    leader_recover(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);

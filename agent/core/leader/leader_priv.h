@@ -180,6 +180,13 @@ struct leader_roll {
     char waits[400];          /* why none is */
 };
 
+/* Of the VMs that are to be restarted. */
+struct leader_recovery {
+    msec next;       /* mono: when the waiting VMs are planned again */
+    uint64_t index;  /* of the state, at the last look */
+    json_t *waiting; /* {UUID: why no host can take the VM}; owned, or NULL */
+};
+
 struct leader {
     const struct node_conf *conf;
     uint64_t term;
@@ -218,6 +225,7 @@ struct leader {
     struct leader_roll roll;
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
+    struct leader_recovery recovery;
 };
 
 /* ---- leader/leader.c ---- */
@@ -413,6 +421,14 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
 void leader_inventory_audit(struct step *s, const struct state_change *change);
+
+/* A new leader does not know the VMs of a host until that host has reported to it. */
+bool leader_knows_fleet(const struct leader *d, const struct step *s, const struct view *view);
+
+/* ---- leader/recover.c ---- */
+
+void leader_recover(struct leader *d, struct step *s, const struct view *view,
+                    const struct state *state);
 
 /* ---- leader/tell.c ---- */
 

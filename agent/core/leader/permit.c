@@ -2,6 +2,7 @@
  * and the gate rules, and the permit that lets it. */
 #include <stdio.h>
 
+#include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/manager.h"
@@ -30,10 +31,32 @@ enum place leader_find_vm(const struct drive *v, const char **ret_host)
     return strcmp(host->name, m->to) == 0 ? PLACE_DESTINATION : PLACE_ELSEWHERE;
 }
 
+/* The inventory decides about a restart. An action that cannot start ends at once, so that the next
+ * recovery plan can choose another host. */
+static bool restart_is_due(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
+    const struct view_host *to = view_find(v->view, m->to);
+    struct err err;
+    if (ha_check_start(state_ha(v->state), m->uuid, m->to, m->definition_digest, &err) < 0) {
+        bool runs = vm != NULL && vm->state == HA_RECORD(RUNNING);
+        leader_found(v, runs ? SKIPPED : CANCELLED, runs ? ERR_OK : err.code, err.msg, "");
+        return false;
+    }
+    if (to == NULL || !to->gone)
+        return true;
+    err_set(&err, ERR_UNAVAILABLE, "%s is unreachable", m->to);
+    leader_found(v, CANCELLED, err.code, err.msg, "");
+    return false;
+}
+
 /* A VM is not started while any reachable host reports it as active. */
 static bool start_is_due(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
+    if (m->definition_digest != NULL)
+        return restart_is_due(v);
     for (size_t i = 0; i < view_count(v->view); i++) {
         const struct view_host *h = view_at(v->view, i);
         const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);

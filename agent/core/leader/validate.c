@@ -295,16 +295,15 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     return list;
 }
 
-/* A new leader does not know the VMs of a host until that host has reported to it. */
-static bool knows_the_fleet(const struct drive *v)
+bool leader_knows_fleet(const struct leader *d, const struct step *s, const struct view *view)
 {
-    if (!leader_time_known(v->d, v->s))
+    if (!leader_time_known(d, s))
         return false;
-    if (v->s->now.mono - v->d->began >= 2 * LEADER_SEEN_MS)
+    if (s->now.mono - d->began >= 2 * LEADER_SEEN_MS)
         return true;
-    for (size_t i = 0; i < view_count(v->view); i++) {
-        const struct view_host *h = view_at(v->view, i);
-        if (view_reachable(h) && (h->detail_mono == 0 || h->detail_mono < v->d->trusted_since))
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        if (view_reachable(h) && (h->detail_mono == 0 || h->detail_mono < d->trusted_since))
             return false;
     }
     return true;
@@ -419,7 +418,8 @@ bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct err misspelt;
-    if (misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &misspelt) < 0) {
+    if (!plan_class_is_recovery(v->p->body->class) &&
+        misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &misspelt) < 0) {
         hold_back(v, RECHECK_WAIT, misspelt.msg);
         return false;
     }
@@ -427,7 +427,8 @@ bool leader_validate(const struct drive *v)
         v->run->invalid.code = ERR_OK;
         return true;
     }
-    if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) || !knows_the_fleet(v))
+    if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) ||
+        !leader_knows_fleet(v->d, v->s, v->view))
         return false;
     if (m->type == PLAN_MIGRATE && (waits_for_job(v) || waits_for_storage(v)))
         return false;

@@ -223,6 +223,9 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
                        f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
     if (plan_move_stops(m) && check_stop(a, m, err) < 0)
         return -(int)err->code;
+    if (to != NULL && to->state == SKEIN__HOST_STATE__HOST_CORDONED &&
+        plan_move_restarts_in_place(m))
+        return 0;
     if (m->type == PLAN_COPY_STORAGE && strcmp(body->class, "user") != 0)
         return err_set(err, ERR_CANCELLED, "the disks of VM %s move only at a user's request",
                        m->vm);

@@ -98,6 +98,10 @@ static int read_start(const struct place *at, struct plan_move *m, struct err *e
     if (from != NULL && !json_is_null(from) &&
         get_name(at, "from", CODEC_NAME_MAX, &m->previous, err) < 0)
         return -(int)err->code;
+    if (get_count(at, "down_since_ms", TIME_MAX, &m->down_since, err) < 0 ||
+        (json_object_get(at->object, "definition_digest") != NULL &&
+         get_name(at, "definition_digest", HASH_HEX_SIZE - 1, &m->definition_digest, err) < 0))
+        return -(int)err->code;
     if (definition == NULL || json_is_null(definition))
         return 0;
     if (json_string_length(definition) == 0)
@@ -279,6 +283,20 @@ static int read_asks(const json_t *list, struct plan_body *b, struct err *err)
     return 0;
 }
 
+/* Nobody approves a recovery plan, so it may only restart recorded VMs and wake hosts. */
+static int check_restarts(const struct plan_body *b, struct err *err)
+{
+    bool recovery = plan_class_is_recovery(b->class);
+    for (size_t i = 0; i < b->n_moves; i++) {
+        const struct plan_move *m = &b->moves[i];
+        bool restarts = m->definition_digest != NULL;
+        if (recovery ? (!restarts && m->type != PLAN_WAKE) || m->definition != NULL : restarts)
+            return err_set(err, ERR_INVALID, "plan: action %s is not allowed in a plan of class %s",
+                           m->id, b->class);
+    }
+    return 0;
+}
+
 static int read_body(const json_t *json, struct plan_body *b, struct err *err)
 {
     struct place at = {.object = json, .path = "plan"};
@@ -299,6 +317,8 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
             return -(int)err->code;
     }
     b->n_steps = (unsigned)i;
+    if (check_restarts(b, err) < 0)
+        return -(int)err->code;
     /* Not strict: voters of all versions must accept the same bodies. */
     const json_t *reserve = json_object_get(json_object_get(json, "predicted"), "n_plus");
     b->n_plus = MIN(MAX(json_integer_value(json_object_get(reserve, "kept")), 0), N_PLUS_MAX);
@@ -338,6 +358,7 @@ void plan_body_free(struct plan_body *b)
         free(m->reason);
         free(m->previous);
         free(m->definition);
+        free(m->definition_digest);
     }
     for (size_t i = 0; i < b->n_asks; i++) {
         free(b->asks[i].approvers);
@@ -394,6 +415,11 @@ bool plan_body_switches_power(const struct plan_body *b)
 bool plan_class_is_recovery(const char *class)
 {
     return strcmp(class, PLAN_CLASS_RECOVERY) == 0;
+}
+
+bool plan_move_restarts_in_place(const struct plan_move *m)
+{
+    return m->definition_digest != NULL && m->previous != NULL && strcmp(m->previous, m->to) == 0;
 }
 
 bool plan_class_is_asked_for(const char *class)

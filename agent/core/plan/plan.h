@@ -35,7 +35,11 @@ struct plan_move {
     char *previous;   /* start: the host that the VM last ran on, or NULL */
     char *definition; /* start: the domain XML to define first, or NULL */
     bool autostart;   /* start, with a definition: set the autostart flag */
-    unsigned step;    /* from 0; a step begins when the earlier ones have ended */
+    /* Of a restart: the digest of the signed definition (ha/restart.h), and when the outage began.
+     */
+    char *definition_digest;
+    msec down_since;
+    unsigned step; /* from 0; a step begins when the earlier ones have ended */
     struct migration_choice how;
     msec estimate_ms; /* predictions; 0: none */
     uint32_t estimate_downtime_ms;
@@ -86,6 +90,7 @@ bool plan_move_permits(const struct plan_move *m, const char *source, const char
 bool plan_body_switches_power(const struct plan_body *b); /* is any action standby or wake? */
 bool plan_body_only_moves(const struct plan_body *b);     /* is every action a migration? */
 bool plan_class_is_recovery(const char *class);
+bool plan_move_restarts_in_place(const struct plan_move *m); /* on the host that last ran the VM */
 /* Classes of plans that answer a person's request: user, rollback, drill. */
 bool plan_class_is_asked_for(const char *class);
 bool plan_class_goes_over_holds(const char *class); /* recovery, safety, drain, user */

@@ -295,6 +295,10 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     else
         set_virsh(m, o);
     set_failure(i, o);
+    if (m->down_since > 0 && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        json_object_set_new(
+            o, "outage_ms",
+            json_integer(MAX((msec)i->report->ended_at_ms - m->down_since, (msec)0)));
     json_object_set_new(o, "predicted",
                         json_pack("{s:I, s:I, s:I}", "duration_ms",
                                   (json_int_t)real_ms(m->estimate_ms, clock), "downtime_ms",

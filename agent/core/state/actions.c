@@ -1,4 +1,5 @@
 /* state/actions.c - permits, what a voter confirms of them, and what sources report. */
+#include "agent/core/ha/restart.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state_priv.h"
 
@@ -121,6 +122,9 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
     if (plan_action_ended(plan_item_state(i)) || plan_item_returned(i))
         return err_set(err, ERR_CONFLICT, "action %s is %s", i->move->id,
                        plan_action_name(plan_item_state(i)));
+    if (i->move->definition_digest != NULL &&
+        ha_check_start(st->ha, i->move->uuid, i->move->to, i->move->definition_digest, err) < 0)
+        return -(int)err->code;
     if (admin_check_move(st->admin, p->body, i->move, p->made_at, wall, err) < 0 ||
         breaker_check(st, p->body->class, wall, err) < 0)
         return -(int)err->code;

@@ -11,10 +11,11 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
     st->last.to = to;
 }
 
-/* A VM belongs to one running plan at a time. */
+/* A VM belongs to one running plan at a time. A restart does not wait for a plan that the failure
+ * of a host has left unfinished: its claim keeps the VM from running twice. */
 static int check_vms_free(const struct state *st, const struct plan *p, struct err *err)
 {
-    for (size_t i = 0; i < st->n_plans; i++) {
+    for (size_t i = 0; i < st->n_plans && !plan_class_is_recovery(p->body->class); i++) {
         const struct plan *o = st->plans[i];
         if (o == p || !plan_state_running(o->state))
             continue;
@@ -152,11 +153,27 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
     return 0;
 }
 
+static int approve_recovery(const struct state *st, struct plan *p, struct err *err)
+{
+    struct err closed;
+    if (!plan_class_is_recovery(p->body->class))
+        return 0;
+    if (ha_consent(st->ha) == NULL)
+        return err_set(err, ERR_DENIED, "plan %s: high availability is disabled", p->body->id);
+    if (state_judge(st, p, st->last.at, &closed) < 0)
+        return 0;
+    p->state = SKEIN__PLAN_STATE__PLAN_APPROVED;
+    free(p->reason);
+    p->reason = xasprintf("%s enabled high availability", ha_consent_vote(st->ha)->person);
+    return 0;
+}
+
 int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err)
 {
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (check_put(st, put, err) < 0 || plan_new(put, &p, err) < 0 ||
-        check_vms_free(st, p, err) < 0 || attach_request(st, p, err) < 0)
+        check_vms_free(st, p, err) < 0 || attach_request(st, p, err) < 0 ||
+        approve_recovery(st, p, err) < 0)
         return -(int)err->code;
     p->changed_at = st->last.at;
     p->made_at = MAX(st->last.at, admin_newest_hold(st->admin));

@@ -699,6 +699,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .shutdown = libvirt_shutdown,
     .suspend = libvirt_suspend,
     .start = libvirt_start,
+    .gate = libvirt_gate,
     .disk = libvirt_disk,
     .autostart = libvirt_autostart,
 };

@@ -174,6 +174,7 @@ int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
+int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,

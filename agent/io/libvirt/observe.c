@@ -543,6 +543,9 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->state = libvirt_vm_state(state, reason, is_incoming(k, r->dom, state, reason));
     vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
     vm->migrated = vm->has_migrated;
+    vm->has_in_postcopy = vm->in_postcopy =
+        state == VIR_DOMAIN_RUNNING &&
+        (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED);
     vm->has_leaving = vm->leaving = is_leaving(k, r->dom);
     vm->has_crashed = vm->crashed =
         state == VIR_DOMAIN_SHUTOFF && reason == VIR_DOMAIN_SHUTOFF_CRASHED;

@@ -1,7 +1,10 @@
 /* libvirt/start.c - describes and starts a VM, and removes a copy that belongs to another host. */
+#include <sys/random.h>
 #include <unistd.h>
 
+#include "agent/core/ha/protection.h"
 #include "agent/io/definition/state.h"
+#include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/codec.h"
@@ -23,6 +26,14 @@ static int check_shared_disk(const struct host_pools *pools, const struct domain
         d->vm->name);
 }
 
+static bool accepts_fresh_nvram(const Skein__VmDetail *vm)
+{
+    for (size_t i = 0; i < vm->n_tags; i++)
+        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, HA_TAG_FRESH_NVRAM) == 0)
+            return true;
+    return false;
+}
+
 /* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared
  * disk holds other data. */
 static int check_restart(virConnectPtr conn, const char *text, struct domain_xml *d,
@@ -30,7 +41,7 @@ static int check_restart(virConnectPtr conn, const char *text, struct domain_xml
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     _cleanup_(freep) char *nvram = state_nvram_path(text);
-    const char *const files[] = {d->tpm, nvram};
+    const char *const files[] = {d->tpm, accepts_fresh_nvram(d->vm) ? NULL : nvram};
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         if (files[i] != NULL && access(files[i], F_OK) != 0)
             return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
@@ -66,16 +77,46 @@ static int describe(virConnectPtr conn, const struct hv_job *job, struct hv_resu
     return 0;
 }
 
+/* Passwords are not replicated, and a console that had one must not be left open. VNC uses at most
+ * eight characters. Returns NULL if there is no randomness. */
+static char *with_console_password(const char *definition)
+{
+    static const char letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    static const char element[] = "<graphics ";
+    uint8_t random[8];
+    struct buf b = {0};
+    if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
+        return NULL;
+    for (const char *at; (at = strstr(definition, element)) != NULL; definition = at) {
+        at += strlen(element);
+        buf_addf(&b, "%.*spasswd='", (int)(at - definition), definition);
+        for (size_t i = 0; i < sizeof random; i++)
+            buf_addf(&b, "%c", letters[random[i] % (sizeof letters - 1)]);
+        buf_adds(&b, "' ");
+    }
+    buf_adds(&b, definition);
+    return buf_take(&b);
+}
+
+static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *ret, struct err *err)
+{
+    _cleanup_(freep) char *text = job->move.console_password
+                                      ? with_console_password(job->definition)
+                                      : xstrdup(job->definition);
+    if (text == NULL)
+        return err_set(err, ERR_IO, "cannot generate a console password for VM %s", job->move.vm);
+    *ret = virDomainDefineXML(conn, text);
+    return *ret != NULL ? 0 : libvirt_error(err, "defining VM %s", job->move.vm);
+}
+
 static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
 {
     const struct hv_move *move = &job->move;
     _cleanup_dom_ virDomainPtr dom = NULL;
-    if (job->definition == NULL) {
-        if (libvirt_domain(conn, move->uuid, &dom, err) < 0)
-            return -(int)err->code;
-    } else if ((dom = virDomainDefineXML(conn, job->definition)) == NULL) {
-        return libvirt_error(err, "defining VM %s", move->vm);
-    }
+    if ((job->definition != NULL ? define(conn, job, &dom, err)
+                                 : libvirt_domain(conn, move->uuid, &dom, err)) < 0)
+        return -(int)err->code;
     /* Memory that was saved during an earlier stay on this host does not match the disks. */
     unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
     if (virDomainCreateWithFlags(dom, flags) < 0)
@@ -94,12 +135,32 @@ static int forget(virConnectPtr conn, const struct hv_move *move, struct err *er
     if (dom == NULL)
         return virGetLastErrorCode() == VIR_ERR_NO_DOMAIN ? 0
                                                           : libvirt_error(err, "VM %s", move->vm);
-    bool persistent = virDomainIsPersistent(dom) != 0;
-    if (virDomainIsActive(dom) != 0 && virDomainDestroy(dom) < 0)
+    struct hv_seen seen;
+    if (libvirt_seen(dom, &seen, err) < 0)
+        return -(int)err->code;
+    bool active = seen.state != SKEIN__VM_STATE__VM_STOPPED;
+    bool migrates = strcmp(seen.reason, HV_REASON_MIGRATING) == 0 ||
+                    strcmp(seen.reason, HV_REASON_POSTCOPY) == 0 ||
+                    strcmp(seen.reason, HV_REASON_POSTCOPY_FAILED) == 0;
+    if (move->forget == HV_FORGET_MIGRATION ? !migrates : active && move->forget != HV_FORGET_COPY)
+        return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
+    if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
-    if (persistent && virDomainUndefineFlags(dom, flags) < 0)
+    if (seen.persistent && move->forget != HV_FORGET_MIGRATION &&
+        virDomainUndefineFlags(dom, flags) < 0)
         return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
     return 0;
+}
+
+int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err)
+{
+    const struct libvirt *lv = (struct libvirt *)hv;
+    if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
+        return start_gate_store(lv->state_dir, uuids, err);
+    return uuids == NULL
+               ? 0
+               : err_set(err, ERR_UNSUPPORTED,
+                         "the start gate needs qemu:///system, but the agent uses %s", lv->uri);
 }
 
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)

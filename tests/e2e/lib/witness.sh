@@ -7,7 +7,7 @@
 
 # witness_log GUEST: one line "BOOT_ID COUNT" for each uninterrupted series of writes, oldest first.
 witness_log() {
-    local lab=$(readlink -m "${SKEIN_LAB_ROOT:-/var/lib/skein-lab}")/$SKEIN_LAB disk
+    local lab=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB disk
     disk=$lab/nbd/$1.raw
     [ -e "$disk" ] || disk=$lab/shared/$1.raw
     head -c 4096 "$disk" | tr -d '\0'

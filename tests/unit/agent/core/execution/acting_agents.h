@@ -195,6 +195,7 @@ static inline void on_request(struct world *w, struct host *h, struct step *s, c
     case SKEIN__REQUEST__KIND_CARRY:
         holder_carry(h->holder, s, from, q->id, q->carry);
         break;
+    case SKEIN__REQUEST__KIND_INVENTORY:
     case SKEIN__REQUEST__KIND__NOT_SET:
     case SKEIN__REQUEST__KIND_API:
     case SKEIN__REQUEST__KIND_VOTERS:

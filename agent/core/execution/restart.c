@@ -1,0 +1,68 @@
+/* execution/restart.c - what a host verifies before it restarts a VM for a recovery plan.
+ *
+ * No user has approved the plan. Instead, the host verifies the admin's consent and the signature
+ * of the VM's last host on the definition. A majority of the voters confirms with the permit that
+ * this definition is current and that no other host holds the VM; each voter has verified the
+ * proofs that removed the earlier holders. The start begins only after this host has become the
+ * holder. */
+#include "agent/core/ha/restart.h"
+
+#include "agent/core/execution/action.h"
+#include "agent/core/fleet/reporter.h"
+
+int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,
+                   const struct plan_move *move, const Skein__StartAction *start,
+                   Skein__VmDefinition **ret, struct err *err)
+{
+    char digest[HASH_HEX_SIZE];
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    if (!plan_class_is_recovery(body->class))
+        return 0;
+    if (e->reporter == NULL || reporter_consent(e->reporter) == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "%s has no valid consent to high availability",
+                       s->conf->host);
+    if (move->type != PLAN_START)
+        return 0;
+    if (host_signed_open(s->conf->trust, start->definition, &skein__vm_definition__descriptor,
+                         s->now.wall, &m, err) < 0)
+        return err_set(err, ERR_DENIED, "cannot verify the definition of VM %s: %s", move->vm,
+                       err->msg);
+    const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+    ha_definition_digest(start->definition, digest);
+    if (strcmp(digest, move->definition_digest) != 0 || d->xml.len == 0 || d->vm == NULL ||
+        d->vm->uuid == NULL || strcmp(d->vm->uuid, move->uuid) != 0)
+        return err_set(err, ERR_DENIED,
+                       "the signed definition is not the one that plan %s names for VM %s",
+                       body->id, move->vm);
+    *ret = (Skein__VmDefinition *)TAKE_PTR(m);
+    return 0;
+}
+
+void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t fingerprint)
+{
+    a->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    a->move.autostart = d->vm->autostart;
+    a->move.console_password = d->console_password;
+    a->restart.fingerprint = fingerprint;
+}
+
+bool restart_claim(const struct exec *e, struct action *a, struct step *s)
+{
+    struct err err;
+    if (a->restart.claim == 0)
+        a->restart.claim = reporter_claim(e->reporter, s, a->record->uuid, HA_CLAIM(RESTART),
+                                          a->restart.fingerprint);
+    int granted = reporter_claim_result(e->reporter, a->restart.claim, &err);
+    a->restart.claiming = granted == 0;
+    if (granted < 0)
+        action_undone(a, s, &err);
+    return granted > 0;
+}
+
+void restart_end_claim(const struct exec *e, struct action *a)
+{
+    if (a->restart.claim != 0)
+        reporter_claim_end(e->reporter, a->restart.claim);
+    a->restart.claim = 0;
+    a->restart.claiming = false;
+}

@@ -1,0 +1,189 @@
+#include "agent/core/execution/start_gate.h"
+
+#include <stdio.h>
+
+#include "agent/core/execution/obsolete.h"
+
+#define PROTECTED_TIMEOUT 10000 /* outlasts an election */
+#define OTHER_TIMEOUT 2000      /* the longest delay of an unprotected VM's start */
+#define STORE_RETRY 5000
+#define STORE_CHECK 60000 /* a hook that was deleted is installed again */
+#define LIST_EVERY 250
+
+struct request {
+    uint64_t token, claim;
+    char uuid[UUID_SIZE];
+    bool protect;
+    msec deadline_mono;
+};
+
+struct start_gate {
+    const struct state *state;
+    struct reporter *reporter;
+    struct obsolete *obsolete;
+    struct request *requests;
+    size_t n, cap;
+
+    uint64_t job;       /* HV_GATE; 0: none is running */
+    char *own;          /* the reporter's list, as the last job had it; owned */
+    char *stored;       /* the complete list of the last job; NULL: it removed the gate; owned */
+    msec store_mono;    /* when the job is repeated although nothing has changed */
+    msec list_mono;     /* when the lists are next compared */
+    struct err failure; /* of the last job */
+};
+
+struct start_gate *start_gate_new(const struct view *view, const struct state *state,
+                                  struct reporter *reporter)
+{
+    struct start_gate *g = xcalloc(1, sizeof *g);
+    g->state = state;
+    g->reporter = reporter;
+    g->obsolete = obsolete_new(view, reporter);
+    return g;
+}
+
+void start_gate_free(struct start_gate *g)
+{
+    if (g == NULL)
+        return;
+    obsolete_free(g->obsolete);
+    free(g->requests);
+    free(g->own);
+    free(g->stored);
+    free(g);
+}
+
+/* ---- the hook's questions ---- */
+
+static void answer(struct step *s, uint64_t token, const char *uuid, const char *refusal)
+{
+    if (refusal != NULL)
+        effect_audit(s, "ha.start_refused", "{s:s, s:s}", "uuid", uuid, "reason", refusal);
+    effect_answer(s, token, 200, json_pack("{s:s*}", "refusal", refusal));
+}
+
+static bool is_known_as_protected(const struct start_gate *g, const char *uuid)
+{
+    const Skein__VmRecord *own = reporter_record(g->reporter, uuid);
+    const Skein__VmRecord *replicated = ha_vm(state_ha(g->state), uuid);
+    return (own != NULL && own->protect) || (replicated != NULL && replicated->protect);
+}
+
+void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
+                    const Skein__ApiCall *call, bool has_leader)
+{
+    bool disabled = reporter_is_synced(g->reporter) && reporter_consent(g->reporter) == NULL;
+    bool protect = strcmp(call->query, "listed") == 0 || is_known_as_protected(g, call->path);
+    if (!protect && (disabled || !has_leader)) {
+        answer(s, token, call->path, NULL);
+        return;
+    }
+    bool incoming = strcmp(call->method, "incoming") == 0;
+    ARRAY_RESERVE(g->requests, g->cap, g->n + 1);
+    struct request *r = &g->requests[g->n++];
+    *r = (struct request){
+        .token = token,
+        .claim = reporter_claim(g->reporter, s, call->path,
+                                incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
+        .protect = protect,
+        .deadline_mono = s->now.mono + (protect ? PROTECTED_TIMEOUT : OTHER_TIMEOUT)};
+    snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
+}
+
+/* True if the request has been answered. */
+static bool decide(const struct start_gate *g, struct step *s, const struct request *r)
+{
+    struct err err;
+    int granted = reporter_claim_result(g->reporter, r->claim, &err);
+    if (granted == 0 && s->now.mono < r->deadline_mono)
+        return false;
+    bool is_held_elsewhere = granted < 0 && err.code == ERR_CONFLICT;
+    if (granted == 0)
+        err_set(&err, ERR_TIMEOUT,
+                "the VM is protected, and %s cannot reach a quorum of voters to learn whether the "
+                "VM runs on another host",
+                s->conf->host);
+    bool passes = granted > 0 || (!r->protect && !is_held_elsewhere);
+    answer(s, r->token, r->uuid, passes ? NULL : err.msg);
+    reporter_claim_end(g->reporter, r->claim);
+    return true;
+}
+
+/* ---- the stored list ---- */
+
+/* A voter also lists the protected VMs of other hosts, which a user might define on this host. */
+static char *complete_list(const struct start_gate *g, const char *own)
+{
+    struct buf list = {0};
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms(state_ha(g->state), &vms);
+    buf_addf(&list, "%s\n", own);
+    for (size_t i = 0; i < n; i++)
+        if (vms[i]->protect)
+            buf_addf(&list, "%s\n", vms[i]->uuid);
+    return buf_take(&list);
+}
+
+static bool same_list(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static void keep_list_stored(struct start_gate *g, struct step *s)
+{
+    if (g->job != 0 || s->now.mono < g->list_mono || !reporter_is_synced(g->reporter))
+        return;
+    _cleanup_(freep) char *own = reporter_gate_list(g->reporter), *list = NULL;
+    if (own == NULL)
+        return;
+    if (reporter_consent(g->reporter) != NULL || own[0] != '\0') {
+        list = complete_list(g, own);
+        g->list_mono = s->now.mono + LIST_EVERY;
+    }
+    if (same_list(own, g->own) && same_list(list, g->stored) && s->now.mono < g->store_mono)
+        return;
+    struct hv_job job = {.kind = HV_GATE, .definition = list != NULL ? xstrdup(list) : NULL};
+    g->job = effect_job(s, OWNER_GATE, &job);
+    free(g->own);
+    free(g->stored);
+    g->own = TAKE_PTR(own);
+    g->stored = TAKE_PTR(list);
+}
+
+static void list_stored(struct start_gate *g, struct step *s, const struct err *err)
+{
+    g->job = 0;
+    if (err->code == ERR_OK) {
+        reporter_gate_stored(g->reporter, g->own);
+        g->store_mono = g->stored != NULL ? s->now.mono + STORE_CHECK : INT64_MAX;
+    } else {
+        g->store_mono = s->now.mono + STORE_RETRY;
+        if (strcmp(err->msg, g->failure.msg) != 0)
+            effect_notice(s, "cannot update the start gate: %s", err->msg);
+    }
+    g->failure = *err;
+}
+
+/* ---- events ---- */
+
+void start_gate_tick(struct start_gate *g, struct step *s)
+{
+    for (size_t i = g->n; i-- > 0;)
+        if (decide(g, s, &g->requests[i]))
+            g->requests[i] = g->requests[--g->n];
+    keep_list_stored(g, s);
+    obsolete_tick(g->obsolete, s);
+}
+
+void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result *result)
+{
+    if (result->job == g->job)
+        list_stored(g, s, &result->err);
+    else
+        obsolete_hv(g->obsolete, s, result);
+}
+
+bool start_gate_waits(const struct start_gate *g)
+{
+    return g->n > 0 || obsolete_waits(g->obsolete);
+}

@@ -1,0 +1,36 @@
+/* start_gate.h - decides whether libvirt may start a VM on this host. Pure.
+ *
+ * A protected VM passes only after the voters have recorded this host as one of its holders. An
+ * unprotected VM passes even if no voter can be reached. The gate also keeps the list of protected
+ * VMs on disk, which libvirt's hook uses while the agent is not running, and removes the copies of
+ * VMs that were restarted on other hosts (execution/obsolete.h). */
+#ifndef SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
+#define SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
+
+#include "agent/core/fleet/reporter.h"
+
+/* Marks the tokens of the hook's questions among those of EVENT_API. */
+#define START_GATE_TOKEN (UINT64_C(1) << 59)
+
+static inline bool start_gate_is_token(uint64_t token)
+{
+    return token >> 59 == 1;
+}
+
+struct start_gate; /* opaque */
+
+/* All arguments are borrowed for the object's life. */
+struct start_gate *start_gate_new(const struct view *view, const struct state *state,
+                                  struct reporter *reporter);
+void start_gate_free(struct start_gate *g);
+
+/* call->path is the VM's UUID, and call->method is "start" or "incoming". call->query is "listed"
+ * if the stored list has the VM. The answer (EFFECT_ANSWER) is {} or {"refusal": TEXT}. */
+void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
+                    const Skein__ApiCall *call, bool has_leader);
+/* Call it at each tick, and after the reporter has received a reply. */
+void start_gate_tick(struct start_gate *g, struct step *s);
+void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result *result);
+bool start_gate_waits(const struct start_gate *g); /* it needs frequent ticks */
+
+#endif

@@ -1,0 +1,31 @@
+/* restart_plan.h - chooses the hosts on which interrupted VMs restart. Pure.
+ *
+ * The search runs in the agent and calls no policy, so a failing policy cannot block a restart. It
+ * keeps capacity and must rules, gives up N+1, and places the VMs by priority. */
+#ifndef SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
+#define SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
+
+#include <jansson.h>
+
+#include "agent/core/base/step.h"
+
+struct restart_vm {
+    const Skein__VmRecord *record;
+    Skein__VmDefinition *definition;
+    /* NULL: a host is to be chosen, and is stored here if there is one. Otherwise the VM takes
+     * capacity on that host. Owned. */
+    char *host;
+    bool planned;     /* an earlier plan starts it */
+    json_t *excluded; /* {host: reason}; owned, or NULL */
+    struct err why;   /* set if no host can take it */
+};
+
+/* Adds the VMs to the snapshot, in place of any copies that it has. */
+void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n);
+
+/* Chooses hosts on the prepared snapshot's text. Adds to wake the names of standby hosts that can
+ * take the remaining VMs. The hosts in the object unwakeable are not considered for that. */
+int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
+                       const json_t *unwakeable, json_t *wake, struct err *err);
+
+#endif

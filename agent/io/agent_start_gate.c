@@ -1,0 +1,157 @@
+#include "agent/io/agent_start_gate.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/core/execution/start_gate.h"
+#include "agent/io/agent_priv.h"
+#include "agent/io/hypervisor/start_gate.h"
+#include "proto/base/log.h"
+#include "proto/canon.h"
+
+#define BACKLOG 128
+
+struct gate_caller {
+    uv_pipe_t pipe;
+    struct gate_socket *socket;
+    struct gate_caller *next;
+    uint64_t token; /* 0: the line is incomplete */
+    char line[96];
+    size_t len;
+};
+
+struct gate_socket {
+    uv_pipe_t pipe;
+    struct agent *agent;
+    struct gate_caller *callers;
+    uint64_t asked;
+};
+
+static void handle_closed(uv_handle_t *handle)
+{
+    free(handle->data);
+}
+
+static void hang_up(struct gate_caller *c)
+{
+    struct gate_caller **at = &c->socket->callers;
+    while (*at != c)
+        at = &(*at)->next;
+    *at = c->next;
+    uv_close((uv_handle_t *)&c->pipe, handle_closed);
+}
+
+static void audit_overrides(struct agent *a)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern = start_gate_path(a->config->state_dir, START_GATE_USED, "*");
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++) {
+        _cleanup_json_ json_t *fields = json_load_file(found.gl_pathv[i], 0, NULL);
+        if (json_is_object(fields))
+            agent_record(a, "ha.gate_overridden", fields);
+        unlink(found.gl_pathv[i]);
+    }
+    globfree(&found);
+}
+
+static void line_received(struct gate_caller *c)
+{
+    struct gate_socket *g = c->socket;
+    Skein__ApiCall call = SKEIN__API_CALL__INIT;
+    char kind[16], listed[16], uuid[UUID_SIZE];
+    if (sscanf(c->line, "%15s %15s %36s", kind, listed, uuid) != 3 || !uuid_is_valid(uuid)) {
+        audit_overrides(g->agent);
+        hang_up(c);
+        return;
+    }
+    call.method = kind;
+    call.query = listed;
+    call.path = uuid;
+    c->token = START_GATE_TOKEN | ++g->asked;
+    agent_step(g->agent, &(struct event){.kind = EVENT_API, .token = c->token, .call = &call});
+}
+
+static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
+{
+    struct gate_caller *c = handle->data;
+    (void)suggested;
+    *ret = uv_buf_init(c->line + c->len, (unsigned)(sizeof c->line - 1 - c->len));
+}
+
+static void bytes_received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
+{
+    struct gate_caller *c = stream->data;
+    (void)buffer;
+    if (n < 0) {
+        hang_up(c);
+        return;
+    }
+    c->len += (size_t)n;
+    if (c->token == 0 && strchr(c->line, '\n') != NULL)
+        line_received(c);
+}
+
+static void connected(uv_stream_t *stream, int status)
+{
+    struct gate_socket *g = stream->data;
+    if (status < 0)
+        return;
+    struct gate_caller *c = xcalloc(1, sizeof *c);
+    uv_pipe_init(stream->loop, &c->pipe, 0);
+    c->pipe.data = c;
+    c->socket = g;
+    c->next = g->callers;
+    g->callers = c;
+    if (uv_accept(stream, (uv_stream_t *)&c->pipe) < 0 ||
+        uv_read_start((uv_stream_t *)&c->pipe, give_buffer, bytes_received) < 0)
+        hang_up(c);
+}
+
+struct gate_socket *gate_socket_open(struct agent *a)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" START_GATE_SOCKET, a->config->state_dir);
+    struct gate_socket *g = xcalloc(1, sizeof *g);
+    uv_pipe_init(&a->loop, &g->pipe, 0);
+    g->pipe.data = g;
+    g->agent = a;
+    audit_overrides(a);
+    unlink(path);
+    int rc = strlen(path) < sizeof((struct sockaddr_un){0}).sun_path ? uv_pipe_bind(&g->pipe, path)
+                                                                     : UV_ENAMETOOLONG;
+    if (rc == 0 && (rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected)) == 0)
+        return g;
+    log_warn("the start gate cannot listen on %s: %s", path, uv_strerror(rc));
+    gate_socket_close(g);
+    return NULL;
+}
+
+void gate_socket_close(struct gate_socket *g)
+{
+    if (g == NULL)
+        return;
+    while (g->callers != NULL)
+        hang_up(g->callers);
+    uv_close((uv_handle_t *)&g->pipe, handle_closed);
+}
+
+bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len)
+{
+    struct gate_caller *c = g != NULL ? g->callers : NULL;
+    if (!start_gate_is_token(token))
+        return false;
+    while (c != NULL && c->token != token)
+        c = c->next;
+    if (c == NULL)
+        return true;
+    _cleanup_json_ json_t *answer = json_loadb(text, len, 0, NULL);
+    const char *refusal = json_string_value(json_object_get(answer, "refusal"));
+    const char *line = refusal != NULL ? refusal : START_GATE_YES;
+    uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)line, (unsigned)strlen(line));
+    if (answer != NULL)
+        uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1);
+    hang_up(c);
+    return true;
+}

@@ -1,0 +1,116 @@
+/* start_gate.c - installs and removes the start gate, and records overrides. */
+#include "agent/io/hypervisor/start_gate.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "proto/base/util.h"
+#include "tls/pki/file.h"
+
+#define HOOK_DIRECTORY "/etc/libvirt/hooks/qemu.d"
+#define SMALL_FILE_MAX 16384
+#define RELOAD_US 300000 /* the daemon reloads in a thread of its own and reports nothing */
+
+char *start_gate_path(const char *state_dir, const char *prefix, const char *name)
+{
+    return xasprintf("%s/" START_GATE_DIRECTORY "/%s%s", state_dir, prefix, name);
+}
+
+static void add_quoted(struct buf *b, const char *word)
+{
+    buf_adds(b, "'");
+    for (; *word != '\0'; word++)
+        buf_addf(b, *word == '\'' ? "'\\%c'" : "%c", *word);
+    buf_adds(b, "'");
+}
+
+/* A failure in any later phase, such as "reconnect", would make libvirt kill a running VM. */
+static char *hook_script(const char *program, const char *state_dir)
+{
+    struct buf b = {0};
+    buf_adds(&b, "#!/bin/sh\n"
+                 "# Skein's start gate keeps a protected VM from running on two hosts.\n"
+                 "# skein-agent maintains this file, and `skein ha disable` removes it.\n"
+                 "case $2 in prepare | migrate) ;; *) exit 0 ;; esac\n"
+                 "agent=");
+    add_quoted(&b, program);
+    buf_adds(&b, "\n[ -x \"$agent\" ] || exit 0\nexec \"$agent\" " START_GATE_ARGUMENT " ");
+    add_quoted(&b, state_dir);
+    buf_adds(&b, " \"$1\" \"$2\"\n");
+    return buf_take(&b);
+}
+
+static bool signal_daemon(const char *name)
+{
+    _cleanup_(freep) char *pid_file = xasprintf("/run/%s.pid", name), *text = NULL, *comm = NULL;
+    if (file_read(pid_file, SMALL_FILE_MAX, &text, NULL, NULL) < 0)
+        return false;
+    long pid = strtol(text, NULL, 10);
+    _cleanup_(freep) char *comm_file = xasprintf("/proc/%ld/comm", pid);
+    return pid > 1 && file_read(comm_file, SMALL_FILE_MAX, &comm, NULL, NULL) == 0 &&
+           strncmp(comm, name, strlen(name)) == 0 && kill((pid_t)pid, SIGHUP) == 0;
+}
+
+/* libvirt looks for hooks only when it starts or reloads. A reload does not affect running VMs. */
+static int reload_libvirt(const char *marker, struct err *err)
+{
+    if (!signal_daemon("virtqemud") && !signal_daemon("libvirtd"))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "cannot reload libvirt, because neither /run/virtqemud.pid nor "
+                       "/run/libvirtd.pid names a running daemon");
+    usleep(RELOAD_US);
+    return file_write(marker, "", 0, FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
+static int install_hook(const char *state_dir, struct err *err)
+{
+    char program[4096] = "";
+    if (readlink("/proc/self/exe", program, sizeof program - 1) < 0)
+        return err_set(err, ERR_IO, "cannot find the agent's executable: %s", strerror(errno));
+    char *replaced = strstr(program, " (deleted)"); /* by an upgrade */
+    if (replaced != NULL)
+        *replaced = '\0';
+    _cleanup_(freep) char *script = hook_script(program, state_dir), *installed = NULL;
+    _cleanup_(freep) char *marker = start_gate_path(state_dir, "", "loaded");
+    if (file_read(START_GATE_HOOK, SMALL_FILE_MAX, &installed, NULL, NULL) < 0 ||
+        strcmp(installed, script) != 0 || access(START_GATE_HOOK, X_OK) != 0) {
+        unlink(marker);
+        if (file_make_directory(HOOK_DIRECTORY, 0755, err) < 0 ||
+            file_write(START_GATE_HOOK, script, strlen(script), 0755, FILE_ANY_GROUP, err) < 0)
+            return -(int)err->code;
+    }
+    return file_exists(marker) ? 0 : reload_libvirt(marker, err);
+}
+
+int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
+{
+    _cleanup_(freep) char *directory = start_gate_path(state_dir, "", "");
+    _cleanup_(freep) char *list = start_gate_path(state_dir, "", "protected"), *stored = NULL;
+    if (uuids == NULL) {
+        if (file_exists(list) && unlink(START_GATE_HOOK) != 0 && errno != ENOENT)
+            return err_set(err, ERR_IO, "cannot remove " START_GATE_HOOK ": %s", strerror(errno));
+        unlink(list);
+        return 0;
+    }
+    bool same =
+        file_read(list, strlen(uuids), &stored, NULL, NULL) == 0 && strcmp(stored, uuids) == 0;
+    if (!same && (file_make_directory(directory, 0700, err) < 0 ||
+                  file_write(list, uuids, strlen(uuids), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0))
+        return -(int)err->code;
+    return install_hook(state_dir, err);
+}
+
+int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err)
+{
+    _cleanup_(freep) char *list = start_gate_path(state_dir, "", "protected");
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "override-", vm);
+    if (geteuid() != 0)
+        return err_set(err, ERR_DENIED, "only root can override the start gate");
+    if (vm[0] == '\0' || strchr(vm, '/') != NULL)
+        return err_set(err, ERR_INVALID, "\"%s\" is not the name or UUID of a VM", vm);
+    if (!file_exists(list))
+        return err_set(err, ERR_NOT_FOUND, "this host has no start gate, so no override is needed");
+    return file_write(path, user, strlen(user), FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}

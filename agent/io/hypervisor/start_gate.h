@@ -1,0 +1,36 @@
+/* start_gate.h - the files and the libvirt hook of the start gate. Calls block.
+ *
+ * libvirt runs the hook before it starts a VM. The hook asks the agent over a socket
+ * (agent/io/agent_start_gate.h), and never calls libvirt. If the agent does not answer, the hook
+ * refuses the VMs in the stored list and lets all other VMs start. */
+#ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
+#define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
+
+#include <stdbool.h>
+
+#include "proto/base/err.h"
+
+#define START_GATE_HOOK "/etc/libvirt/hooks/qemu.d/50-skein-start-gate"
+#define START_GATE_ARGUMENT "--start-gate-hook"
+
+/* In the agent's state directory. */
+#define START_GATE_SOCKET "start-gate.sock"
+#define START_GATE_DIRECTORY "start-gate"
+#define START_GATE_USED "used-" /* prefix of the overrides that are not in the audit log yet */
+
+/* The hook sends one line, "KIND LISTED UUID". The agent answers START_GATE_YES, or the reason. */
+#define START_GATE_YES "yes"
+
+/* Stores the list of protected UUIDs and installs the hook. uuids NULL: removes both. */
+int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
+
+/* Lets the VM with this name or UUID pass the gate once, within ten minutes. */
+int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err);
+
+/* Call this first in main(). It does not return if libvirt started this process as the hook. */
+void start_gate_main_if_asked(int argc, char **argv);
+
+/* STATE_DIR/start-gate/PREFIXNAME, to be freed. */
+char *start_gate_path(const char *state_dir, const char *prefix, const char *name);
+
+#endif

@@ -1,0 +1,162 @@
+/* start_gate_hook.c - what runs when libvirt is about to start a VM or to receive a migration.
+ * libvirt passes the domain XML on the standard input, and shows the standard error to the user. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <syslog.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/io/hypervisor/start_gate.h"
+#include "proto/base/hash.h"
+#include "proto/base/units.h"
+#include "proto/base/util.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+#define XML_MAX (16u << 20)
+#define LIST_MAX (16u << 20)
+#define OVERRIDE_S 600
+#define INCOMING_S 60
+#define LISTED_TIMEOUT_S 20 /* longer than the agent waits for the voters */
+#define OTHER_TIMEOUT_S 5
+
+struct gate_vm {
+    const char *state_dir, *name;
+    char uuid[UUID_SIZE];
+};
+
+/* libvirt writes the domain's own <uuid> before any other element with that name. */
+static bool read_uuid(char ret[UUID_SIZE])
+{
+    _cleanup_(freep) char *xml = NULL;
+    if (file_read_text("-", XML_MAX, &xml, NULL, NULL) < 0 || strstr(xml, "<uuid>") == NULL)
+        return false;
+    snprintf(ret, UUID_SIZE, "%s", strstr(xml, "<uuid>") + strlen("<uuid>"));
+    return uuid_is_valid(ret);
+}
+
+/* Removes the marker file. True if it existed and was at most that old. */
+static bool take_marker(const char *path, time_t max_age_s, struct stat *ret)
+{
+    return stat(path, ret) == 0 && unlink(path) == 0 && time(NULL) - ret->st_mtime <= max_age_s;
+}
+
+static void note_incoming(const struct gate_vm *vm)
+{
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "incoming-", vm->uuid);
+    unlink(path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        close(fd);
+}
+
+/* "prepare" looks the same for a start and for an incoming migration, which only "migrate"
+ * precedes. An offline migration also calls "migrate", but then writes the definition instead of
+ * starting. */
+static bool is_incoming(const struct gate_vm *vm)
+{
+    struct stat marker, definition;
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "incoming-", vm->uuid);
+    _cleanup_(freep) char *defined = xasprintf("/etc/libvirt/qemu/%s.xml", vm->name);
+    if (!take_marker(path, INCOMING_S, &marker))
+        return false;
+    if (stat(defined, &definition) != 0)
+        return true;
+    if (definition.st_mtim.tv_sec != marker.st_mtim.tv_sec)
+        return definition.st_mtim.tv_sec < marker.st_mtim.tv_sec;
+    return definition.st_mtim.tv_nsec < marker.st_mtim.tv_nsec;
+}
+
+static bool is_listed(const struct gate_vm *vm)
+{
+    struct err err;
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", "protected"), *list = NULL;
+    if (file_read(path, LIST_MAX, &list, NULL, &err) < 0)
+        return err.code != ERR_NOT_FOUND;
+    return strstr(list, vm->uuid) != NULL;
+}
+
+/* Returns false if the agent does not answer. */
+static bool ask_agent(const char *state_dir, const char *line, time_t timeout_s, char *ret,
+                      size_t size)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const struct timeval timeout = {.tv_sec = timeout_s};
+    size_t len = 0;
+    snprintf(address.sun_path, sizeof address.sun_path, "%s/" START_GATE_SOCKET, state_dir);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    if (connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
+        send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
+        for (ssize_t n; len + 1 < size && (n = read(fd, ret + len, size - 1 - len)) > 0;)
+            len += (size_t)n;
+    close(fd);
+    ret[len] = '\0';
+    return len > 0;
+}
+
+/* The agent moves the record to its audit log now, or when it next starts. */
+static bool use_override(const struct gate_vm *vm, const char *name_or_uuid)
+{
+    struct stat marker;
+    char at[TIME_TEXT_SIZE], answer[8];
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "override-", name_or_uuid);
+    _cleanup_(freep) char *user = NULL;
+    if (file_read(path, 1024, &user, NULL, NULL) < 0 || !take_marker(path, OVERRIDE_S, &marker))
+        return false;
+    time_format((msec)time(NULL) * 1000, at);
+    _cleanup_json_ json_t *fields =
+        json_pack("{s:o?, s:s, s:o?, s:s}", "vm", json_string(vm->name), "uuid", vm->uuid, "who",
+                  json_string(user), "started_at", at);
+    _cleanup_(freep) char *text = json_dumps(fields, JSON_COMPACT);
+    _cleanup_(freep) char *name = xasprintf("%s-%s", at, vm->uuid);
+    _cleanup_(freep) char *record = start_gate_path(vm->state_dir, START_GATE_USED, name);
+    syslog(LOG_AUTH | LOG_WARNING, "%s overrode Skein's start gate for VM %s", user, vm->name);
+    if (text != NULL)
+        file_write(record, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, NULL);
+    ask_agent(vm->state_dir, "audit\n", 1, answer, sizeof answer);
+    return true;
+}
+
+static int prepare(const struct gate_vm *vm)
+{
+    char answer[ERR_MSG_MAX];
+    bool incoming = is_incoming(vm), listed = is_listed(vm);
+    if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
+        return 0;
+    _cleanup_(freep) char *line = xasprintf("%s %s %s\n", incoming ? "incoming" : "start",
+                                            listed ? "listed" : "unlisted", vm->uuid);
+    bool answered = ask_agent(vm->state_dir, line, listed ? LISTED_TIMEOUT_S : OTHER_TIMEOUT_S,
+                              answer, sizeof answer);
+    if (answered ? strcmp(answer, START_GATE_YES) == 0 : !listed)
+        return 0;
+    fprintf(stderr,
+            "Skein's start gate refuses VM %s: %s. See skein ha status. If you are certain that "
+            "the VM runs on no other host, run as root: skein-agent --override-start-gate %s\n",
+            vm->name,
+            answered ? answer
+                     : "the VM is protected, and skein-agent is not responding on this host",
+            vm->uuid);
+    return 1;
+}
+
+void start_gate_main_if_asked(int argc, char **argv)
+{
+    if (argc != 5 || strcmp(argv[1], START_GATE_ARGUMENT) != 0)
+        return;
+    struct gate_vm vm = {.state_dir = argv[2], .name = argv[3]};
+    if (!read_uuid(vm.uuid)) {
+        fprintf(stderr, "Skein's start gate cannot read the UUID of VM %s\n", vm.name);
+        exit(1);
+    }
+    if (strcmp(argv[4], "prepare") == 0)
+        exit(prepare(&vm));
+    note_incoming(&vm);
+    exit(0);
+}
