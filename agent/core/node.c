@@ -120,6 +120,7 @@ static struct api_context api_context(const struct node *node, struct step *s)
         .duty = node->duty,
         .exec = node->exec,
         .reserve = node->reserve,
+        .reporter = node->reporter,
         .leader = node->leader,
         .term = node->term,
     };

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/orders/ha.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/util.h"
@@ -78,6 +79,7 @@ static const struct command commands[] = {
     {"roll", "Patch or reboot hosts in a rolling update", cmd_roll},
     {"vacate", "Drain the local host before it shuts down", cmd_vacate},
     {"drill", "Test that a host wakes from standby", cmd_drill},
+    {"ha", "Restart the VMs of failed hosts (high availability)", cmd_ha},
     {NULL, "Automate placement", NULL},
     {"policy", "Check, test and activate policies", cmd_policy},
     {"order", "Approve a policy's plans automatically (standing orders)", cmd_order},

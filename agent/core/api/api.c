@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/ha.h"
 #include "agent/core/plan/plan.h"
 #include "proto/codec.h"
 
@@ -227,6 +228,9 @@ static const struct route {
     {"GET", "/v1/hosts", HERE, api_show_hosts, 0},
     {"GET", "/v1/vms", BETTER, api_show_vms, 0},
     {"GET", "/v1/vms/*/places", SHELL, NULL, 0},
+    {"GET", "/v1/vms/*/definition", PLANNER, api_show_definition, 0},
+    {"GET", "/v1/ha", PLANNER, api_show_ha, 0},
+    {"POST", "/v1/ha", PLANNER, NULL, API_HA},
     {"GET", "/v1/leftovers", BETTER, api_show_leftovers, 0},
     {"GET", "/v1/snapshot", BETTER, api_show_snapshot, 0},
     {"GET", "/v1/plans", PLANNER, api_show_plans, 0},

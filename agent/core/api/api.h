@@ -7,6 +7,7 @@
 #include "agent/core/base/step.h"
 #include "agent/core/execution/exec.h"
 #include "agent/core/execution/reserve.h"
+#include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/leader/leader.h"
 #include "agent/core/state/state.h"
@@ -24,7 +25,8 @@ struct api_context {
     const struct leader *duty;
     const struct exec *exec;
     const struct reserve *reserve;
-    const char *leader; /* "" when nobody is known to plan */
+    const struct reporter *reporter; /* may be NULL */
+    const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
 };
 

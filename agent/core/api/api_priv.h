@@ -137,6 +137,7 @@ int api_keep_having(const char *query, json_t **list, struct err *err);
 /* Signed commands that belong to a path, as a set; these are their first bits. */
 enum {
     API_VERBS = 0,
+    API_HA_COMMANDS = 11,
     API_ROLLS = 12,
     API_TOKENS = 13,
     API_ORDERS = 16,
@@ -144,13 +145,14 @@ enum {
     API_POLICIES = 28
 };
 
-_Static_assert((int)GATE_DRILL < (int)API_ROLLS, "a bit for each");
+_Static_assert((int)GATE_DRILL < (int)API_HA_COMMANDS, "a bit for each");
 
 #define API_BIT(first, verb) (1u << ((unsigned)(first) + (unsigned)(verb)))
 #define API_VERB(v) API_BIT(API_VERBS, GATE_##v)
 #define API_ORDER(v) API_BIT(API_ORDERS, ADMIN_##v)
 #define API_ROLL API_BIT(API_ROLLS, 0) /* all of them */
 #define API_SETTINGS (1u << 31)
+#define API_HA API_BIT(API_HA_COMMANDS, 0) /* likewise */
 #define API_TOKEN(v) API_BIT(API_TOKENS, TOKENS_##v)
 #define API_RULE(v) API_BIT(API_RULES, RULEBOOK_##v)
 #define API_POLICY(v) API_BIT(API_POLICIES, LIBRARY_##v)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/ha.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
@@ -15,6 +16,7 @@ struct signed_command {
         ABOUT_ORDER,
         ABOUT_POLICY,
         ABOUT_RULE,
+        ABOUT_HA,
         ABOUT_TOKEN,
         ABOUT_ROLL,
         ABOUT_SETTINGS
@@ -23,6 +25,7 @@ struct signed_command {
     struct admin_command order;
     struct library_command policy;
     struct rulebook_command rule;
+    struct ha_command ha;
     struct tokens_command token;
     struct roll_command roll;
     char settings_person[128];
@@ -34,6 +37,7 @@ static void signed_free(struct signed_command *w)
         return;
     library_command_done(&w->policy);
     rulebook_command_done(&w->rule);
+    ha_command_done(&w->ha);
     free(w);
 }
 DEFINE_CLEANUP(struct signed_command, signed_free)
@@ -47,6 +51,8 @@ static const char *person_of(const struct signed_command *w)
         return w->policy.person;
     case ABOUT_RULE:
         return w->rule.person;
+    case ABOUT_HA:
+        return w->ha.person;
     case ABOUT_TOKEN:
         return w->token.person;
     case ABOUT_ROLL:
@@ -71,6 +77,9 @@ static const char *verb_of(const struct signed_command *w, unsigned *ret_bit)
     case ABOUT_RULE:
         *ret_bit = API_BIT(API_RULES, w->rule.verb);
         return rulebook_verb_name(w->rule.verb);
+    case ABOUT_HA:
+        *ret_bit = API_HA;
+        return ha_verb_name(w->ha.verb);
     case ABOUT_TOKEN:
         *ret_bit = API_BIT(API_TOKENS, w->token.verb);
         return tokens_verb_name(w->token.verb);
@@ -134,6 +143,10 @@ static int read_command(const struct trust_command *command, struct signed_comma
     if (rulebook_is_verb(type)) {
         ret->about = ABOUT_RULE;
         return rulebook_read(command, &ret->rule, err);
+    }
+    if (ha_is_verb(type)) {
+        ret->about = ABOUT_HA;
+        return ha_command_read(command, &ret->ha, err);
     }
     if (tokens_is_verb(type)) {
         ret->about = ABOUT_TOKEN;
@@ -394,6 +407,8 @@ static int check(const struct api_context *c, const struct signed_command *w, st
         return check_order(c, &w->order, err);
     case ABOUT_RULE:
         return check_rule(c, &w->rule, err);
+    case ABOUT_HA:
+        return api_check_ha(c, &w->ha, err);
     case ABOUT_TOKEN:
         return check_token(c, &w->token, err);
     case ABOUT_ROLL:
@@ -454,6 +469,8 @@ static json_t *answer_of(const struct signed_command *w)
         return policy_answer(&w->policy);
     case ABOUT_RULE:
         return rule_answer(&w->rule);
+    case ABOUT_HA:
+        return json_pack("{s:s, s:s}", "order", ha_verb_name(w->ha.verb), "person", w->ha.person);
     case ABOUT_TOKEN:
         return token_answer(&w->token);
     case ABOUT_ROLL:

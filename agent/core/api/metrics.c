@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/ha.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
@@ -354,6 +355,7 @@ void metrics_render(const struct api_context *c, const struct tally *tally, stru
     mesh(c, ret);
     raft(c, ret);
     plans(c, ret);
+    api_ha_metrics(c, ret);
     waiting(c, ret);
     automation(c, ret);
     metrics_tally(ret, tally);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/ha.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
@@ -117,6 +118,7 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     _cleanup_(freep) char *host = api_query_text(r->query, "host");
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
     learn_put(c->state, &c->step->now, vms, NULL);
+    api_mark_vms(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O, s:b}", "vms", vms, "partial", !api_leads(c));

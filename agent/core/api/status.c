@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/ha.h"
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/quorum.h"
@@ -496,6 +497,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));
     put_hosts(c, o, health);
+    api_put_ha(c, o, health);
     put_mesh(c, o, health);
     put_plans(c, o, health);
     put_orders(c, o, health);
@@ -520,24 +522,24 @@ json_t *api_status(const struct api_context *c)
     return status;
 }
 
-static bool has_check(const json_t *health, const json_t *check)
+static json_t *find_check(const json_t *health, const json_t *check)
 {
     size_t i;
-    const json_t *other;
+    json_t *other;
     json_array_foreach(health, i, other)
     {
         if (json_equal(json_object_get(other, "code"), json_object_get(check, "code")) &&
             json_equal(json_object_get(other, "about"), json_object_get(check, "about")))
-            return true;
+            return other;
     }
-    return false;
+    return NULL;
 }
 
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
-        "plans",       "waiting", "running",           "in_flight", "last_plan", "policies",
-        "idle_reason", "freezes", "managed_elsewhere", "roll",      "one_person"};
+        "plans",       "waiting", "running",           "in_flight", "last_plan",  "policies",
+        "idle_reason", "freezes", "managed_elsewhere", "roll",      "one_person", "ha"};
     json_t *health = json_object_get(own, "health"), *check;
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));
@@ -553,8 +555,11 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
     size_t i;
     json_array_foreach(json_object_get(planner, "health"), i, check)
     {
-        if (!has_check(health, check))
+        json_t *same = find_check(health, check);
+        if (same == NULL)
             json_array_append(health, check);
+        else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */
+            json_object_update(same, check);
     }
     return own;
 }

@@ -15,6 +15,17 @@
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
       "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
       "maintenance @")                                                                             \
+    X(HOST_LOST, "error", "a host with protected VMs is lost",                                     \
+      "check that @ is powered off, then run: skein ha confirm @")                                 \
+    X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \
+      "start the VMs (see skein ha status), or accept that they are down: skein ha acknowledge "   \
+      "--host @")                                                                                  \
+    X(HA_UNPROTECTED, "warning", "high availability does not cover all selected VMs",              \
+      "for the reasons and remedies, run: skein ha status")                                        \
+    X(HA_INEFFECTIVE, "error", "the signature that enabled high availability is no longer valid",  \
+      "as an admin, run: skein ha enable")                                                         \
+    X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \
+      "undefine unused VMs, or delete the VMs of scrapped hosts with skein ha forget")             \
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \

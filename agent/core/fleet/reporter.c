@@ -43,6 +43,12 @@ const struct ha_consent *reporter_consent(const struct reporter *r)
     return r->consent;
 }
 
+const char *reporter_consent_problem(const struct reporter *r)
+{
+    bool refused = r->synced != NULL && r->synced->consent != NULL && r->consent == NULL;
+    return refused ? r->consent_problem.msg : NULL;
+}
+
 static int compare_with_record(const void *uuid, const void *record)
 {
     return strcmp(uuid, (*(Skein__VmRecord *const *)record)->uuid);
@@ -91,17 +97,14 @@ static size_t list_foreign(const struct reporter *r, const char *host, char **re
 
 static void verify_consent(struct reporter *r, struct step *s)
 {
-    struct err err;
     free(TAKE_PTR(r->consent));
     r->consent_trust = s->conf->trust_number;
     if (r->synced->consent == NULL)
         return;
     r->consent = xcalloc(1, sizeof *r->consent);
     if (ha_consent_verify(s->conf->trust, s->conf->cluster_uuid, r->synced->consent, s->now.wall,
-                          r->consent, &err) == 0)
-        return;
-    free(TAKE_PTR(r->consent));
-    effect_trace(s, "inventory: %s", err.msg);
+                          r->consent, &r->consent_problem) < 0)
+        free(TAKE_PTR(r->consent));
 }
 
 static bool is_well_formed(const Skein__InventorySynced *m)

@@ -57,8 +57,9 @@ struct reporter {
     uint64_t announced;             /* a newer revision that has been heard of; 0: none */
     msec synced_at;                 /* mono */
     struct ha_consent *consent;     /* owned; NULL: none, or not accepted */
-    uint64_t consent_trust;         /* the trust number that it was verified with */
-    char *gate_list;                /* owned: what is on disk; NULL: nothing */
+    struct err consent_problem;
+    uint64_t consent_trust; /* the trust number that it was verified with */
+    char *gate_list;        /* owned: what is on disk; NULL: nothing */
 
     struct claim *claims;
     size_t n_claims, cap_claims;

@@ -1,5 +1,6 @@
 /* snapshot_vms.c - the snapshot's VMs, and where they are. */
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
@@ -317,16 +318,63 @@ static int by_vm_uuid(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->host->name, y->host->name);
 }
 
+/* Details that were made from the inventory's records. */
+struct recalled {
+    Skein__VmDetail **items; /* owned */
+    size_t n, cap;
+};
+
+static void recalled_done(struct recalled *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        skein__vm_detail__free_unpacked(r->items[i], NULL);
+    free(r->items);
+}
+
+/* True if the inventory knows more about this copy than the host's last detail does. */
+static bool is_outdated(const struct ha *ha, const struct view_host *host,
+                        const Skein__VmDetail *vm)
+{
+    const Skein__VmRecord *record = vm != NULL ? ha_vm(ha, vm->uuid) : NULL;
+    if (record == NULL)
+        return vm == NULL;
+    return strcmp(record->host, host->name) != 0 ||
+           (record->state == HA_RECORD(RUNNING)) == (vm->state == SKEIN__VM_STATE__VM_STOPPED);
+}
+
+static void recall_vms(const struct view *view, const struct ha *ha, const struct view_host *host,
+                       struct recalled *r)
+{
+    Skein__VmRecord *const *records;
+    for (size_t i = 0, n = ha_vms_of(ha, host->name, &records); i < n; i++) {
+        if (strcmp(records[i]->host, host->name) != 0 ||
+            !is_outdated(ha, host, view_vm_on(view, host->name, records[i]->uuid)))
+            continue;
+        ARRAY_RESERVE(r->items, r->cap, r->n + 1);
+        r->items[r->n++] = remembered_detail(records[i]);
+    }
+}
+
 /* Every VM once, where its copy that counts is. */
-static struct placed *place_vms(const struct view *view, struct obstacles *obstacles, size_t *ret_n)
+static struct placed *place_vms(const struct view *view, const struct state *state,
+                                struct recalled *recalled, struct obstacles *obstacles,
+                                size_t *ret_n)
 {
     struct placed *all = NULL;
     size_t n = 0, cap = 0;
     for (size_t i = 0; i < view_count(view); i++) {
         const struct view_host *host = view_at(view, i);
+        bool away = state != NULL && remembered_is_away(host);
+        size_t first = recalled->n;
+        if (away)
+            recall_vms(view, state_ha(state), host, recalled);
+        ARRAY_RESERVE(all, cap, n + recalled->n - first);
+        for (size_t k = first; k < recalled->n; k++)
+            all[n++] = (struct placed){host, recalled->items[k]};
         for (size_t k = 0; k < host->n_vms; k++) {
             const Skein__VmDetail *vm = host->vms[k];
-            if (vm->uuid == NULL || !uuid_is_valid(vm->uuid) || !view_counts(vm))
+            if (vm->uuid == NULL || !uuid_is_valid(vm->uuid) || !view_counts(vm) ||
+                (away && is_outdated(state_ha(state), host, vm)))
                 continue;
             ARRAY_RESERVE(all, cap, n + 1);
             all[n++] = (struct placed){host, vm};
@@ -370,7 +418,8 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
     history_make(&h, state, now);
     size_t n;
     struct obstacles obstacles = {0};
-    _cleanup_(freep) struct placed *vms = place_vms(view, &obstacles, &n);
+    _cleanup_(recalled_done) struct recalled recalled = {0};
+    _cleanup_(freep) struct placed *vms = place_vms(view, state, &recalled, &obstacles, &n);
     json_t *list = json_array();
     for (size_t i = 0; i < n; i++) {
         const struct moved *moved = history_find(&h, vms[i].vm->uuid);

@@ -54,6 +54,8 @@ size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sort
 /* Changes whenever the consent, the host's loss or one of its records changes. */
 uint64_t ha_revision(const struct ha *ha, const char *host);
 size_t ha_definition_bytes(const struct ha *ha);
+/* True once an entry has been applied that a voter older than 0.3.0 would ignore. */
+bool ha_is_in_use(const struct ha *ha);
 
 /* Both accept NULL. A proven loss stays open until the host returns. */
 bool ha_is_lost(const Skein__HostRecord *host);

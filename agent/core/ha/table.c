@@ -235,6 +235,11 @@ size_t ha_definition_bytes(const struct ha *ha)
     return ha->definition_bytes;
 }
 
+bool ha_is_in_use(const struct ha *ha)
+{
+    return ha->n_hosts > 0 || ha->consent_revision != 0;
+}
+
 bool ha_is_lost(const Skein__HostRecord *host)
 {
     return host != NULL && host->loss != 0;
@@ -314,7 +319,7 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *c
 Skein__InventoryImage *ha_image(const struct ha *ha)
 {
     Skein__InventoryImage m = SKEIN__INVENTORY_IMAGE__INIT;
-    if (ha->n_hosts == 0 && ha->consent_revision == 0)
+    if (!ha_is_in_use(ha))
         return NULL;
     m.hosts = ha->hosts;
     m.n_hosts = ha->n_hosts;

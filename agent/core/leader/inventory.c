@@ -27,8 +27,7 @@ static int check_can_sync(const struct leader *d, const struct view *view,
     if (!d->leads)
         return err_set(err, ERR_NOT_LEADER, "%s is not the leader", d->conf->host);
     /* Once the inventory exists, a voter that is down must not hold it up. */
-    if (ha_revision(state_ha(state), d->conf->host) == 0 &&
-        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA))
+    if (!ha_is_in_use(state_ha(state)) && !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA))
         return err_set(err, ERR_UNSUPPORTED,
                        "the VM inventory requires Skein 0.3.0 or later on all voters");
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)

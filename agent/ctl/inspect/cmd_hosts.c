@@ -17,7 +17,8 @@ static const char hosts_help[] =
 static const char vms_help[] =
     "usage: skein vms [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
-    "\"-\" means that a value is unknown.\n\n"
+    "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
+    "without a shutdown. \"-\" means that a value is unknown.\n\n"
     "Examples:\n"
     "  skein vms\n"
     "  skein vms -o json | jq -r '.vms[] | select(.host == \"hv1\") | .name'\n";

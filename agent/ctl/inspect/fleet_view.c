@@ -134,7 +134,7 @@ static void add_vm(struct table *t, const json_t *vm)
     table_line(t);
     table_set(t, VM_NAME, text_or(vm, "name", "?"));
     table_set(t, VM_HOST, text_or(vm, "host", "-"));
-    table_set_state(t, VM_STATE, text_or(vm, "state", "-"));
+    table_set_state(t, VM_STATE, text_or(vm, "availability", text_or(vm, "state", "-")));
     table_set(t, VM_VCPUS, text_number(number_at(vm, "vcpus"), a));
     table_set(t, VM_CPU, text_milli(milli_at(vm, "cpu_used_cores"), a));
     table_set(t, VM_MEMORY, text_mib(number_at(vm, "memory_mib"), a));

@@ -195,11 +195,21 @@ static void print_last(FILE *to, const json_t *status)
                 text_or(last, "reason", "-"));
 }
 
+static void print_ha(FILE *to, const json_t *status)
+{
+    if (json_is_true(json_at(status, "ha.enabled")))
+        fprintf(to, "high availability: %lld VMs protected, %lld unprotected, %lld down\n",
+                (long long)number_at(status, "ha.protected"),
+                (long long)number_at(status, "ha.unprotected"),
+                (long long)number_at(status, "ha.down"));
+}
+
 void status_print(FILE *to, const json_t *status)
 {
     print_head(to, status);
     print_roll(to, json_object_get(status, "roll"));
     print_health(to, status);
+    print_ha(to, status);
     print_moves(to, status);
     print_waiting(to, status);
     print_managed(to, status);

@@ -1,0 +1,318 @@
+/* api/ha.c - GET /v1/ha, a VM's stored definition, and the checks of the signed commands. */
+#include "agent/core/api/ha.h"
+
+#include "agent/core/fleet/remembered.h"
+#include "agent/core/ha/protection.h"
+#include "proto/canon.h"
+
+static json_t *time_json(uint64_t wall)
+{
+    char text[TIME_TEXT_SIZE];
+    if (wall == 0 || wall > (uint64_t)TIME_MAX)
+        return json_null();
+    time_format((msec)wall, text);
+    return json_string(text);
+}
+
+static bool is_old(const struct view_host *host)
+{
+    return host != NULL && host->capability != NULL && host->capability->speaks < VIEW_SPEAKS_HA;
+}
+
+static json_t *old_hosts(const struct api_context *c, bool voters)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *host = view_at(c->view, i);
+        if (is_old(host) && step_votes(c->step->conf, host->name) == voters)
+            json_array_append_new(list, json_string(host->name));
+    }
+    return list;
+}
+
+/* ---- VMs ---- */
+
+const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    if (vm->protect)
+        return NULL;
+    if (vm->obstacle != NULL)
+        return vm->obstacle;
+    return ha_consent(state_ha(c->state)) == NULL ? HA_OBSTACLE_DISABLED : HA_OBSTACLE_PENDING;
+}
+
+static const char *availability_of(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
+        return "down";
+    if (vm->state == HA_RECORD(STOPPED))
+        return "stopped";
+    return remembered_host(view_find(c->view, vm->host), c->step->conf) ? "unknown" : "running";
+}
+
+void api_mark_vms(const struct api_context *c, json_t *vms)
+{
+    for (size_t i = 0; c->state != NULL && i < json_array_size(vms); i++) {
+        json_t *o = json_array_get(vms, i);
+        const Skein__VmRecord *vm =
+            ha_vm(state_ha(c->state), json_string_value(json_object_get(o, "uuid")));
+        const char *availability = vm != NULL ? availability_of(c, vm) : "";
+        if (strcmp(availability, "down") == 0 || strcmp(availability, "unknown") == 0)
+            json_object_set_new(o, "availability", json_string(availability));
+        if (vm != NULL && vm->protect)
+            json_object_set_new(o, "protected", json_true());
+    }
+}
+
+/* The storage types on which a dead host's locks outlive it. */
+static const struct {
+    const char *type, *mount, *xml, *delay;
+} delays[] = {
+    {"nfs", "nfs", NULL,
+     "NFSv4 keeps a dead host's locks for one lease period (90 s on a default Linux server); NFSv3 "
+     "keeps them until the host returns or you clear them on the server"},
+    {"rbd", NULL, "protocol='rbd'",
+     "Ceph RBD delays the first write by 30 s, unless the dead host's client is blocklisted"},
+    {"cephfs", "ceph", NULL, "CephFS keeps a dead host's locks until it evicts the client (300 s)"},
+    {"gluster", "gluster", "protocol='gluster'", "Gluster keeps a dead host's locks for 42 s"},
+};
+
+static bool uses_mount(const struct view_host *host, const Skein__VmDetail *vm, const char *type)
+{
+    const Skein__HostCapability *cap = host != NULL ? host->capability : NULL;
+    for (size_t i = 0; cap != NULL && vm != NULL && i < cap->n_storage; i++) {
+        const Skein__Pool *pool = cap->storage[i];
+        const char *at = pool->mount != NULL ? strstr(pool->mount, type) : NULL;
+        if (at == NULL || pool->name == NULL || at >= pool->mount + strcspn(pool->mount, " "))
+            continue;
+        for (size_t k = 0; k < vm->n_storage; k++)
+            if (strcmp(vm->storage[k], pool->name) == 0)
+                return true;
+    }
+    return false;
+}
+
+static json_t *storage_delays(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    json_t *list = json_array();
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    struct err err;
+    if (!vm->protect ||
+        host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+        return list;
+    const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+    for (size_t i = 0; i < ARRAY_SIZE(delays); i++)
+        if ((delays[i].xml != NULL && d->xml.len > 0 &&
+             memmem(d->xml.data, d->xml.len, delays[i].xml, strlen(delays[i].xml)) != NULL) ||
+            (delays[i].mount != NULL &&
+             uses_mount(view_find(c->view, vm->host), d->vm, delays[i].mount)))
+            json_array_append_new(
+                list, json_pack("{s:s, s:s}", "type", delays[i].type, "delay", delays[i].delay));
+    return list;
+}
+
+static json_t *obstacle_json(const char *code)
+{
+    if (code == NULL)
+        return json_null();
+    const struct ha_obstacle *o = ha_obstacle_describe(code);
+    return json_pack("{s:s, s:s, s:s}", "code", code, "reason", o->reason, "remedy", o->remedy);
+}
+
+static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    struct err err;
+    json_t *holders = json_array();
+    for (size_t i = 0; i < vm->n_holders; i++)
+        json_array_append_new(holders, json_string(vm->holders[i]->host));
+    bool waits = vm->protect && vm->state == HA_RECORD(INTERRUPTED) &&
+                 ha_check_restart(state_ha(c->state), vm, &err) < 0;
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name, "uuid",
+        vm->uuid, "host", vm->host, "availability", availability_of(c, vm), "protected",
+        vm->protect, "obstacle", obstacle_json(api_ha_obstacle(c, vm)), "holders", holders,
+        "has_definition", vm->definition != NULL, "memory_mib",
+        (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX), "down_since",
+        time_json(vm->down_since_ms), "waiting", waits ? api_text(err.msg) : json_null(),
+        "storage_delays", storage_delays(c, vm));
+}
+
+/* An agent older than 0.3.0 sends no statements, so only the leader's view has its VMs. */
+static void add_vms_of_old_hosts(const struct api_context *c, const char *only, json_t *list)
+{
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *host = view_at(c->view, i);
+        bool wanted = is_old(host) && (only == NULL || strcmp(only, host->name) == 0);
+        for (size_t k = 0; wanted && k < host->n_vms; k++) {
+            const Skein__VmDetail *seen = host->vms[k];
+            Skein__VmRecord vm = SKEIN__VM_RECORD__INIT;
+            if (seen->uuid == NULL || ha_vm(state_ha(c->state), seen->uuid) != NULL)
+                continue;
+            vm.uuid = seen->uuid;
+            vm.name = seen->name != NULL ? seen->name : seen->uuid;
+            vm.host = (char *)host->name;
+            vm.memory_mib = seen->memory_mib;
+            vm.obstacle = HA_OBSTACLE_OLD_AGENT;
+            if (seen->state == SKEIN__VM_STATE__VM_STOPPED)
+                vm.state = HA_RECORD(STOPPED);
+            json_array_append_new(list, vm_json(c, &vm));
+        }
+    }
+}
+
+static json_t *vms_json(const struct api_context *c, const char *only)
+{
+    const struct ha *ha = state_ha(c->state);
+    Skein__VmRecord *const *vms;
+    size_t n = only != NULL ? ha_vms_of(ha, only, &vms) : ha_vms(ha, &vms);
+    json_t *list = json_array();
+    for (size_t i = 0; i < n; i++)
+        if (only == NULL || strcmp(vms[i]->host, only) == 0 || ha_holder(vms[i], only) != NULL)
+            json_array_append_new(list, vm_json(c, vms[i]));
+    add_vms_of_old_hosts(c, only, list);
+    return list;
+}
+
+/* ---- hosts and the whole ---- */
+
+static json_t *proof_json(const Skein__LossProof *p)
+{
+    if (p == NULL)
+        return json_null();
+    return json_pack("{s:I, s:s, s:s?, s:s?, s:o}", "loss", (json_int_t)p->loss, "kind",
+                     ha_proof_name(p->kind), "by", p->by, "message", p->message, "at",
+                     time_json(p->at_ms));
+}
+
+static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h)
+{
+    const struct view_host *seen = view_find(c->view, h->host);
+    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
+                     seen != NULL && !remembered_host(seen, c->step->conf), "agent_stopped",
+                     seen != NULL && seen->left, "loss",
+                     ha_is_lost(h) ? json_integer((json_int_t)h->loss) : json_null(), "lost_at",
+                     time_json(h->lost_at_ms), "proven", ha_is_proven_lost(h), "last_proof",
+                     proof_json(h->proof));
+}
+
+static json_t *names_json(const char (*names)[HA_NAME_SIZE], size_t n)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(list, json_string(names[i]));
+    return list;
+}
+
+static json_t *consent_json(const struct api_context *c)
+{
+    const struct ha_consent *k = ha_consent(state_ha(c->state));
+    const Skein__Vote *vote = ha_consent_vote(state_ha(c->state));
+    const char *problem = c->reporter != NULL ? reporter_consent_problem(c->reporter) : NULL;
+    if (k == NULL)
+        return json_null();
+    return json_pack(
+        "{s:s, s:o, s:s?, s:o, s:o, s:I, s:i, s:b, s:o}", "person", vote->person, "at",
+        time_json(vote->at_ms), "reason", vote->reason, "tags", names_json(k->tags, k->n_tags),
+        "fencers", names_json(k->fencers, k->n_fencers), "fence_timeout_s",
+        (json_int_t)(k->fence_timeout / 1000), "fences_per_hour", (int)k->fences_per_hour,
+        "power_on", k->power_on, "problem", problem != NULL ? api_text(problem) : json_null());
+}
+
+int api_show_ha(const struct api_context *c, const struct api_request *r, json_t **ret,
+                struct err *err _unused_)
+{
+    const struct ha *ha = state_ha(c->state);
+    _cleanup_(freep) char *only = api_query_text(r->query, "host");
+    Skein__HostRecord *const *hosts;
+    Skein__VmRecord *const *vms;
+    json_t *list = json_array();
+    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
+        if (only == NULL || strcmp(only, hosts[i]->host) == 0)
+            json_array_append_new(list, host_json(c, hosts[i]));
+    json_t *inventory =
+        json_pack("{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max",
+                  HA_VMS_MAX, "definition_bytes", (json_int_t)ha_definition_bytes(ha),
+                  "definition_bytes_max", (json_int_t)HA_DEFINITIONS_BYTES);
+    *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o}", "enabled", ha_consent(ha) != NULL,
+                     "consent", consent_json(c), "voters", (json_int_t)c->step->conf->n_voters,
+                     "old_voters", old_hosts(c, true), "old_hosts", old_hosts(c, false),
+                     "inventory", inventory, "hosts", list, "vms", vms_json(c, only));
+    return 0;
+}
+
+int api_show_definition(const struct api_context *c, const struct api_request *r, json_t **ret,
+                        struct err *err)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    const Skein__VmRecord *vm = ha_vm(state_ha(c->state), r->id);
+    if (vm == NULL)
+        return err_set(err, ERR_NOT_FOUND, "VM %s is not in the inventory; try: skein ha status",
+                       r->id);
+    if (vm->definition == NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the inventory has no definition of VM %s: another manager owns the VM, its "
+                       "host has not sent the definition yet, or the space for definitions is full",
+                       vm->name);
+    if (host_signed_open(c->step->conf->trust, vm->definition, &skein__vm_definition__descriptor,
+                         c->step->now.wall, &m, err) < 0)
+        return err_wrap(err, "the definition of VM %s", vm->name);
+    const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+    json_t *xml = json_stringn(d->xml.len > 0 ? (const char *)d->xml.data : "", d->xml.len);
+    if (xml == NULL)
+        return err_set(err, ERR_INVALID, "the definition of VM %s is not valid UTF-8", vm->name);
+    *ret = json_pack("{s:s, s:s, s:s, s:o, s:b, s:o}", "name", vm->name, "uuid", vm->uuid,
+                     "signed_by", vm->definition->host, "signed_at", time_json(d->at_ms),
+                     "had_console_password", d->console_password, "xml", xml);
+    return 0;
+}
+
+/* ---- signed commands ---- */
+
+static int check_enable(const struct api_context *c, const struct ha_consent *consent,
+                        struct err *err)
+{
+    if (c->step->conf->n_voters < 3)
+        return err_set(err, ERR_CONFLICT,
+                       "high availability needs three voters, so that a quorum survives the loss "
+                       "of a host, but this cluster has %zu; add a host or a witness (see skein "
+                       "setup --help)",
+                       c->step->conf->n_voters);
+    for (size_t i = 0; i < consent->n_fencers; i++)
+        if (view_find(c->view, consent->fencers[i]) == NULL)
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
+                           consent->fencers[i]);
+    return 0;
+}
+
+static int check_upgraded(const struct api_context *c, struct err *err)
+{
+    _cleanup_json_ json_t *old = old_hosts(c, true);
+    if (json_array_size(old) > 0)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "high availability needs Skein 0.3.0 or later on all voters; upgrade %s%s",
+                       json_string_value(json_array_get(old, 0)),
+                       json_array_size(old) > 1 ? " and the other old voters" : "");
+    if (!ha_is_in_use(state_ha(c->state)) &&
+        !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_HA))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "high availability needs Skein 0.3.0 or later on all voters, and the "
+                       "version of one voter is unknown; try: skein status");
+    return 0;
+}
+
+int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err)
+{
+    const struct view_host *host = view_find(c->view, command->host);
+    if (check_upgraded(c, err) < 0)
+        return -(int)err->code;
+    if (command->verb == HA_ENABLE)
+        return check_enable(c, &command->consent, err);
+    if (command->verb == HA_ACKNOWLEDGE && host != NULL && !remembered_host(host, c->step->conf))
+        return err_set(err, ERR_CONFLICT, "host %s is up, so it would report its VMs again",
+                       command->host);
+    if (command->verb == HA_CONFIRM && host != NULL && !remembered_host(host, c->step->conf))
+        return err_set(err, ERR_CONFLICT,
+                       "the agent on %s is reachable, so the host is not powered off",
+                       command->host);
+    return 0;
+}

@@ -1,0 +1,23 @@
+/* api/ha.h - the VM inventory and high availability, as the API shows them. */
+#ifndef SKEIN_AGENT_CORE_API_HA_H
+#define SKEIN_AGENT_CORE_API_HA_H
+
+#include "agent/core/api/api_priv.h"
+
+/* ---- api/ha.c ---- */
+
+api_show api_show_ha, api_show_definition;
+/* Adds "availability" to those VMs of GET /v1/vms that are down or on an unreachable host. */
+void api_mark_vms(const struct api_context *c, json_t *vms);
+/* What only the leader can check before it proposes the command. */
+int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err);
+/* Why the VM is not protected (ha/protection.h); NULL if it is. */
+const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm);
+
+/* ---- api/ha_health.c ---- */
+
+/* Adds "ha" and the findings. Call it after the hosts' findings have been added. */
+void api_put_ha(const struct api_context *c, json_t *status, json_t *health);
+void api_ha_metrics(const struct api_context *c, struct buf *b);
+
+#endif

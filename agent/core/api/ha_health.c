@@ -1,0 +1,251 @@
+/* api/ha_health.c - the health findings and metrics of the VM inventory and of high availability.
+ */
+#include "agent/core/api/ha.h"
+#include "agent/core/api/metrics.h"
+#include "agent/core/base/health.h"
+#include "agent/core/fleet/remembered.h"
+#include "agent/core/ha/protection.h"
+
+#define NAMED_VMS 10 /* in one finding */
+
+/* The first names of a set of VMs, for one line. */
+struct names {
+    struct buf text;
+    size_t n;
+};
+
+static void names_add(struct names *names, const Skein__VmRecord *vm)
+{
+    if (names->n++ < NAMED_VMS)
+        buf_addf(&names->text, "%s%s", names->n > 1 ? ", " : "", vm->name);
+}
+
+/* Call it once, after the last name. */
+static const char *names_text(struct names *names)
+{
+    if (names->n > NAMED_VMS)
+        buf_addf(&names->text, " and %zu more", names->n - NAMED_VMS);
+    return names->text.data != NULL ? names->text.data : "";
+}
+
+static void names_done(struct names *names)
+{
+    buf_done(&names->text);
+}
+
+static const char *vms_word(size_t n)
+{
+    return n == 1 ? "VM" : "VMs";
+}
+
+/* ---- hosts ---- */
+
+/* Adds the VMs that were running on an unreachable host to the finding about that host. */
+static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
+{
+    for (size_t i = 0; i < json_array_size(health); i++) {
+        json_t *finding = json_array_get(health, i);
+        const char *host = json_string_value(json_object_get(finding, "about"));
+        _cleanup_(names_done) struct names names = {0};
+        Skein__VmRecord *const *vms;
+        if (strcmp(json_string_value(json_object_get(finding, "code")),
+                   health_check(CHECK_HOST_SILENT)->code) != 0)
+            continue;
+        for (size_t k = 0, n = ha_vms_of(ha, host, &vms); k < n; k++)
+            if (vms[k]->state == HA_RECORD(RUNNING) && strcmp(vms[k]->host, host) == 0)
+                names_add(&names, vms[k]);
+        if (names.n == 0)
+            continue;
+        json_object_set_new(finding, "message",
+                            json_sprintf("%s; it was running %zu %s: %s",
+                                         json_string_value(json_object_get(finding, "message")),
+                                         names.n, vms_word(names.n), names_text(&names)));
+        json_object_set_new(finding, "vms", json_integer((json_int_t)names.n));
+    }
+}
+
+static void check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
+{
+    _cleanup_(names_done) struct names names = {0};
+    Skein__VmRecord *const *vms;
+    const struct view_host *seen = view_find(c->view, h->host);
+    for (size_t i = 0, n = ha_vms_of(state_ha(c->state), h->host, &vms); i < n; i++)
+        if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
+            names_add(&names, vms[i]);
+    if (names.n == 0)
+        return;
+    json_t *message = json_sprintf(
+        "%s is unreachable%s, and %zu protected %s cannot be restarted without proof that the host "
+        "is off: %s",
+        h->host, seen != NULL && seen->left ? " since its agent was stopped" : "", names.n,
+        vms_word(names.n), names_text(&names));
+    json_array_append_new(health, health_finding(CHECK_HOST_LOST, h->host, message));
+}
+
+/* ---- VMs that are down ---- */
+
+static int by_host_and_name(const void *a, const void *b)
+{
+    const Skein__VmRecord *x = *(Skein__VmRecord *const *)a, *y = *(Skein__VmRecord *const *)b;
+    int order = strcmp(x->host, y->host);
+    return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+/* One finding for the n VMs of one host. */
+static void check_down_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
+                               json_t *health)
+{
+    _cleanup_(names_done) struct names names = {0};
+    struct err waits = {0}, err;
+    size_t crashed = 0, restarting = 0;
+    for (size_t i = 0; i < n; i++) {
+        int rc = ha_check_restart(state_ha(c->state), vms[i], &err);
+        names_add(&names, vms[i]);
+        crashed += vms[i]->state == HA_RECORD(CRASHED);
+        restarting += rc == 0;
+        if (rc == -ERR_DENIED)
+            waits = err;
+    }
+    _cleanup_(buf_done) struct buf text = {0};
+    buf_addf(&text, "%zu %s that ran on %s %s down: %s", n, vms_word(n), vms[0]->host,
+             n == 1 ? "is" : "are", names_text(&names));
+    if (crashed > 0)
+        buf_addf(&text, "; %zu crashed", crashed);
+    if (restarting > 0)
+        buf_addf(&text, "; Skein is restarting %zu (see skein ha status)", restarting);
+    if (waits.code != ERR_OK)
+        buf_addf(&text, "; %s", waits.msg);
+    json_array_append_new(health,
+                          health_finding(CHECK_VMS_DOWN, vms[0]->host, api_text(text.data)));
+}
+
+/* A host that was removed from the cluster is no longer in the view. */
+static void check_down(const struct api_context *c, json_t *health)
+{
+    Skein__VmRecord *const *down;
+    size_t n = ha_down_vms(state_ha(c->state), &down);
+    if (n == 0)
+        return;
+    _cleanup_(freep) Skein__VmRecord **vms = xmemdup(down, n * sizeof(Skein__VmRecord *));
+    qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
+    for (size_t first = 0, end = 0; first < n; first = end) {
+        while (end < n && strcmp(vms[end]->host, vms[first]->host) == 0)
+            end++;
+        if (view_find(c->view, vms[first]->host) != NULL)
+            check_down_on_host(c, &vms[first], end - first, health);
+    }
+}
+
+/* ---- protection ---- */
+
+struct coverage {
+    size_t protected_vms;
+    struct names unprotected; /* running VMs that the consent selects */
+};
+
+static void coverage_done(struct coverage *coverage)
+{
+    names_done(&coverage->unprotected);
+}
+
+static void count_coverage(const struct ha *ha, struct coverage *ret)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_consent(ha) != NULL ? ha_vms(ha, &vms) : 0; i < n; i++) {
+        const char *obstacle = vms[i]->obstacle;
+        if (vms[i]->protect)
+            ret->protected_vms++;
+        else if (vms[i]->state == HA_RECORD(RUNNING) && obstacle != NULL &&
+                 strcmp(obstacle, HA_OBSTACLE_NOT_SELECTED) != 0 &&
+                 strcmp(obstacle, HA_OBSTACLE_MANAGED) != 0)
+            names_add(&ret->unprotected, vms[i]);
+    }
+}
+
+static void check_protection(const struct api_context *c, struct names *unprotected, json_t *health)
+{
+    const char *problem = c->reporter != NULL ? reporter_consent_problem(c->reporter) : NULL;
+    size_t n = unprotected->n, voters = c->step->conf->n_voters;
+    json_t *message = NULL;
+    if (problem != NULL)
+        json_array_append_new(health, health_finding(CHECK_HA_INEFFECTIVE, "", api_text(problem)));
+    else if (voters < 3)
+        message = json_sprintf("the cluster has %zu of the 3 voters that it needs to restart VMs "
+                               "after any host has failed",
+                               voters);
+    else if (n > 0)
+        message = json_sprintf("%zu running %s not protected: %s", n, n == 1 ? "VM is" : "VMs are",
+                               names_text(unprotected));
+    if (message != NULL)
+        json_array_append_new(health, health_finding(CHECK_HA_UNPROTECTED, "", message));
+}
+
+void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
+{
+    const struct ha *ha = state_ha(c->state);
+    _cleanup_(coverage_done) struct coverage coverage = {0};
+    Skein__HostRecord *const *hosts;
+    Skein__VmRecord *const *vms;
+    name_vms_of_silent_hosts(ha, health);
+    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
+        if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]))
+            check_loss(c, hosts[i], health);
+    check_down(c, health);
+    count_coverage(ha, &coverage);
+    if (ha_consent(ha) != NULL)
+        check_protection(c, &coverage.unprotected, health);
+    if (ha_vms(ha, &vms) >= HA_VMS_MAX)
+        json_array_append_new(
+            health, health_finding(CHECK_INVENTORY_FULL, "",
+                                   json_sprintf("the VM inventory has reached its limit of %d VMs; "
+                                                "further VMs are not recorded or protected",
+                                                HA_VMS_MAX)));
+    json_object_set_new(status, "ha",
+                        json_pack("{s:b, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL,
+                                  "protected", (json_int_t)coverage.protected_vms, "unprotected",
+                                  (json_int_t)coverage.unprotected.n, "down",
+                                  (json_int_t)ha_down_vms(ha, &vms)));
+}
+
+void api_ha_metrics(const struct api_context *c, struct buf *b)
+{
+    const struct ha *ha = state_ha(c->state);
+    _cleanup_(coverage_done) struct coverage coverage = {0};
+    Skein__HostRecord *const *hosts;
+    Skein__VmRecord *const *vms;
+    size_t unproven = 0;
+    if (!step_votes(c->step->conf, c->step->conf->host))
+        return;
+    count_coverage(ha, &coverage);
+    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
+        unproven += ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]);
+
+    const struct {
+        const char *name, *help;
+        size_t value;
+    } gauges[] = {
+        {"skein_inventory_vms", "Number of VMs in the inventory. Only voters report this metric.",
+         ha_vms(ha, &vms)},
+        {"skein_inventory_definition_bytes",
+         "Size of the stored VM definitions. Only voters report this metric.",
+         ha_definition_bytes(ha)},
+        {"skein_vms_down",
+         "Number of VMs that stopped without a shutdown and are not running again. Only voters "
+         "report this metric.",
+         ha_down_vms(ha, &vms)},
+        {"skein_ha_enabled", "1 if high availability is enabled. Only voters report this metric.",
+         ha_consent(ha) != NULL},
+        {"skein_ha_protected_vms", "Number of protected VMs. Only voters report this metric.",
+         coverage.protected_vms},
+        {"skein_ha_unprotected_vms",
+         "Number of running VMs that are selected for high availability but cannot be protected. "
+         "Only voters report this metric.",
+         coverage.unprotected.n},
+        {"skein_ha_unproven_losses",
+         "Number of lost hosts that are not proven to be off. Only voters report this metric.",
+         unproven},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(gauges); i++)
+        metrics_single(b, gauges[i].name, "gauge", gauges[i].help, (double)gauges[i].value);
+}

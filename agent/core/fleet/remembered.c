@@ -1,0 +1,40 @@
+#include "agent/core/fleet/remembered.h"
+
+#include "proto/codec.h"
+
+bool remembered_host(const struct view_host *host, const struct node_conf *conf)
+{
+    return host == NULL || (strcmp(host->name, conf->host) != 0 && remembered_is_away(host));
+}
+
+/* A host that is merely suspected still counts as present. */
+bool remembered_is_away(const struct view_host *host)
+{
+    return !view_linked(host) && (host->gone || (!host->member && host->summary == NULL));
+}
+
+static Skein__VmState state_of(const Skein__VmRecord *record)
+{
+    if (record->state == HA_RECORD(RUNNING))
+        return SKEIN__VM_STATE__VM_RUNNING;
+    return SKEIN__VM_STATE__VM_STOPPED;
+}
+
+Skein__VmDetail *remembered_detail(const Skein__VmRecord *record)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    struct err err;
+    if (host_signed_peek(record->definition, &skein__vm_definition__descriptor, &m, &err) == 0 &&
+        ((Skein__VmDefinition *)m)->vm != NULL)
+        vm = *((Skein__VmDefinition *)m)->vm;
+    vm.uuid = record->uuid;
+    vm.name = record->name;
+    vm.has_state = 1;
+    vm.state = state_of(record);
+    vm.has_vcpus = record->vcpus > 0;
+    vm.vcpus = record->vcpus;
+    vm.has_memory_mib = record->memory_mib > 0;
+    vm.memory_mib = record->memory_mib;
+    return (Skein__VmDetail *)codec_copy(&vm.base);
+}

@@ -1,0 +1,463 @@
+/* skein ha: enable high availability, confirm that a host is off, and deal with VMs that are down.
+ */
+#include <unistd.h>
+
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/orders/ha.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+#define VMS_PER_COMMAND 200 /* as the voters accept them */
+#define FENCE_TIMEOUT_MAX_S 3600
+#define FENCES_PER_HOUR_MAX 100
+
+/* ---- asking and signing ---- */
+
+/* Returns 0 to continue, or the exit status. */
+static int ask(const struct cli *cli, const struct sign_args *sign, const char *question)
+{
+    char line[16];
+    if (sign->yes)
+        return 0;
+    if (!isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    fprintf(stderr, "%s [y/N] ", question);
+    if (fgets(line, sizeof line, stdin) != NULL &&
+        (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0))
+        return 0;
+    fputs("Nothing was signed.\n", stderr);
+    return 1;
+}
+
+/* Takes command. Returns the exit status. */
+static int submit(const struct cli *cli, const struct sign_args *sign, json_t *command,
+                  const char *done)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    struct err err = {0};
+    if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
+        return cli_failed(&err);
+    if (cli->format == CLI_JSON)
+        cli_print_json(answer);
+    else
+        puts(done);
+    return 0;
+}
+
+/* Fetches the state of one host, which must be in the inventory. */
+static int fetch_host(const struct cli *cli, const char *host, json_t **ret, struct err *err)
+{
+    if (ha_fetch(cli, host, ret, err) < 0)
+        return -(int)err->code;
+    if (json_array_size(json_object_get(*ret, "hosts")) == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the inventory has no VMs of a host \"%.64s\"; try: skein ha status", host);
+    text_tidy_json(ret);
+    return 0;
+}
+
+/* The names of the VMs that are not stopped and have this protection; to be freed. */
+static char *names_of(const json_t *ha, bool is_protected)
+{
+    struct buf names = {0};
+    size_t i;
+    const json_t *vm;
+    json_array_foreach(json_object_get(ha, "vms"), i, vm)
+    {
+        if (json_is_true(json_object_get(vm, "protected")) == is_protected &&
+            strcmp(text_or(vm, "availability", ""), "stopped") != 0)
+            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "name", "?"));
+    }
+    return names.len > 0 ? buf_take(&names) : xstrdup("none");
+}
+
+/* ---- enable, disable ---- */
+
+static const char enable_help[] =
+    "usage: skein ha enable [--tag KEY[=VALUE]]... [--fencers HOST,...] [--fence-timeout TIME]\n"
+    "                       [--fences-per-hour N] [--power-on]\n\n"
+    "Restart the VMs of a failed host on other hosts. A VM is restarted only after there is proof\n"
+    "that its host is off: from a fence device, from the host itself after a reboot, or from you\n"
+    "(skein ha confirm). Each agent installs a libvirt hook, the start gate, which lets a\n"
+    "protected VM start only while a quorum of voters is reachable.\n\n"
+    "Requires the admin role and three voters. The setting lasts until you disable it, or until\n"
+    "your key leaves the roster. Running the command again replaces all options.\n\n"
+    "  --tag KEY[=VALUE]       protect only the VMs with one of these tags (default: all VMs)\n"
+    "  --fencers HOST,...      the hosts that may use fence devices (default: the voters)\n"
+    "  --fence-timeout TIME    how long a running host must be unreachable before it is powered\n"
+    "                          off (default: 8s)\n"
+    "  --fences-per-hour N     how many running hosts may be powered off per hour (default: 1)\n"
+    "  --power-on              power a fenced host on again\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha enable\n"
+    "  skein ha enable --tag tier=gold --tag ha --yes\n";
+
+static const char enable_warning[] =
+    "Skein will restart the selected VMs when their host is proven to be off.\n"
+    "Protected VMs cannot be started while the voters have no quorum. Running VMs keep running.\n"
+    "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
+    "Enable high availability?";
+
+/* Adds the comma-separated words of text to the list. */
+static void add_words(json_t *list, const char *text)
+{
+    while (text != NULL && *text != '\0') {
+        text += strspn(text, ", ");
+        size_t len = strcspn(text, ", ");
+        if (len > 0)
+            json_array_append_new(list, json_stringn(text, len));
+        text += len;
+    }
+}
+
+static int parse_per_hour(const struct cli *cli, const char *text, json_t *command)
+{
+    char *end;
+    long n = strtol(text, &end, 10);
+    if (end == text || *end != '\0' || n < 0 || n > FENCES_PER_HOUR_MAX)
+        return cli_usage(cli, "--fences-per-hour: expected a number from 0 to %d",
+                         FENCES_PER_HOUR_MAX);
+    json_object_set_new(command, "fences_per_hour", json_integer(n));
+    return 0;
+}
+
+static int cmd_enable(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const char *tags[CLI_MANY_MAX + 1] = {0}, *fencers = NULL, *timeout = NULL, *per_hour = NULL;
+    bool power_on = false;
+    const struct cli_option options[] = {SIGN_OPTIONS(sign),
+                                         {"tag", CLI_MANY, NULL, tags},
+                                         {"fencers", '\0', NULL, &fencers},
+                                         {"fence-timeout", '\0', NULL, &timeout},
+                                         {"fences-per-hour", '\0', NULL, &per_hour},
+                                         {"power-on", '\0', &power_on, NULL},
+                                         {0}};
+    struct cli cli = {.command = "ha enable", .help = enable_help, .formats = CLI_JSON};
+    struct err err = {0};
+    int64_t seconds = 0;
+    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
+    if (rc != CLI_GO)
+        return rc;
+    _cleanup_json_ json_t *ha = NULL;
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:b, s:[], s:[], s:b}", "type", "ha-enable", "until_revoked", true, "tags",
+                  "fencers", "power_on", power_on);
+    for (size_t i = 0; tags[i] != NULL; i++)
+        if (tags[i][0] == '\0' || tags[i][0] == '=' ||
+            json_array_append_new(json_object_get(command, "tags"), json_string(tags[i])) < 0)
+            return cli_usage(&cli, "--tag: expected KEY or KEY=VALUE");
+    add_words(json_object_get(command, "fencers"), fencers);
+    if (timeout != NULL &&
+        duration_parse("--fence-timeout", timeout, FENCE_TIMEOUT_MAX_S, &seconds, &err) < 0)
+        return cli_usage(&cli, "%s", err.msg);
+    if (timeout != NULL)
+        json_object_set_new(command, "fence_timeout_s", json_integer(seconds));
+    if ((per_hour != NULL && (rc = parse_per_hour(&cli, per_hour, command)) != 0) ||
+        (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (ha_fetch(&cli, "-", &ha, &err) < 0) /* only to detect an old leader */
+        return cli_failed(&err);
+    if ((rc = ask(&cli, &sign, enable_warning)) != 0)
+        return rc;
+    return submit(&cli, &sign, TAKE_PTR(command),
+                  "High availability is enabled. To see which VMs are protected, run: skein ha "
+                  "status");
+}
+
+static const char disable_help[] =
+    "usage: skein ha disable\n\n"
+    "Stop restarting VMs, and remove the start gate from all hosts. Running VMs are not affected,\n"
+    "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha disable --reason \"moving to another data centre\"\n";
+
+/* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */
+static void warn_of_lost_hosts(const json_t *ha)
+{
+    size_t i;
+    const json_t *h;
+    json_array_foreach(json_object_get(ha, "hosts"), i, h)
+    {
+        if (json_is_true(json_object_get(h, "proven")))
+            fprintf(stderr,
+                    "warning: host %s is still lost; when it returns, check that it does not start "
+                    "the VMs that were restarted elsewhere\n",
+                    text_or(h, "host", "?"));
+    }
+}
+
+static int cmd_disable(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
+    struct cli cli = {.command = "ha disable", .help = disable_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *ha = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
+    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (ha_fetch(&cli, NULL, &ha, &err) < 0)
+        return cli_failed(&err);
+    text_tidy_json(&ha);
+    warn_of_lost_hosts(ha);
+    return submit(&cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
+                  "High availability is disabled.");
+}
+
+/* ---- confirm, forget ---- */
+
+static const char confirm_help[] =
+    "usage: skein ha confirm HOST\n\n"
+    "Confirm that a lost host is powered off, so that Skein restarts its protected VMs on other\n"
+    "hosts. Check the host's power first. If the host is still running, its VMs then run twice "
+    "and\n"
+    "can corrupt their disks. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha confirm --reason \"power supply failed\" hv2\n";
+
+static int check_confirmable(const json_t *ha, const json_t *h, struct err *err)
+{
+    const char *host = text_or(h, "host", "?");
+    if (!json_is_true(json_object_get(ha, "enabled")))
+        return err_set(err, ERR_CONFLICT,
+                       "high availability is disabled, so Skein restarts no VMs; to define a VM "
+                       "on another host yourself, see skein ha definition --help");
+    if (json_is_true(json_object_get(h, "reachable")))
+        return err_set(err, ERR_CONFLICT,
+                       "host %s is not lost: its agent is reachable; a failure is detected within "
+                       "about 5 s",
+                       host);
+    if (!json_is_integer(json_object_get(h, "loss")))
+        return err_set(err, ERR_CONFLICT,
+                       "host %s has no open loss: it was running no VMs, or the leader has not "
+                       "recorded the loss yet; try: skein ha status",
+                       host);
+    return 0;
+}
+
+static int cmd_confirm(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
+    struct cli cli = {.command = "ha confirm", .help = confirm_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *ha = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    const char *host = cli.operands[0];
+    if (fetch_host(&cli, host, &ha, &err) < 0)
+        return cli_failed(&err);
+    const json_t *h = json_array_get(json_object_get(ha, "hosts"), 0);
+    if (check_confirmable(ha, h, &err) < 0)
+        return cli_failed(&err);
+    _cleanup_(freep) char *restarted = names_of(ha, true), *left = names_of(ha, false);
+    _cleanup_(freep) char *question =
+        xasprintf("Host %s has been unreachable since %.19sZ%s.\n"
+                  "VMs that will be restarted on other hosts: %s\n"
+                  "Unprotected VMs that stay down: %s\n"
+                  "If %s is still running, its VMs will run twice and can corrupt their disks.\n"
+                  "Is %s powered off?",
+                  host, text_or(h, "lost_at", "?"),
+                  json_is_true(json_object_get(h, "agent_stopped"))
+                      ? ", when its agent was stopped. The host itself may still be running"
+                      : "",
+                  restarted, left, host, host);
+    if ((rc = ask(&cli, &sign, question)) != 0)
+        return rc;
+    _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
+                                            "To follow the restarts, run: skein ha status",
+                                            host, restarted);
+    return submit(&cli, &sign,
+                  json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
+                            json_object_get(h, "loss")),
+                  done);
+}
+
+static const char forget_help[] =
+    "usage: skein ha forget HOST\n\n"
+    "Delete the VMs of a host that will not return from the inventory, with their stored\n"
+    "definitions. No disk is deleted. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha forget --reason \"scrapped\" hv2\n";
+
+static int cmd_forget(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
+    struct cli cli = {.command = "ha forget", .help = forget_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *ha = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (fetch_host(&cli, cli.operands[0], &ha, &err) < 0)
+        return cli_failed(&err);
+    _cleanup_(freep) char *question =
+        xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
+                  json_array_size(json_object_get(ha, "vms")), cli.operands[0]);
+    if ((rc = ask(&cli, &sign, question)) != 0)
+        return rc;
+    return submit(&cli, &sign,
+                  json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli.operands[0]),
+                  "The host's VMs were deleted from the inventory.");
+}
+
+/* ---- restart, acknowledge ---- */
+
+static const char restart_help[] =
+    "usage: skein ha restart VM...\n"
+    "       skein ha restart --host HOST\n\n"
+    "Start protected VMs that Skein does not restart automatically: a VM that has crashed, a VM\n"
+    "that was interrupted repeatedly, or a VM that was shut off when its host failed. Skein "
+    "chooses\n"
+    "the host. Requires the operator or admin role.\n\n"
+    "  --host HOST             all VMs of this host that are down\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha restart db1\n";
+
+static const char acknowledge_help[] =
+    "usage: skein ha acknowledge VM...\n"
+    "       skein ha acknowledge --host HOST\n\n"
+    "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
+    "restarts them. Their definitions stay in the inventory. This also works while high\n"
+    "availability is disabled. Requires the operator or admin role.\n\n"
+    "  --host HOST             all VMs of this host that are down or in an unknown "
+    "state\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein ha acknowledge test1 test2\n"
+    "  skein ha acknowledge --host hv2\n";
+
+static bool is_affected(const json_t *vm, bool restart)
+{
+    const char *state = text_or(vm, "availability", "");
+    if (restart)
+        return strcmp(state, "down") == 0 && json_is_true(json_object_get(vm, "protected"));
+    return strcmp(state, "down") == 0 || strcmp(state, "unknown") == 0;
+}
+
+static int select_vms(const struct cli *cli, const char *host, bool restart, json_t *uuids,
+                      struct err *err)
+{
+    _cleanup_json_ json_t *ha = NULL;
+    const json_t *vm;
+    size_t i;
+    if ((host != NULL ? fetch_host(cli, host, &ha, err) : ha_fetch(cli, NULL, &ha, err)) < 0)
+        return -(int)err->code;
+    const json_t *vms = json_object_get(ha, "vms");
+    for (int k = 0; k < cli->n_operands; k++) {
+        if (vm_find(vms, cli->operands[k], &vm, err) < 0)
+            return -(int)err->code;
+        if (strcmp(text_or(vm, "availability", ""), "running") == 0)
+            return err_set(err, ERR_CONFLICT, "VM %.64s is running on %s", cli->operands[k],
+                           text_or(vm, "host", "?"));
+        json_array_append(uuids, json_object_get(vm, "uuid"));
+    }
+    json_array_foreach(host != NULL ? vms : NULL, i, vm)
+    {
+        if (is_affected(vm, restart) && json_array_size(uuids) < VMS_PER_COMMAND)
+            json_array_append(uuids, json_object_get(vm, "uuid"));
+    }
+    if (json_array_size(uuids) == 0)
+        return err_set(err, ERR_NOT_FOUND, "no %sVM of host %s is down; try: skein ha status",
+                       restart ? "protected " : "", host);
+    return 0;
+}
+
+static int sign_for_vms(int argc, char **argv, bool restart)
+{
+    struct sign_args sign = {0};
+    const char *host = NULL;
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {"host", '\0', NULL, &host}, {0}};
+    struct cli cli = {.command = restart ? "ha restart" : "ha acknowledge",
+                      .help = restart ? restart_help : acknowledge_help,
+                      .formats = CLI_JSON};
+    _cleanup_json_ json_t *uuids = json_array();
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, VMS_PER_COMMAND);
+    if (rc != CLI_GO)
+        return rc;
+    if ((host == NULL) == (cli.n_operands == 0))
+        return cli_usage(&cli, "name either VMs or a host (--host)");
+    if ((rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (select_vms(&cli, host, restart, uuids, &err) < 0)
+        return cli_failed(&err);
+    size_t n = json_array_size(uuids);
+    _cleanup_(freep) char *done = xasprintf(
+        "%zu VM%s %s.%s", n, n == 1 ? "" : "s", restart ? "will be started" : "recorded as stopped",
+        host != NULL && n == VMS_PER_COMMAND ? " Repeat the command for the rest." : "");
+    return submit(
+        &cli, &sign,
+        json_pack("{s:s, s:O}", "type", restart ? "ha-restart" : "ha-acknowledge", "uuids", uuids),
+        done);
+}
+
+static int cmd_restart(int argc, char **argv)
+{
+    return sign_for_vms(argc, argv, true);
+}
+
+static int cmd_acknowledge(int argc, char **argv)
+{
+    return sign_for_vms(argc, argv, false);
+}
+
+/* ---- definition ---- */
+
+static const char definition_help[] =
+    "usage: skein ha definition [-o json] VM\n\n"
+    "Print the libvirt XML of a VM, as its host last reported it to the voters. This also works\n"
+    "while the host is down and while high availability is disabled. The XML contains no console\n"
+    "password. Before you start the VM on another host, make sure that its old host is off.\n\n"
+    "Examples:\n"
+    "  skein ha definition db1 > db1.xml\n";
+
+static int cmd_definition(int argc, char **argv)
+{
+    struct cli cli = {.command = "ha definition", .help = definition_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *ha = NULL, *doc = NULL;
+    const json_t *vm;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, NULL, 1, 1);
+    if (rc != CLI_GO)
+        return rc;
+    if (ha_fetch(&cli, NULL, &ha, &err) < 0 ||
+        vm_find(json_object_get(ha, "vms"), cli.operands[0], &vm, &err) < 0)
+        return cli_failed(&err);
+    _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/definition", text_or(vm, "uuid", "?"));
+    if (cli_call(&cli, path, NULL, &doc, &err) < 0)
+        return cli_failed(&err);
+    if (cli.format == CLI_JSON) {
+        cli_print_json(doc);
+        return 0;
+    }
+    for (const char *c = text_or(doc, "xml", ""); *c != '\0'; c++)
+        if ((unsigned char)*c >= ' ' || *c == '\n' || *c == '\t') /* XML allows no others */
+            putchar(*c);
+    putchar('\n');
+    if (json_is_true(json_object_get(doc, "had_console_password")))
+        fputs("warning: the VM had a console password, which is not stored; set passwd in "
+              "<graphics> before you start the VM\n",
+              stderr);
+    return 0;
+}
+
+int cmd_ha(int argc, char **argv)
+{
+    static const struct command commands[] = {
+        {"status", "Show which VMs are protected, and which hosts are lost", cmd_ha_status},
+        {"enable", "Restart the VMs of failed hosts automatically", cmd_enable},
+        {"disable", "Stop restarting VMs", cmd_disable},
+        {"confirm", "Confirm that a lost host is powered off", cmd_confirm},
+        {"restart", "Start protected VMs that wait for an operator", cmd_restart},
+        {"acknowledge", "Accept that VMs are down", cmd_acknowledge},
+        {"definition", "Print the stored libvirt XML of a VM", cmd_definition},
+        {"forget", "Delete the VMs of a scrapped host from the inventory", cmd_forget},
+    };
+    return commands_run("skein ha", commands, ARRAY_SIZE(commands), NULL, argc, argv);
+}

@@ -1,0 +1,245 @@
+/* skein ha status: which VMs are protected, and what stands in the way of a restart. */
+#include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/orders/ha.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+#define SHORTFALL_LINES 10
+#define NAMED_HOSTS 10
+
+static const char help[] =
+    "usage: skein ha status [--host HOST] [-o json] [VM]\n\n"
+    "Show whether high availability is enabled, which hosts are lost, and whether the protected\n"
+    "VMs of a failed host would fit on the other hosts. For each VM, show whether it is "
+    "protected,\n"
+    "or the reason and the remedy if it is not. While high availability is disabled, the list\n"
+    "shows which VMs could be protected.\n\n"
+    "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
+    "host is unreachable).\n\n"
+    "  --host HOST   show only the VMs of this host\n"
+    "  -o json       print the same information as JSON\n\n"
+    "Examples:\n"
+    "  skein ha status\n"
+    "  skein ha status db1\n"
+    "  skein ha status -o json | jq -r '.vms[] | select(.protected | not) | .name'\n";
+
+int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
+    if (host != NULL && (host[0] == '\0' || host[strspn(host, allowed)] != '\0'))
+        return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
+    _cleanup_(freep) char *path =
+        xasprintf("/v1/ha%s%s", host != NULL ? "?host=" : "", host != NULL ? host : "");
+    int rc = cli_call(cli, path, NULL, ret, err);
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "high availability needs Skein 0.3.0 or later on all voters, but the leader "
+                       "or this agent is older; upgrade the agents");
+    return rc;
+}
+
+static void print_names(const json_t *list)
+{
+    for (size_t i = 0; i < MIN(json_array_size(list), (size_t)NAMED_HOSTS); i++)
+        printf("%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(list, i)));
+    if (json_array_size(list) > NAMED_HOSTS)
+        printf(" and %zu more", json_array_size(list) - NAMED_HOSTS);
+}
+
+static void print_consent(const json_t *ha)
+{
+    const json_t *tags = json_at(ha, "consent.tags");
+    if (!json_is_true(json_object_get(ha, "enabled"))) {
+        puts("High availability is disabled. To enable it, run: skein ha enable");
+        return;
+    }
+    printf("High availability is enabled for %s",
+           json_array_size(tags) > 0 ? "VMs tagged " : "all VMs");
+    print_names(tags);
+    printf(" (by %s at %.19sZ).\n", text_or(ha, "consent.person", "?"),
+           text_or(ha, "consent.at", "?"));
+    if (text_at(ha, "consent.problem") != NULL)
+        printf("No VM is restarted: %s. As an admin, run skein ha enable again.\n",
+               text_at(ha, "consent.problem"));
+}
+
+static void print_cluster(const json_t *ha)
+{
+    const json_t *voters = json_object_get(ha, "old_voters");
+    const json_t *hosts = json_object_get(ha, "old_hosts");
+    if (json_array_size(voters) > 0) {
+        fputs("High availability needs Skein 0.3.0 or later on all voters. Upgrade: ", stdout);
+        print_names(voters);
+        puts("");
+    }
+    if (json_array_size(hosts) > 0) {
+        fputs("These hosts have an older agent, and take no part in high availability: ", stdout);
+        print_names(hosts);
+        puts("");
+    }
+    if (number_at(ha, "voters") < 3)
+        printf("High availability needs three voters, but this cluster has %lld. Add a host or a "
+               "witness.\n",
+               (long long)number_at(ha, "voters"));
+}
+
+static bool holds_protected_vms(const json_t *ha, const char *host)
+{
+    size_t i;
+    const json_t *vm;
+    json_array_foreach(json_object_get(ha, "vms"), i, vm)
+    {
+        if (json_is_true(json_object_get(vm, "protected")) &&
+            strcmp(text_or(vm, "host", ""), host) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void print_losses(const json_t *ha)
+{
+    size_t i;
+    const json_t *h;
+    json_array_foreach(json_object_get(ha, "hosts"), i, h)
+    {
+        const char *host = text_or(h, "host", "?");
+        if (!json_is_integer(json_object_get(h, "loss")))
+            continue;
+        printf("Host %s has been lost since %.19sZ. ", host, text_or(h, "lost_at", "?"));
+        if (json_is_true(json_object_get(h, "proven")))
+            printf("It is proven to be off (%s: %s).\n", text_or(h, "last_proof.kind", "?"),
+                   text_or(h, "last_proof.by", "?"));
+        else if (holds_protected_vms(ha, host))
+            printf("If it is powered off, run: skein ha confirm %s\n", host);
+        else
+            puts("It has no protected VMs.");
+    }
+}
+
+static void print_capacity(const json_t *capacity)
+{
+    size_t i;
+    const json_t *s, *shortfalls = json_object_get(capacity, "shortfalls");
+    if (capacity == NULL || number_at(capacity, "hosts") == 0)
+        return;
+    if (json_array_size(shortfalls) == 0)
+        puts("Capacity: if any one host fails, its protected VMs fit on the other hosts.");
+    else
+        puts("Capacity: not sufficient. Add capacity, or relax the placement rules.");
+    json_array_foreach(shortfalls, i, s)
+    {
+        if (i < SHORTFALL_LINES)
+            printf("  If %s fails, no host can take %s: %s\n", text_or(s, "host", "?"),
+                   text_or(s, "vm", "?"), text_or(s, "reason", "?"));
+    }
+    if (i > SHORTFALL_LINES)
+        printf("  %zu more VMs are affected; see skein ha status -o json.\n", i - SHORTFALL_LINES);
+    if (number_at(capacity, "hosts_checked") < number_at(capacity, "hosts"))
+        printf("  Only the %lld hosts with the most protected memory were checked.\n",
+               (long long)number_at(capacity, "hosts_checked"));
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(text_or(*(const json_t *const *)a, "name", ""),
+                  text_or(*(const json_t *const *)b, "name", ""));
+}
+
+/* Collects the remedies and storage delays into notes, so that each is printed once. */
+static void add_vm(struct table *t, const json_t *vm, json_t *notes)
+{
+    const char *code = text_or(vm, "obstacle.code", "");
+    const json_t *delays = json_object_get(vm, "storage_delays");
+    _cleanup_(buf_done) struct buf detail = {0};
+    bool eligible = strcmp(code, "HA_DISABLED") == 0;
+    if (eligible)
+        buf_adds(&detail, "can be protected");
+    else if (code[0] != '\0')
+        buf_addf(&detail, "%s: %s", code, text_or(vm, "obstacle.reason", "?"));
+    else if (strcmp(text_or(vm, "availability", ""), "down") == 0)
+        buf_adds(&detail, text_or(vm, "waiting", "being restarted"));
+    if (code[0] != '\0' && !eligible)
+        json_object_set_new(notes, code, json_string(text_or(vm, "obstacle.remedy", "?")));
+    for (size_t i = 0; i < json_array_size(delays); i++) {
+        const char *type = text_or(json_array_get(delays, i), "type", "?");
+        buf_addf(&detail, "%sstorage delay: %s", detail.len > 0 ? "; " : "", type);
+        json_object_set_new(notes, type,
+                            json_string(text_or(json_array_get(delays, i), "delay", "?")));
+    }
+    table_line(t);
+    table_set(t, 0, text_or(vm, "name", "?"));
+    table_set(t, 1, text_or(vm, "host", "?"));
+    table_set_state(t, 2, text_or(vm, "availability", "?"));
+    table_set(t, 3, code[0] == '\0' ? "yes" : "no");
+    table_set(t, 4, detail.len > 0 ? detail.data : "");
+}
+
+static void print_vms(const json_t *list)
+{
+    static const struct table_column columns[] = {{.name = "VM"},
+                                                  {.name = "HOST"},
+                                                  {.name = "STATE"},
+                                                  {.name = "PROTECTED"},
+                                                  {.name = "DETAILS", .wrap = true}};
+    size_t n = json_array_size(list);
+    _cleanup_(freep) const json_t **vms = xcalloc(n + 1, sizeof(json_t *));
+    _cleanup_json_ json_t *notes = json_object();
+    const char *key;
+    json_t *note;
+    for (size_t i = 0; i < n; i++)
+        vms[i] = json_array_get(list, i);
+    qsort(vms, n, sizeof(json_t *), by_name);
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    for (size_t i = 0; i < n; i++)
+        add_vm(t, vms[i], notes);
+    puts(n > 0 ? "" : "The inventory has no VMs.");
+    table_print(t, stdout);
+    if (json_object_size(notes) > 0)
+        puts("");
+    json_object_foreach(notes, key, note)
+    {
+        printf("%s: %s\n", key, json_string_value(note));
+    }
+}
+
+static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    if (!json_is_true(json_object_get(ha, "enabled")))
+        return 0;
+    int rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err);
+    return rc < 0 ? rc : ha_add_capacity(ha, snapshot, err);
+}
+
+int cmd_ha_status(int argc, char **argv)
+{
+    const char *host = NULL;
+    const struct cli_option options[] = {{"host", '\0', NULL, &host}, {0}};
+    struct cli cli = {.command = "ha status", .help = help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *ha = NULL;
+    const json_t *vm = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
+    if (rc != CLI_GO)
+        return rc;
+    if (ha_fetch(&cli, host, &ha, &err) < 0 ||
+        (cli.n_operands > 0 && vm_find(json_object_get(ha, "vms"), cli.operands[0], &vm, &err) < 0))
+        return cli_failed(&err);
+    if (add_capacity(&cli, ha, &err) < 0)
+        fprintf(stderr, "warning: cannot check the capacity: %s\n", err.msg);
+    if (vm != NULL)
+        json_object_set_new(ha, "vms", json_pack("[O]", vm));
+    if (cli.format == CLI_JSON) {
+        cli_print_json(ha);
+        return 0;
+    }
+    text_tidy_json(&ha);
+    print_consent(ha);
+    print_cluster(ha);
+    print_losses(ha);
+    print_capacity(json_object_get(ha, "capacity"));
+    print_vms(json_object_get(ha, "vms"));
+    return 0;
+}

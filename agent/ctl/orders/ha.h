@@ -1,0 +1,17 @@
+/* ha.h - what the files of skein ha share. */
+#ifndef SKEIN_AGENT_CTL_ORDERS_HA_H
+#define SKEIN_AGENT_CTL_ORDERS_HA_H
+
+#include "agent/ctl/common/cli.h"
+
+int cmd_ha(int argc, char **argv);
+int cmd_ha_status(int argc, char **argv);
+
+/* GET /v1/ha, for one host or for all (NULL). The text is not escaped for a terminal. */
+int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err);
+
+/* Adds "capacity" to the answer of GET /v1/ha: for which failed hosts would protected VMs find no
+ * other host? snapshot is changed. */
+int ha_add_capacity(json_t *ha, json_t *snapshot, struct err *err);
+
+#endif
