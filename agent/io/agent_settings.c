@@ -115,7 +115,7 @@ static void changed(struct agent *a)
         s->unopened.code = ERR_OK;
         agent_open_senders(a, &s->unopened);
     }
-    log_info("the cluster settings have changed");
+    log_debug("the cluster settings have changed");
     agent_checks_again(a);
 }
 

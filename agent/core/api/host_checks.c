@@ -130,6 +130,7 @@ static void gather_outdated(const struct api_context *c, json_t *groups)
 {
     const struct health_check *check = health_check(CHECK_SETTINGS_DIFFER);
     msec version = settings_changed_at(state_settings(c->state));
+    bool has_values = json_object_size(settings_values(c->step->conf->settings)) > 0;
     if (!api_leads(c) || sat_sub(c->step->now.wall, version) < SETTINGS_DELAY_MS)
         return;
     for (size_t i = 0; i < view_count(c->view); i++) {
@@ -137,10 +138,10 @@ static void gather_outdated(const struct api_context *c, json_t *groups)
         const Skein__HostChecks *checks = checks_of(c, h);
         if (!is_current(c, h))
             continue;
-        if (checks == NULL && json_object_size(settings_values(c->step->conf->settings)) > 0)
+        if (checks == NULL && has_values)
             gather(groups, check, "version", h->name,
                    "the agent ignores the cluster settings; upgrade the agent");
-        else if (checks != NULL && checks->settings_ms > (uint64_t)version)
+        else if (checks != NULL && checks->settings_ms > (uint64_t)version && has_values)
             gather(groups, check, "lost", h->name,
                    "the host has newer cluster settings than the voters, which have lost state; "
                    "the next change replaces them, so set all values again");

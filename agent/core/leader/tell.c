@@ -83,6 +83,7 @@ static void send_settings(struct step *s, const char *host, const Skein__Setting
         part.n_commands = part_length(all, from);
         part.commands = part.n_commands > 0 ? &all->commands[from] : NULL;
         effect_send(s, host, &frame);
+        part.n_revoked = 0;
     }
 }
 

@@ -121,11 +121,75 @@ static void remove_keys(struct settings *s, const json_t *keys)
     m->n_commands = commands;
 }
 
-static void exchange(struct settings *a, struct settings *b)
+/* ---- revoked orders ---- */
+
+static uint64_t digest_prefix(const char *digest)
 {
-    struct settings old = *a;
-    *a = *b;
-    *b = old;
+    char digits[17] = "";
+    memcpy(digits, digest, strnlen(digest, sizeof digits - 1));
+    return strtoull(digits, NULL, 16);
+}
+
+/* The position of the prefix in the sorted list, or the one that it would have. */
+static size_t revoked_position(const Skein__Settings *m, uint64_t prefix)
+{
+    size_t low = 0, high = m->n_revoked;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (m->revoked[middle] < prefix)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static void add_revoked(Skein__Settings *m, uint64_t prefix)
+{
+    size_t at = revoked_position(m, prefix);
+    if ((at < m->n_revoked && m->revoked[at] == prefix) || m->n_revoked == SETTINGS_REVOKED_MAX)
+        return;
+    m->revoked = xrealloc(m->revoked, m->n_revoked + 1, sizeof *m->revoked);
+    memmove(&m->revoked[at + 1], &m->revoked[at], (m->n_revoked++ - at) * sizeof *m->revoked);
+    m->revoked[at] = prefix;
+}
+
+static void touch(struct settings *s, msec at)
+{
+    s->message->changed_ms = (uint64_t)MAX(at, settings_changed_at(s) + 1);
+}
+
+void settings_revoke(struct settings *s, const char *digest, msec at)
+{
+    add_revoked(s->message, digest_prefix(digest));
+    touch(s, at);
+}
+
+bool settings_has_revocations(const struct settings *s)
+{
+    return s != NULL && s->message->n_revoked > 0;
+}
+
+bool settings_is_revoked(const struct settings *s, const char *digest)
+{
+    if (s == NULL)
+        return false;
+    uint64_t prefix = digest_prefix(digest);
+    size_t at = revoked_position(s->message, prefix);
+    return at < s->message->n_revoked && s->message->revoked[at] == prefix;
+}
+
+/* Gives s the values of fresh, and adds the revocations of m, which may be NULL. */
+static void replace(struct settings *s, struct settings *fresh, const Skein__Settings *m)
+{
+    struct settings old = *s;
+    *s = *fresh;
+    *fresh = old;
+    s->message->revoked = TAKE_PTR(old.message->revoked);
+    s->message->n_revoked = old.message->n_revoked;
+    old.message->n_revoked = 0;
+    for (size_t i = 0; m != NULL && i < m->n_revoked; i++)
+        add_revoked(s->message, m->revoked[i]);
 }
 
 /* ---- commands ---- */
@@ -217,7 +281,7 @@ int settings_apply(struct settings *s, const struct trust_command *c,
             added = add_command(s, &vote);
         add_value(s, added, key, json_string_value(value));
     }
-    s->message->changed_ms = (uint64_t)MAX(at, settings_changed_at(s) + 1);
+    touch(s, at);
     return 0;
 }
 
@@ -268,7 +332,7 @@ int settings_restore(struct settings *s, const Skein__Settings *m, struct err *e
     for (size_t i = 0; m != NULL && i < m->n_commands; i++)
         copy_command(fresh, m->commands[i], NULL);
     fresh->message->changed_ms = m != NULL ? m->changed_ms : 0;
-    exchange(s, fresh);
+    replace(s, fresh, m);
     return 0;
 }
 
@@ -327,6 +391,6 @@ int settings_learn(struct settings *s, const Skein__Settings *offered, const str
     for (size_t i = 0; rc < 0 && i < s->message->n_commands; i++)
         copy_command(fresh, s->message->commands[i], rejected);
     fresh->message->changed_ms = rc == 0 ? offered->changed_ms : s->message->changed_ms;
-    exchange(s, fresh);
+    replace(s, fresh, offered);
     return rc;
 }

@@ -16,6 +16,7 @@
 #define SETTINGS_TAG_PREFIX "tag." /* operators may set these keys; all others need an admin */
 #define SETTINGS_KEYS_MAX 4096
 #define SETTINGS_BYTES_MAX (8u << 20) /* of the signed commands that are still in use */
+#define SETTINGS_REVOKED_MAX 16384    /* later ones are not recorded; nothing evicts earlier ones */
 #define SETTINGS_KEY_MAX 255          /* bytes */
 #define SETTINGS_VALUE_MAX 2048       /* bytes */
 
@@ -40,6 +41,13 @@ json_t *settings_command_values(const struct trust_command *c);
 /* Checks and applies a command. Nothing changes on failure. */
 int settings_apply(struct settings *s, const struct trust_command *c,
                    const ProtobufCBinaryData *envelope, msec at, struct err *err);
+
+/* The store also lists the revoked standing orders that never expire, so that a host refuses them
+ * whatever the voters say later. A revocation only forbids, so it needs no signature. A host never
+ * forgets one: the two functions after these add to the list. digest: of the order's envelope. */
+void settings_revoke(struct settings *s, const char *digest, msec at);
+bool settings_is_revoked(const struct settings *s, const char *digest);
+bool settings_has_revocations(const struct settings *s);
 
 /* Replaces the content by that of a trusted message; NULL is an empty one. */
 int settings_restore(struct settings *s, const Skein__Settings *m, struct err *err);

@@ -90,6 +90,26 @@ static int check_hold(const struct step *s, const struct plan_body *body, const 
                    vm->name != NULL ? vm->name : vm->uuid, until);
 }
 
+/* The approvals without the standing orders that this host knows to be revoked; to be freed. */
+static ProtobufCBinaryData *without_revoked(const struct step *s, const ProtobufCBinaryData *all,
+                                            size_t *n)
+{
+    const struct node_conf *conf = s->conf;
+    ProtobufCBinaryData *kept = xcalloc(*n + 1, sizeof *kept);
+    size_t given = *n;
+    *n = 0;
+    for (size_t i = 0; i < given; i++) {
+        _cleanup_(trust_command_done) struct trust_command c = {0};
+        struct err err;
+        if (given > GATE_VOTES_MAX || !settings_has_revocations(conf->settings) ||
+            command_open(conf->trust, conf->cluster_uuid, all[i].data, all[i].len, s->now.wall, &c,
+                         &err) < 0 ||
+            !settings_is_revoked(conf->settings, c.digest))
+            kept[(*n)++] = all[i];
+    }
+    return kept;
+}
+
 int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   const ProtobufCBinaryData *approvals, size_t n_approvals,
                   const Skein__Permit *permit, const struct verify_facts *known,
@@ -105,7 +125,8 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     if (rc < 0 || (rc = plan_body_parse(body->data, body->len, &parsed, err)) < 0 ||
         (rc = find_facts(s, parsed, permit, known, &facts, err)) < 0)
         return rc;
-    rc = gate_check(s->conf->trust, s->conf->cluster_uuid, body->data, body->len, approvals,
+    _cleanup_(freep) ProtobufCBinaryData *valid = without_revoked(s, approvals, &n_approvals);
+    rc = gate_check(s->conf->trust, s->conf->cluster_uuid, body->data, body->len, valid,
                     n_approvals, &facts, s->now.wall, digest, &verdict, err);
     if (ret_verdict != NULL)
         *ret_verdict = verdict;

@@ -149,6 +149,9 @@ void state_drop_order(struct state *st, const char *id)
     struct err none;
     if (find_order(st, id, &i, &none) < 0)
         return;
+    struct order o;
+    if (state_read_order(st->orders[i], &o, &none) == 0 && o.until_revoked)
+        settings_revoke(st->settings, st->orders[i]->key, st->last.at);
     take_back(st, st->orders[i]->key);
     forget(st, i);
 }

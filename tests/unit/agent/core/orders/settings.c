@@ -1,6 +1,7 @@
 /* The signed key-value store: roles, limits, replication, and what other hosts accept. */
 #include "tests/lib/test.h"
 
+#include "agent/core/permits/verify.h"
 #include "tests/lib/deciders.h"
 
 static json_t *set(const char *values)
@@ -114,12 +115,85 @@ static void a_full_store_still_accepts_changes_and_removals(void **state _unused
     assert_int_equal(json_object_size(settings_values(s)), SETTINGS_KEYS_MAX);
 }
 
+static json_t *automatic(int moves_per_hour)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:b}", "type", "order", "name", "p", "policy", "p",
+                     "policy_digest", TEST_POLICY_DIGEST, "moves_per_hour", moves_per_hour,
+                     "until_revoked", 1);
+}
+
+static Skein__Vote *copy_of_only_order(struct world *w)
+{
+    Skein__Vote *const *orders;
+    assert_int_equal(state_orders(leaders_state(w), &orders), 1);
+    return (Skein__Vote *)codec_copy(&orders[0]->base);
+}
+
+/* What a host with these settings says to a permit that relies on the order. */
+static int verify_under(const struct settings *held, const Skein__Vote *order, struct err *err)
+{
+    static const struct test_move moves[] = {{0, 1, "hv1", "hv2"}};
+    const struct node_conf conf = {
+        .cluster_uuid = "cluster", .host = "hv1", .trust = &test_trust, .settings = held};
+    const struct step s = {.now = {.wall = NOW}, .conf = &conf};
+    ProtobufCBinaryData bytes;
+    _cleanup_(freep) char *text = test_body("p", "optimise", 1, NULL, moves, 1, &bytes.len);
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL, *verified = NULL;
+    const struct plan_move *move;
+    bytes.data = (uint8_t *)text;
+    assert_ok(plan_body_parse(bytes.data, bytes.len, &body, err), err);
+    Skein__Permit permit = SKEIN__PERMIT__INIT;
+    permit.id = (char *)"id";
+    permit.plan = body->id;
+    permit.digest = body->digest;
+    permit.action = (char *)"s1-0";
+    permit.source = (char *)"hv1";
+    permit.destination = (char *)"hv2";
+    permit.issued_at_ms = NOW;
+    permit.expires_at_ms = NOW + 10000;
+    const Skein__HostCapability host = SKEIN__HOST_CAPABILITY__INIT;
+    return verify_action(&s, &bytes, &order->envelope, 1, &permit,
+                         &(struct verify_facts){.host = &host}, NULL, &verified, &move, err);
+}
+
+static void a_host_never_accepts_a_revoked_order_again(void **state _unused_)
+{
+    _cleanup_(settings_freep) struct settings *held = settings_new();
+    struct world w _cleanup_(world_close);
+    struct err err;
+    world_open(&w, 3);
+    world_run(&w, 2000);
+    say(&w, "anna", TRUST_ADMIN, automatic(100));
+    Skein__Vote *loose = copy_of_only_order(&w);
+    assert_ok(verify_under(held, loose, &err), &err);
+    say(&w, "anna", TRUST_ADMIN, automatic(5));
+    Skein__Vote *strict = copy_of_only_order(&w);
+    assert_ok(settings_learn(held, settings_message(agreed(&w)), &test_trust, "", wall(&w), &err),
+              &err);
+    assert_int_equal(verify_under(held, loose, &err), -ERR_DENIED);
+    assert_ok(verify_under(held, strict, &err), &err);
+
+    say(&w, "bea", TRUST_APPROVER,
+        json_pack("{s:s, s:s}", "type", "order-remove", "order", strict->key));
+    assert_ok(settings_restore(held, settings_message(agreed(&w)), &err), &err);
+    assert_int_equal(verify_under(held, strict, &err), -ERR_DENIED);
+
+    const Skein__Settings forgetful = SKEIN__SETTINGS__INIT;
+    assert_ok(settings_learn(held, &forgetful, &test_trust, "", wall(&w), &err), &err);
+    assert_ok(settings_restore(held, &forgetful, &err), &err);
+    assert_int_equal(verify_under(held, loose, &err), -ERR_DENIED);
+    assert_int_equal(verify_under(held, strict, &err), -ERR_DENIED);
+    skein__vote__free_unpacked(loose, NULL);
+    skein__vote__free_unpacked(strict, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_replicated_and_not_audited),
         cmocka_unit_test(a_host_accepts_only_signed_values),
         cmocka_unit_test(a_full_store_still_accepts_changes_and_removals),
+        cmocka_unit_test(a_host_never_accepts_a_revoked_order_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
