@@ -94,6 +94,9 @@ static const struct command commands[] = {
     {NULL, "Install and secure", NULL},
     {"survey", "Assess libvirt hosts without installing anything", cmd_survey},
     {"setup", "Install and configure Skein on hosts", cmd_setup},
+    {"context", "List or switch the clusters that this client uses", cmd_context},
+    {"user", "Add, remove, renew or list users", cmd_user},
+    {"host", "Remove a host from the cluster", cmd_host},
     {"init", "Create the root CAs and first admin of a new cluster", cmd_init},
     {"token", "Manage the tokens with which hosts join", cmd_token},
     {"join", "Join this host to a cluster with a token", cmd_join},
@@ -109,9 +112,10 @@ int ctl_main(int argc, char **argv)
     static const char footer[] =
         "\n"
         "Global options, before or after the command:\n"
+        "  --context NAME  use this context instead of the current one (SKEIN_CONTEXT)\n"
         "  --socket PATH   the agent's socket (SKEIN_SOCKET; default: " CLI_SOCKET ")\n"
-        "  --url URL       connect to a remote agent over HTTPS (SKEIN_URL); requires --tls-cert,\n"
-        "                  --tls-key and --tls-ca, see skein(1)\n"
+        "  --url URL       connect to a remote agent over HTTPS (SKEIN_URL); without a context,\n"
+        "                  also give --tls-cert, --tls-key and --tls-ca, see skein(1)\n"
         "  -o FORMAT       the output format: table, wide, name or json\n"
         "\n"
         "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "

@@ -114,6 +114,7 @@ static int start_http(struct agent *a, struct err *err)
         .on_host = agent_host_asks,
         .arg = a,
         .admit = admit,
+        .admit_request = agent_admits_roots,
         .admit_cookie = admit_cookie,
         .is_open = console_serves,
         .on_anyone = anyone_called,

@@ -55,8 +55,19 @@ static void roots_followed(void *arg)
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
     const struct trust *trust = trust_of(a->trust);
     const struct trust_roots *own = trust->roots(trust);
-    effect_audit(&step, "roots.followed", "{s:I, s:I}", "roster_version",
-                 (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations);
+    const struct roster *roster = trust_roster(a->trust);
+    effect_audit(&step, "roots.followed", "{s:I, s:I, s:s}", "roster_version",
+                 (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations,
+                 "roster_signer", roster->signer.name);
+    if (roster->recovered && a->roster_followed != roster->version) {
+        log_warn(
+            "roster version %llu was signed with the user root CA key, to recover the admin %s",
+            (unsigned long long)roster->version, roster->signer.name);
+        effect_audit(&step, "roster.recovered", "{s:I, s:s, s:s}", "roster_version",
+                     (json_int_t)roster->version, "who", roster->signer.name, "key",
+                     roster->signer.key);
+    }
+    a->roster_followed = roster->version;
     performer_take(a->performer, step.now.wall, &effects);
     if (use_files(arg, &err) < 0)
         log_err(&err,
@@ -91,6 +102,7 @@ static void roots_refused(void *arg, const char *from, const struct err *err)
 
 void agent_open_roots(struct agent *a)
 {
+    a->roster_followed = trust_roster(a->trust)->version;
     a->roots = agent_roots_open(&(struct agent_roots_conf){
         .loop = &a->loop,
         .config = a->config,
@@ -164,9 +176,43 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
     return agent_roots_offer(a->roots, &roots, err);
 }
 
+/* An admin whose key was replaced is not in this agent's roster yet, and has to deliver the roster
+ * that lists the new key. A valid user certificate is enough for that request alone. */
+bool agent_admits_roots(void *arg, void *session, const char *method, const char *path)
+{
+    const struct agent *a = arg;
+    const struct trust *trust = trust_of(a->trust);
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    _cleanup_(anchor_freep) struct anchor *users = NULL;
+    struct subject subject;
+    struct err err;
+    return strcmp(method, "POST") == 0 && strcmp(path, "/v1/roots") == 0 &&
+           chain_of_peer(session, &chain, &err) == 0 &&
+           anchor_new(trust->roots(trust)->people, trust->roots(trust)->crl, &users, &err) == 0 &&
+           anchor_verify(users, chain.crts, chain.n, trust_cluster(a->trust)->name, USE_PERSON,
+                         clock_wall(), &subject, &err) == 0;
+}
+
+static json_t *users_json(const struct roster *roster)
+{
+    json_t *users = json_array();
+    for (size_t i = 0; i < roster->n_people; i++) {
+        const struct roster_person *p = &roster->people[i];
+        json_array_append_new(users, json_pack("{s:s, s:o, s:s}", "name", p->name, "roles",
+                                               roles_json(p->roles), "key", p->key));
+    }
+    return json_pack("{s:I, s:i, s:b, s:o}", "roster_version", (json_int_t)roster->version,
+                     "threshold", (int)roster->threshold, "one_person", roster->gates->one_person,
+                     "users", users);
+}
+
 bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *call)
 {
     struct err err = {0};
+    if (strcmp(call->path, "/v1/users") == 0 && strcmp(call->method, "GET") == 0) {
+        http_json_answer(a->http, token, 200, users_json(trust_roster(a->trust)));
+        return true;
+    }
     if (strcmp(call->path, "/v1/roots") != 0 || strcmp(call->method, "POST") != 0)
         return false;
     if (take_roots(a, call, &err) < 0) {

@@ -66,6 +66,16 @@ static char *migration_address(const struct config *config)
     return xasprintf("%.*s", (int)strcspn(host + bracket, "]"), host + bracket);
 }
 
+/* An agent that listens on all addresses is reached by its name. */
+static char *api_url(const struct config *config)
+{
+    const char *listen = config->api_listen, *port = listen != NULL ? strrchr(listen, ':') : NULL;
+    if (port == NULL)
+        return NULL;
+    bool any = strncmp(listen, "0.0.0.0:", 8) == 0 || strncmp(listen, "[::]:", 5) == 0;
+    return any ? xasprintf("https://%s%s", config->host, port) : xasprintf("https://%s", listen);
+}
+
 static Skein__HostCapability *own_capability(const struct config *config, const char *address)
 {
     Skein__HostCapability *c = xmalloc(sizeof *c);
@@ -93,6 +103,7 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
         c->migration_address = xstrdup(address);
     c->migration_ports = xstrdup(config->migration_ports);
     c->mesh_address = xstrdup(config->mesh_listen);
+    c->api_url = api_url(config);
     return c;
 }
 

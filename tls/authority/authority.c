@@ -38,7 +38,8 @@ static int put_key(const char *directory, const char *name, gnutls_x509_privkey_
     int rc = pki_key_pem(key, passphrase, &pem, err);
     if (rc < 0)
         return rc;
-    rc = put_mode(directory, name, pem, mode, group, err);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    rc = file_write_key(path, pem, mode, group, err);
     gnutls_memset(pem, 0, strlen(pem));
     return rc;
 }
@@ -243,8 +244,11 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
     _cleanup_(freep) char *cluster = xasprintf("%s/cluster.json", directory);
     int rc;
     if (!file_exists(cluster))
-        return err_set(err, ERR_NOT_FOUND,
-                       "%s is not an identity directory created by \"skein init\"", directory);
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "%s is not an identity directory; name the cluster's identity directory with "
+            "--directory",
+            directory);
     if ((rc = cluster_load(cluster, &a.cluster, err)) < 0 || (rc = load_roots(&a, keys, err)) < 0 ||
         (rc = load_lists(&a, now, err)) < 0 ||
         (rc = get(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
@@ -335,8 +339,8 @@ int authority_make_issuer(const struct authority *a, const char *host, int days,
 }
 
 /* With the key made here, or the public half of one that stays where it was made: pair.key NULL. */
-static int make_person(const struct authority *a, const struct person_request *request, msec now,
-                       struct pki_pair *ret, struct err *err)
+int authority_make_person(const struct authority *a, const struct person_request *request, msec now,
+                          struct pki_pair *ret, struct err *err)
 {
     struct pki_request wanted = {.use = USE_PERSON, .name = request->name, .days = request->days};
     _cleanup_(pubkey_freep) gnutls_pubkey_t key = NULL;
@@ -356,11 +360,21 @@ int authority_issue_person(struct authority *a, const struct person_request *req
     _cleanup_(identity_freep) struct identity *admin = NULL;
     _cleanup_(freep) char *text = NULL, *behind = NULL;
     struct roster_person person = {.roles = request->roles};
-    struct admin_request by = {.name = request->admin, .ask = request->ask, .user = request->user};
+    const struct admin_request by = {.name = request->admin,
+                                     .key = request->admin_key,
+                                     .certificate = request->admin_certificate,
+                                     .ask = request->ask,
+                                     .user = request->user};
+    _cleanup_(freep) char *key = xasprintf("%s/%s.key", out, request->name);
     int rc;
+    if (request->public_key == NULL && file_exists(key))
+        return err_set(err, ERR_EXISTS,
+                       "%s already exists, and keys are never overwritten; to renew the "
+                       "certificate, run: skein user renew %s",
+                       key, request->name);
     if ((rc = authority_open_admin(a, &by, &admin, err)) < 0 ||
         (rc = authority_roster_free(a, err)) < 0 ||
-        (rc = make_person(a, request, now, &pair, err)) < 0 ||
+        (rc = authority_make_person(a, request, now, &pair, err)) < 0 ||
         (rc = spki_digest(pair.crt, person.key, err)) < 0)
         return rc;
     snprintf(person.name, sizeof person.name, "%s", request->name);

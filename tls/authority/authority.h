@@ -72,10 +72,11 @@ struct person_request {
     const char *name;
     roles roles;
     int days;
-    const char *passphrase;  /* for the new key; NULL: none */
-    const char *public_key;  /* PEM of one made elsewhere, in a token; NULL: it is made here */
-    const char *admin;       /* who signs the roster; NULL: the only admin with a key here */
-    identity_passphrase ask; /* for the admin's key */
+    const char *passphrase; /* for the new key; NULL: none */
+    const char *public_key; /* PEM of one made elsewhere, in a token; NULL: it is made here */
+    const char *admin;      /* who signs the roster; NULL: the only admin with a key here */
+    const char *admin_key, *admin_certificate; /* of an admin whose key is elsewhere; or NULL */
+    identity_passphrase ask;                   /* for the admin's key */
     void *user;
 };
 
@@ -90,6 +91,12 @@ struct admin_request {
     identity_passphrase ask;
     void *user;
 };
+
+/* The admin named, or the only one of the roster's whose key lies here. */
+int authority_open_admin(const struct authority *a, const struct admin_request *by,
+                         struct identity **ret, struct err *err);
+/* ERR_CONFLICT while a next version waits for signatures. */
+int authority_roster_free(const struct authority *a, struct err *err);
 
 /* Members that are NULL or 0 stay as they are. */
 struct roster_change {

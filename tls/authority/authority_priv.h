@@ -6,11 +6,9 @@
 
 int authority_load_admin(const char *directory, const char *name, identity_passphrase ask,
                          void *user, struct identity **ret, struct err *err);
-/* The admin named, or the only one of the roster's whose key lies here. */
-int authority_open_admin(const struct authority *a, const struct admin_request *by,
-                         struct identity **ret, struct err *err);
-/* ERR_CONFLICT while a next version waits for signatures. */
-int authority_roster_free(const struct authority *a, struct err *err);
+/* A certificate, and a new key unless the request has a public key. */
+int authority_make_person(const struct authority *a, const struct person_request *request, msec now,
+                          struct pki_pair *ret, struct err *err);
 /* The next version, with one signature. */
 int authority_next_roster(const struct authority *a, const struct roster_change *change,
                           const struct identity *admin, msec now, char **ret, struct err *err);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "tls/authority/authority_priv.h"
+#include "tls/authority/authority_users.h"
 #include "tls/pki/file.h"
 #include "tls/pki/roots.h"
 
@@ -25,7 +26,7 @@ static int choose_admin(const struct authority *a, const char *wanted, const cha
     for (size_t i = 0; i < a->roster->n_people; i++) {
         const struct roster_person *p = &a->roster->people[i];
         _cleanup_(freep) char *key = xasprintf("%s/people/%s.key", a->directory, p->name);
-        if ((p->roles & ROLE_ADMIN) == 0 || !file_exists(key) ||
+        if ((p->roles & ROLE_ADMIN) == 0 || access(key, F_OK) != 0 ||
             (wanted != NULL && strcmp(wanted, p->name) != 0))
             continue;
         if (found != NULL)
@@ -35,8 +36,10 @@ static int choose_admin(const struct authority *a, const char *wanted, const cha
         found = p->name;
     }
     if (found == NULL)
-        return err_set(err, ERR_NOT_FOUND, "%s/people contains no key for %s%s", a->directory,
-                       wanted != NULL ? "the admin " : "an admin", wanted != NULL ? wanted : "");
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "%s/people contains no key for %s%s; if the key is lost, see skein user recover --help",
+            a->directory, wanted != NULL ? "the admin " : "an admin", wanted != NULL ? wanted : "");
     *ret = found;
     return 0;
 }
@@ -152,6 +155,17 @@ static int check_signer(const struct authority *a, const char *next, const struc
     if (rc < 0 || check_admin(waiting, id, &unused) == 0)
         return rc;
     return check_admin(a->roster, id, err);
+}
+
+int authority_check_admin(const struct authority *a, const struct admin_request *by,
+                          struct err *err)
+{
+    _cleanup_(identity_freep) struct identity *admin = NULL;
+    int rc;
+    if ((rc = authority_roster_free(a, err)) < 0 ||
+        (rc = authority_open_admin(a, by, &admin, err)) < 0)
+        return rc;
+    return check_admin(a->roster, admin, err);
 }
 
 int authority_roster_change(struct authority *a, const struct roster_change *change,

@@ -194,6 +194,11 @@ int anchor_load(const char *root_path, const char *crl_path, struct anchor **ret
     return rc < 0 ? err_wrap(err, "%s", root_path) : 0;
 }
 
+bool anchor_is_root(const struct anchor *anchor, gnutls_x509_crt_t crt)
+{
+    return gnutls_x509_crt_equals(anchor->roots.crts[0], crt) != 0;
+}
+
 uint64_t anchor_crl_number(const struct anchor *anchor)
 {
     return anchor->crl_number;

@@ -32,6 +32,9 @@ msec anchor_revoked_at(const struct anchor *anchor, const gnutls_x509_crt_t *cha
 /* When a certificate of this person was last revoked, by the newest list; 0: never. */
 msec anchor_person_revoked_at(const struct anchor *anchor, const char *name);
 
+/* Is this the newest root CA? A root CA that is being replaced may have been stolen. */
+bool anchor_is_root(const struct anchor *anchor, gnutls_x509_crt_t crt);
+
 /* Who a certificate says someone is, and what it binds. */
 struct subject {
     enum identity_use use;

@@ -8,6 +8,8 @@
 
 #include "proto/base/util.h"
 
+#define KEY_FILE_MAX (1 << 20)
+
 static int io_error(struct err *err, const char *path)
 {
     return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
@@ -117,6 +119,28 @@ int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_
     int rc = io_error(err, path);
     unlink(temporary);
     return rc;
+}
+
+int file_write_key(const char *path, const char *pem, mode_t mode, gid_t group, struct err *err)
+{
+    _cleanup_(freep) char *old = NULL;
+    size_t len = 0;
+    int rc = file_read(path, KEY_FILE_MAX, &old, &len, err);
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    rc = 0;
+    bool keep = old != NULL && strcmp(old, pem) != 0;
+    for (unsigned n = 1; keep; n++) {
+        _cleanup_(freep) char *copy = xasprintf("%s.replaced-%u", path, n);
+        keep = file_exists(copy);
+        if (!keep)
+            rc = file_write(copy, old, len, FILE_KEY_MODE, FILE_ANY_GROUP, err);
+    }
+    if (old != NULL)
+        explicit_bzero(old, len);
+    else if (err != NULL)
+        *err = (struct err){0};
+    return rc < 0 ? rc : file_write(path, pem, strlen(pem), mode, group, err);
 }
 
 int file_make_directory(const char *path, mode_t mode, struct err *err)

@@ -25,6 +25,10 @@ int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, st
 int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
                struct err *err);
 
+/* Writes a private key. A different key that is already there is never lost: it is kept as
+ * PATH.replaced-N, with the first unused number. */
+int file_write_key(const char *path, const char *pem, mode_t mode, gid_t group, struct err *err);
+
 /* The directory and those above it; existing ones are left as they are. */
 int file_make_directory(const char *path, mode_t mode, struct err *err);
 

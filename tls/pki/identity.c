@@ -123,19 +123,42 @@ static int load_token_key(struct identity *id, const char *url, struct err *err)
 /* ---- files ---- */
 
 /* The certificate, and those between it and the root, if there are any. */
+static int take_certificate(struct identity *id, const char *text, struct err *err)
+{
+    _cleanup_(chain_done) struct chain chain = {0};
+    int rc;
+    if ((rc = chain_read(text, &chain, err)) < 0 || (rc = chain_pem(&chain, &id->pem, err)) < 0)
+        return rc;
+    id->crt = chain.crts[0]; /* taken */
+    memmove(chain.crts, chain.crts + 1, --chain.n * sizeof(gnutls_x509_crt_t));
+    return spki_digest(id->crt, id->digest, err);
+}
+
 static int load_certificate(struct identity *id, const char *path, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
-    _cleanup_(chain_done) struct chain chain = {0};
     int rc = identity_is_url(path) ? read_token_certificate(id, path, &text, err)
                                    : file_read(path, PEM_MAX, &text, NULL, err);
     if (rc < 0)
         return rc;
-    if ((rc = chain_read(text, &chain, err)) < 0 || (rc = chain_pem(&chain, &id->pem, err)) < 0)
-        return err_wrap(err, "%s", path);
-    id->crt = chain.crts[0]; /* taken */
-    memmove(chain.crts, chain.crts + 1, --chain.n * sizeof *chain.crts);
-    return spki_digest(id->crt, id->digest, err);
+    return take_certificate(id, text, err) < 0 ? err_wrap(err, "%s", path) : 0;
+}
+
+int identity_from_pair(gnutls_x509_crt_t crt, gnutls_x509_privkey_t key, struct identity **ret,
+                       struct err *err)
+{
+    _cleanup_(identity_freep) struct identity *id = xcalloc(1, sizeof *id);
+    _cleanup_(datum_done) gnutls_datum_t pem = {0};
+    int rc;
+    if ((rc = gnutls_x509_crt_export2(crt, GNUTLS_X509_FMT_PEM, &pem)) < 0 ||
+        (rc = gnutls_privkey_init(&id->key)) < 0 ||
+        (rc = gnutls_privkey_import_x509(id->key, key, GNUTLS_PRIVKEY_IMPORT_COPY)) < 0)
+        return tls_error(err, rc, "cannot copy the key");
+    _cleanup_(freep) char *text = xasprintf("%.*s", (int)pem.size, (char *)pem.data);
+    if ((rc = take_certificate(id, text, err)) < 0)
+        return rc;
+    *ret = TAKE_PTR(id);
+    return 0;
 }
 
 static int load_key(struct identity *id, const char *path, identity_passphrase ask, void *user,

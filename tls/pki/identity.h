@@ -21,6 +21,9 @@ typedef char *(*identity_passphrase)(void *user, const char *path);
  * ERR_CONFLICT when the key is not the certificate's. ask may be NULL. */
 int identity_load(const char *crt_path, const char *key_path, identity_passphrase ask, void *user,
                   struct identity **ret, struct err *err);
+/* Copies a certificate and its key. */
+int identity_from_pair(gnutls_x509_crt_t crt, gnutls_x509_privkey_t key, struct identity **ret,
+                       struct err *err);
 bool identity_is_url(const char *path);
 void identity_free(struct identity *id);
 DEFINE_CLEANUP(struct identity, identity_free)

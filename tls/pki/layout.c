@@ -28,7 +28,7 @@ static int put_key(const struct layout *l, const char *name, gnutls_x509_privkey
     int rc = pki_key_pem(key, NULL, &pem, err);
     if (rc < 0)
         return rc;
-    rc = file_write(path, pem, strlen(pem), mode, group, err);
+    rc = file_write_key(path, pem, mode, group, err);
     explicit_bzero(pem, strlen(pem));
     return rc;
 }

@@ -238,7 +238,7 @@ json_t *roster_one_person(const json_t *gates, bool suffices)
     return list;
 }
 
-static json_t *roles_json(roles set)
+json_t *roles_json(roles set)
 {
     json_t *out = json_array();
     for (unsigned i = 0; role_names[i] != NULL; i++)
@@ -474,6 +474,7 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
 struct signers {
     char keys[SIGNATURES_MAX][HASH_HEX_SIZE];
     size_t n;
+    bool root; /* the user root CA is among them */
     struct subject first_to_expire;
     struct err skipped; /* why the last one not counted was not; code ERR_OK: all were */
 };
@@ -497,6 +498,12 @@ static int check_signature(json_t *entry, const json_t *body, const struct ancho
     int rc = chain_read(pem, &chain, err);
     if (rc < 0)
         return rc;
+    if (chain.n == 1 && anchor_is_root(people, chain.crts[0])) {
+        if (signature_check(chain.crts[0], ROSTER_SCHEMA, body, signature, err) < 0)
+            return err_wrap(err, "the user root CA");
+        signers->root = true;
+        return 0;
+    }
     /* A signer who has expired or been revoked since does not count; the others may suffice. */
     if (anchor_verify(people, chain.crts, chain.n, cluster, USE_PERSON, at, &subject,
                       &signers->skipped) < 0)
@@ -524,9 +531,9 @@ static int check_signatures(const json_t *doc, const struct anchor *people, cons
 }
 
 static int check_threshold(const struct roster *roster, const struct signers *signers,
-                           struct err *err)
+                           bool root_counts, struct err *err)
 {
-    unsigned n = 0;
+    unsigned n = root_counts && signers->root;
     for (size_t i = 0; i < signers->n; i++) {
         const struct roster_person *p = roster_by_key(roster, signers->keys[i]);
         n += p != NULL && (p->roles & ROLE_ADMIN) != 0;
@@ -579,10 +586,11 @@ int roster_verify(const char *bytes, size_t len, const struct anchor *people,
         return rc;
     msec at = previous != NULL ? now : MIN(now, roster->issued_at);
     if ((rc = check_signatures(doc, people, cluster->name, at, &signers, err)) < 0 ||
-        (rc = check_threshold(roster, &signers, err)) < 0 ||
-        (previous != NULL && (rc = check_threshold(previous, &signers, err)) < 0))
+        (rc = check_threshold(roster, &signers, false, err)) < 0 ||
+        (previous != NULL && (rc = check_threshold(previous, &signers, true, err)) < 0))
         return rc;
     roster->signer = signers.first_to_expire;
+    roster->recovered = signers.root;
     *ret = TAKE_PTR(roster);
     return 0;
 }

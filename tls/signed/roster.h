@@ -13,6 +13,8 @@
  * So are the roots: roots names the documents (roots_digest) that are believed from this version
  * on; absent: those of the first day, which cannot change. passkeys (absent: none) sign for their
  * person as the key does; they are sorted by id, and end with the person.
+ * To recover from a lost key, a signature of the user root CA counts as one admin of the previous
+ * version. It never counts as an admin of the new version.
  * Pure: bytes, root and time are arguments. */
 #ifndef SKEIN_TLS_SIGNED_ROSTER_H
 #define SKEIN_TLS_SIGNED_ROSTER_H
@@ -41,6 +43,7 @@ typedef unsigned roles; /* a set of enum role */
 int roles_parse(const char *text, roles *ret, struct err *err);
 #define ROLES_TEXT_SIZE 48
 void roles_format(roles set, char ret[ROLES_TEXT_SIZE]);
+json_t *roles_json(roles set); /* a list of names; new reference */
 
 struct roster_person {
     char name[NAME_SIZE];
@@ -61,6 +64,7 @@ struct roster {
     struct passkey *passkeys;                                      /* owned; sorted by id */
     size_t n_passkeys;
     struct subject signer; /* set by roster_verify: the signer whose certificate expires first */
+    bool recovered;        /* set by roster_verify: the user root CA key has signed too */
 };
 
 /* Are these the documents that it names, if it names any? */

@@ -285,6 +285,7 @@ static const struct route {
     {"GET", "/v1/doctor", SHELL, NULL, 0},
     {"GET", "/v1/doctor/*", SHELL, NULL, 0},
     {"GET", "/metrics", SHELL, NULL, 0},
+    {"GET", "/v1/users", SHELL, NULL, 0},
     {"POST", "/v1/roots", SHELL, NULL, 0},
 };
 

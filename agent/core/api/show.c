@@ -57,6 +57,8 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
     bool own = strcmp(host->name, c->step->conf->host) == 0;
     json_object_set_new(o, "linked", json_boolean(own || host->linked));
     json_object_set_new(o, "alive", json_boolean(own || (host->member && !host->gone)));
+    if (host->capability != NULL && host->capability->api_url != NULL)
+        json_object_set_new(o, "api_url", json_string(host->capability->api_url));
     json_object_set_new(o, "suspected", json_boolean(host->suspected));
     json_object_set_new(o, "planner", json_boolean(strcmp(host->name, c->leader) == 0));
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));

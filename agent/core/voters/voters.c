@@ -129,7 +129,7 @@ static const struct voters_host *find_going(const struct choice *c)
     const struct voters_host *going = NULL;
     for (size_t i = 0; i < c->n; i++) {
         const struct voters_host *h = &c->hosts[i];
-        bool goes = h->votes && !h->self && (is_lost(c, h) || (h->leaves && h->there));
+        bool goes = h->votes && !h->self && (is_lost(c, h) || h->leaves);
         if (goes && (going == NULL || h->away > going->away))
             going = h;
     }

@@ -6,11 +6,12 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "proto/canon.h"
-#include "tls/authority/authority.h"
+#include "tls/authority/authority_users.h"
 #include "tls/authority/renew.h"
 #include "tls/pki/file.h"
 
@@ -25,17 +26,18 @@ static const char help[] =
     "                  [--admin-passphrase-file FILE] [--days N]\n"
     "       skein cert issuer --directory DIR --host NAME --out OUT [--days N]\n"
     "       skein cert list --directory DIR [-o json] [FILE.pem...]\n"
-    "       skein cert revoke --directory DIR SERIAL | FILE.pem...\n"
+    "       skein cert revoke --directory DIR SERIAL | FILE.pem... | --host NAME | --person NAME\n"
     "       skein cert rotate --from HOST:PORT [--directory DIR] [--new-keys]\n"
     "       skein cert rotate-root --directory DIR [--retire]\n"
     "       skein cert publish --directory DIR\n\n"
     "Manage the certificates of hosts and users. Except for \"rotate\", DIR is the identity "
     "directory\n"
-    "that skein init created.\n\n"
+    "(default: from the context). For routine tasks, use skein user and skein host remove.\n\n"
     "\"issue --host\" creates keys and certificates for the agent (OUT/skein), libvirt (OUT/CA,\n"
     "OUT/libvirt) and QEMU (OUT/qemu). OUT has the same layout as /etc/pki.\n\n"
     "\"issue --person\" creates OUT/NAME.pem and OUT/NAME.key, and adds the user to the roster\n"
-    "(DIR/roster.json). An admin whose key is in DIR/people signs the new roster.\n\n"
+    "(DIR/roster.json). The context's admin, or an admin whose key is in DIR/people, signs the\n"
+    "new roster. The user can connect after skein cert publish.\n\n"
     "\"issuer\" creates an intermediate CA (OUT/issuer.pem, OUT/issuer.key) under the host root "
     "CA.\n"
     "An agent uses it to issue certificates to hosts that join with a token; see issuer.cert,\n"
@@ -73,6 +75,7 @@ struct options {
     const char *passphrase_file, *admin, *admin_passphrase_file, *from, *public_key;
     const char *dns[CLI_MANY_MAX + 1], *addresses[CLI_MANY_MAX + 1];
     bool agent_only, new_keys, json;
+    const struct cli *cli;
     char **files; /* operands */
     int n_files;
 };
@@ -99,6 +102,7 @@ static int parse(struct cli *cli, int argc, char **argv, int min, int max, struc
         {0}};
     int rc = cli_parse(cli, argc, argv, options, min, max);
     o->json = cli->format == CLI_JSON;
+    o->cli = cli;
     o->files = cli->operands;
     o->n_files = cli->n_operands;
     return rc;
@@ -138,11 +142,16 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
 {
     _cleanup_(args_wipep) char *passphrase = NULL;
     _cleanup_(freep) char *public_key = NULL;
+    struct admin_request by = {.name = o->admin,
+                               .user = (void *)(uintptr_t)o->admin_passphrase_file};
+    user_context_signer(o->cli, a, &by);
     struct person_request request = {.name = o->person,
                                      .days = days,
                                      .admin = o->admin,
+                                     .admin_key = by.key,
+                                     .admin_certificate = by.certificate,
                                      .ask = args_ask_passphrase,
-                                     .user = (void *)(uintptr_t)o->admin_passphrase_file};
+                                     .user = by.user};
     int rc;
     if ((rc = roles_parse(o->roles, &request.roles, err)) < 0 ||
         (o->passphrase_file != NULL &&
@@ -159,6 +168,9 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
            (unsigned long long)a->roster->version + 1, o->directory, a->waits ? "next." : "");
     if (a->waits)
         printf("the new roster needs more signatures: %s; try: skein roster sign\n", a->lacks);
+    else
+        printf("the user can connect after you run: skein cert publish --directory %s\n",
+               o->directory);
     return 0;
 }
 
@@ -256,10 +268,39 @@ static int run_list(struct authority *a, const struct options *o, struct err *er
     return 0;
 }
 
+static int check_revoke(const struct cli *cli, const struct options *o)
+{
+    int ways = (o->n_files > 0) + (o->host != NULL) + (o->person != NULL);
+    if (ways == 0)
+        return cli_usage(cli, "an argument is missing");
+    return ways == 1 ? 0 : cli_usage(cli, "specify either certificates, --host or --person");
+}
+
+static int revoke_named(struct authority *a, const struct options *o, struct err *err)
+{
+    const char *name = o->host != NULL ? o->host : o->person;
+    unsigned n;
+    if (o->person != NULL && strcmp(o->person, a->roster->signer.name) == 0)
+        return err_set(err, ERR_CONFLICT,
+                       "%s signed the current roster, which would become invalid; another admin "
+                       "must first run: skein user remove %s",
+                       name, name);
+    int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
+    if (rc < 0)
+        return rc;
+    if (n == 0)
+        return err_set(err, ERR_NOT_FOUND, "%.64s has no valid certificate; try: skein cert list",
+                       name);
+    printf("revoked %u certificate%s of %s\n", n, n == 1 ? "" : "s", name);
+    return 0;
+}
+
 /* One that is on the list already does not hold the others up. */
 static int run_revoke(struct authority *a, const struct options *o, struct err *err)
 {
     const struct pki_keys keys = args_root_keys();
+    if (o->n_files == 0 && revoke_named(a, o, err) < 0)
+        return -(int)err->code;
     for (int i = 0; i < o->n_files; i++) {
         int rc = 0;
         if (i > 0) { /* with the list as it is now */
@@ -306,12 +347,12 @@ static const struct verb {
     int (*run)(struct authority *a, const struct options *o, struct err *err);
     bool on_host; /* it has no authority's directory */
     bool keys;    /* it signs by the roots' */
-    int min_files, max_files;
+    int max_files;
 } verbs[] = {
     {"issue", "cert issue", check_issue, run_issue, .keys = true},
     {"issuer", "cert issuer", check_issuer, run_issuer, .keys = true},
     {"list", "cert list", NULL, run_list, .max_files = INT_MAX},
-    {"revoke", "cert revoke", NULL, run_revoke, .keys = true, .min_files = 1, .max_files = INT_MAX},
+    {"revoke", "cert revoke", check_revoke, run_revoke, .keys = true, .max_files = INT_MAX},
     {"rotate", "cert rotate", check_rotate, run_rotate, .on_host = true},
 };
 
@@ -325,11 +366,11 @@ static int run_verb(int argc, char **argv)
     while (strcmp(verb->name, argv[0]) != 0)
         verb++;
     struct cli cli = {.command = verb->command, .help = help, .formats = CLI_JSON};
-    int rc = parse(&cli, argc, argv, verb->min_files, verb->max_files, &o);
+    int rc = parse(&cli, argc, argv, 0, verb->max_files, &o);
     if (rc != CLI_GO)
         return rc;
-    if (!verb->on_host && o.directory == NULL)
-        return cli_usage(&cli, "--directory is missing");
+    if (!verb->on_host && (rc = cli_identity_directory(&cli, &o.directory)) != 0)
+        return rc;
     if (verb->check != NULL && (rc = verb->check(&cli, &o)) != 0)
         return rc;
     if ((!verb->on_host &&

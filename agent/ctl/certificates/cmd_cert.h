@@ -3,11 +3,23 @@
 #ifndef SKEIN_AGENT_CTL_CERTIFICATES_CMD_CERT_H
 #define SKEIN_AGENT_CTL_CERTIFICATES_CMD_CERT_H
 
-#include "tls/pki/pki.h"
+#include "agent/ctl/common/cli.h"
+#include "tls/authority/authority.h"
 
 /* How the roots' keys are opened: the passphrase from the file that SKEIN_ROOT_PASSPHRASE_FILE
  * names, else asked at the terminal. */
 struct pki_keys args_root_keys(void);
+
+/* Refuses an identity directory of another cluster, and an outdated copy. required: fail also if no
+ * agent answers. */
+int cert_check_directory(const struct cli *cli, const struct authority *a, bool required,
+                         struct err *err);
+/* Publishes the directory's roster and revocation list, and waits for all reachable hosts except
+ * the one that without names (may be NULL). */
+int cert_publish(const struct cli *cli, const char *directory, const char *without, FILE *to,
+                 struct err *err);
+/* directory may be NULL. */
+int user_list(const struct cli *cli, const char *directory, struct err *err);
 
 int cmd_init(int argc, char **argv);
 int cmd_cert(int argc, char **argv);

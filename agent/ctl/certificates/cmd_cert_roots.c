@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/finding.h"
@@ -14,6 +15,7 @@
 #include "tls/pki/roots.h"
 
 #define WAIT_S 300
+#define WAIT_REACHABLE_S 60
 #define WAIT_MAX_S 86400
 
 #define SIGNER_HELP                                                                                \
@@ -22,17 +24,17 @@
     "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n"
 
 static const char rotate_help[] =
-    "usage: skein cert rotate-root --directory DIR [--retire] [--without NAME]... [OPTION]...\n\n"
+    "usage: skein cert rotate-root [--directory DIR] [--retire] [--without NAME]... [OPTION]...\n\n"
     "Replace both root CAs of a running cluster, in two steps.\n\n"
-    "The first step creates new root CAs, adds them to the roster, and distributes them through\n"
-    "the local agent. The cluster then trusts both the old and the new CAs. Issuers receive new\n"
+    "The first step creates new root CAs, adds them to the roster, and distributes them.\n"
+    "The cluster then trusts both the old and the new CAs. Issuers receive new\n"
     "certificates automatically, and hosts with issuer.from renew theirs. For other hosts, run\n"
     "skein cert issue. Users keep their keys; give each user the new certificate from\n"
     "DIR/people/NAME.pem.\n\n"
     "The second step, --retire, removes the old root CAs. It is refused while a host, a standing\n"
     "order or a running plan still depends on an old certificate.\n\n"
     "You can interrupt either step. Run the same command again to continue.\n\n"
-    "  --directory DIR         the identity directory that skein init created\n"
+    "  --directory DIR         the identity directory (default: from the context)\n"
     "  --retire                stop trusting the old root CAs\n"
     "  --without NAME          do not wait for this host, standing order or plan (repeatable)\n"
     "  --wait SECONDS          how long to wait for all hosts (default: 300)\n" SIGNER_HELP "\n"
@@ -41,11 +43,10 @@ static const char rotate_help[] =
     "  skein cert rotate-root --directory /media/usb/dc1 --retire --without hv7\n";
 
 static const char publish_help[] =
-    "usage: skein cert publish --directory DIR [--wait SECONDS]\n\n"
-    "Distribute the revocation list and the roster from the identity directory to the cluster, "
-    "through\n"
-    "the local agent. The command waits until all reachable hosts have received them.\n\n"
-    "  --directory DIR         the identity directory that skein init created\n"
+    "usage: skein cert publish [--directory DIR] [--wait SECONDS]\n\n"
+    "Distribute the revocation list and the roster from the identity directory to the cluster.\n"
+    "The command waits until all hosts have received them.\n\n"
+    "  --directory DIR         the identity directory (default: from the context)\n"
     "  --wait SECONDS          how long to wait for all hosts (default: 300)\n\n"
     "Examples:\n"
     "  skein cert revoke --directory /media/usb/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"
@@ -55,7 +56,10 @@ struct args {
     const char *directory, *wait, *admin, *key, *certificate, *passphrase_file;
     const char *without[CLI_MANY_MAX + 1];
     bool retire;
-    bool keys; /* the roots' are needed */
+    bool keys;             /* the roots' are needed */
+    bool reachable_only;   /* unreachable hosts are not waited for */
+    FILE *to;              /* for progress */
+    const struct cli *cli; /* provides the default signer */
     int seconds;
     json_t *issued; /* owned by run(): the authority's list */
 };
@@ -134,7 +138,7 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
         const char *name = text_or(host, "name", "?");
         bool alive = json_is_true(json_object_get(host, "alive"));
         const char *why = alive ? "" : " (unreachable)";
-        if (is_without(args, name) || (!alive && is_out(args, name)))
+        if (is_without(args, name) || (!alive && (args->reachable_only || is_out(args, name))))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
         bool renewed = holds && json_is_true(json_at(host, "trust.renewed"));
@@ -165,10 +169,11 @@ static int follow(const struct cli *cli, const struct args *args, int64_t number
                 ? xasprintf("%zu of %zu hosts have the update, %zu have renewed their certificates",
                             s.hold, s.hosts, s.renewed)
                 : xasprintf("%zu of %zu hosts have the update", s.hold, s.hosts);
-        if (said == NULL || strcmp(said, line) != 0)
-            printf("%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
-                   missing->len > 0 ? missing->data : "");
-        fflush(stdout);
+        bool quiet = args->reachable_only && (second < 5 || missing->len == 0);
+        if (!quiet && (said == NULL || strcmp(said, line) != 0))
+            fprintf(args->to, "%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
+                    missing->len > 0 ? missing->data : "");
+        fflush(args->to);
         if (missing->len == 0)
             return 0;
         if (second >= args->seconds)
@@ -177,7 +182,7 @@ static int follow(const struct cli *cli, const struct args *args, int64_t number
                 "timed out after %d s while waiting for %s; run the same command again to continue",
                 args->seconds, missing->data);
         free(said);
-        said = TAKE_PTR(line);
+        said = quiet ? NULL : TAKE_PTR(line);
         sleep(1);
     }
 }
@@ -300,8 +305,8 @@ static int sign(const struct args *args, struct authority *a,
                 struct err *err)
 {
     _cleanup_(freep) char *beside = args->key != NULL ? args_certificate(args->key) : NULL;
-    const struct admin_request by =
-        signer(args, args->certificate != NULL ? args->certificate : beside);
+    struct admin_request by = signer(args, args->certificate != NULL ? args->certificate : beside);
+    user_context_signer(args->cli, a, &by);
     int rc = step(a, &by, args_now(), err);
     if (rc < 0)
         return rc;
@@ -337,8 +342,8 @@ static int replace(const struct cli *cli, const struct args *args, struct author
         return rc;
     printf("roster version %llu lists both the old and the new root CAs\n",
            (unsigned long long)a->roster->version);
-    if ((rc = tell_people(a, err)) < 0 || (rc = publish(cli, a, &number, err)) < 0 ||
-        (rc = follow(cli, args, number, true, err)) < 0)
+    if ((rc = tell_people(a, err)) < 0 || (rc = user_context_refresh(a, err)) < 0 ||
+        (rc = publish(cli, a, &number, err)) < 0 || (rc = follow(cli, args, number, true, err)) < 0)
         return rc;
     printf("all hosts have renewed their certificates\nafter all users have received their new "
            "certificates, remove the old root CAs with --retire\n");
@@ -369,7 +374,8 @@ static int retire(const struct cli *cli, const struct args *args, struct authori
         return rc;
     printf("roster version %llu lists only the new root CAs\n",
            (unsigned long long)a->roster->version);
-    return publish_and_follow(cli, args, a, err);
+    rc = publish_and_follow(cli, args, a, err);
+    return rc < 0 ? rc : user_context_refresh(a, err);
 }
 
 static int run(struct cli *cli, struct args *args,
@@ -379,8 +385,10 @@ static int run(struct cli *cli, struct args *args,
     _cleanup_(authority_done) struct authority a = {0};
     struct err err = {0};
     args->seconds = WAIT_S;
-    if (args->directory == NULL)
-        return cli_usage(cli, "--directory is missing");
+    args->to = stdout;
+    args->cli = cli;
+    if (cli_identity_directory(cli, &args->directory) != 0)
+        return 2;
     if (args->wait != NULL &&
         args_number("--wait", args->wait, WAIT_MAX_S, &args->seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
@@ -393,6 +401,53 @@ static int run(struct cli *cli, struct args *args,
         rc = what(cli, args, &a, &err);
     json_decref(args->issued);
     return rc < 0 ? cli_failed(&err) : 0;
+}
+
+int cert_publish(const struct cli *cli, const char *directory, const char *without, FILE *to,
+                 struct err *err)
+{
+    _cleanup_(authority_done) struct authority a = {0};
+    const struct args args = {.directory = directory,
+                              .without = {without},
+                              .reachable_only = true,
+                              .to = to,
+                              .seconds = WAIT_REACHABLE_S};
+    int rc = open_authority(&args, &a, err);
+    return rc < 0 ? rc : publish_and_follow(cli, &args, &a, err);
+}
+
+static bool lists_same_keys(const json_t *users, const struct roster *roster)
+{
+    bool same = json_array_size(users) == roster->n_people;
+    for (size_t i = 0; same && i < roster->n_people; i++)
+        same = strcmp(text_or(json_array_get(users, i), "key", ""), roster->people[i].key) == 0;
+    return same;
+}
+
+int cert_check_directory(const struct cli *cli, const struct authority *a, bool required,
+                         struct err *err)
+{
+    _cleanup_json_ json_t *status = NULL, *doc = NULL;
+    struct err ignored;
+    int rc = cli_call(cli, "/v1/status", NULL, &status, required ? err : &ignored);
+    if (rc < 0)
+        return required ? rc : 0;
+    if (strcmp(text_or(status, "cluster_uuid", ""), a->cluster.uuid) != 0)
+        return required ? err_set(err, ERR_CONFLICT,
+                                  "%s is the identity directory of cluster %s, but this command is "
+                                  "connected to another cluster; try: skein context list",
+                                  a->directory, a->cluster.name)
+                        : 0;
+    if (cli_call(cli, "/v1/users", NULL, &doc, &ignored) < 0) /* an older agent */
+        return 0;
+    int64_t version = number_at(doc, "roster_version"), own = (int64_t)a->roster->version;
+    if (version < own ||
+        (version == own && lists_same_keys(json_object_get(doc, "users"), a->roster)))
+        return 0;
+    return err_set(err, ERR_STALE,
+                   "%s is an outdated copy of the identity directory; use the current copy, or "
+                   "replace its roster.json and crl.pem with those in /etc/pki/skein on a host",
+                   a->directory);
 }
 
 int cmd_cert_rotate_root(int argc, char **argv)

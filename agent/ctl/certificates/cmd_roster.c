@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
@@ -10,18 +11,20 @@
 #include "tls/pki/file.h"
 
 static const char help[] =
-    "usage: skein roster show --directory DIR\n"
-    "       skein roster set --directory DIR [--threshold N] [--gates FILE] [--remove NAME]\n"
+    "usage: skein roster show [--directory DIR]\n"
+    "       skein roster set [--directory DIR] [--threshold N] [--gates FILE] [--remove NAME]\n"
     "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
     "[SIGNER]\n"
-    "       skein roster set --directory DIR --resign [SIGNER]\n"
-    "       skein roster sign --directory DIR [SIGNER]\n\n"
+    "       skein roster set [--directory DIR] --resign [SIGNER]\n"
+    "       skein roster sign [--directory DIR] [SIGNER]\n\n"
     "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
-    "rules). To add a user, run skein cert issue --person.\n\n"
+    "rules). To add or remove a user, use skein user.\n\n"
     "\"set\" writes the next version of the roster with one admin's signature, and \"sign\" adds\n"
     "another signature. A version takes effect when it has as many admin signatures as both the\n"
-    "old and the new threshold require. Distribute it with skein cert publish.\n\n"
-    "SIGNER is --admin, or --key with an optional --cert.\n\n"
+    "old and the new threshold require. If you give --directory, distribute the new version\n"
+    "with skein cert publish. Otherwise the command uses the context's identity directory, and\n"
+    "distributes the new version itself.\n\n"
+    "SIGNER is --admin, or --key with an optional --cert. The default is the context's user.\n\n"
     "  --threshold N           the number of admin signatures that later versions require\n"
     "  --gates FILE            set the approval rules from a JSON list, see skein(1); [] removes\n"
     "                          all rules\n"
@@ -47,6 +50,7 @@ struct options {
     const char *directory, *threshold, *gates, *remove, *passkey, *remove_passkey, *admin, *key,
         *certificate, *passphrase_file, *one_person;
     bool resign;
+    const struct cli *publisher; /* NULL: the user runs skein cert publish */
 };
 
 static int parse(struct cli *cli, int argc, char **argv, struct options *o)
@@ -67,8 +71,9 @@ static int parse(struct cli *cli, int argc, char **argv, struct options *o)
     int rc = cli_parse(cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO)
         return rc;
-    if (o->directory == NULL)
-        return cli_usage(cli, "--directory is missing");
+    o->publisher = o->directory == NULL ? cli : NULL;
+    if ((rc = cli_identity_directory(cli, &o->directory)) != 0)
+        return rc;
     if (o->one_person != NULL && strcmp(o->one_person, "yes") != 0 &&
         strcmp(o->one_person, "no") != 0)
         return cli_usage(cli, "--one-person %.20s: must be yes or no", o->one_person);
@@ -86,8 +91,15 @@ static char *certificate_of(const struct options *o)
     return args_certificate(o->key);
 }
 
-static int say_done(const struct authority *a)
+static int say_done(const struct authority *a, const struct options *o, struct err *err)
 {
+    if (!a->waits && o->publisher != NULL) {
+        if (cert_publish(o->publisher, a->directory, NULL, stdout, err) < 0)
+            return err_wrap(err, "the new roster is saved, but is not in effect on all hosts (run "
+                                 "skein cert publish to try again)");
+        puts("the new roster is in effect");
+        return 0;
+    }
     if (a->waits)
         printf("%s/roster.next.json needs more signatures: %s; try: skein roster sign\n",
                a->directory, a->lacks);
@@ -177,14 +189,14 @@ static int run_set(struct authority *a, const struct options *o, const struct ad
     if ((rc = authority_roster_change(a, &change, by, args_now(), err)) < 0)
         return rc;
     warn_of_rules(a);
-    return say_done(a);
+    return say_done(a, o, err);
 }
 
-static int run_sign(struct authority *a, const struct options *o _unused_,
-                    const struct admin_request *by, struct err *err)
+static int run_sign(struct authority *a, const struct options *o, const struct admin_request *by,
+                    struct err *err)
 {
     int rc = authority_roster_sign(a, by, args_now(), err);
-    return rc < 0 ? rc : say_done(a);
+    return rc < 0 ? rc : say_done(a, o, err);
 }
 
 static int run_show(struct authority *a, const struct options *o _unused_,
@@ -234,10 +246,10 @@ static int run_verb(int argc, char **argv)
                                .ask = args_ask_passphrase,
                                .user = (void *)(uintptr_t)o.passphrase_file};
     if (args_check_passphrase(o.passphrase_file, &err) < 0 ||
-        authority_open(o.directory, NULL, args_now(), &a, &err) < 0 ||
-        verb->run(&a, &o, &by, &err) < 0)
+        authority_open(o.directory, NULL, args_now(), &a, &err) < 0)
         return cli_failed(&err);
-    return 0;
+    user_context_signer(&cli, &a, &by);
+    return verb->run(&a, &o, &by, &err) < 0 ? cli_failed(&err) : 0;
 }
 
 int cmd_roster(int argc, char **argv)

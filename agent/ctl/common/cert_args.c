@@ -1,7 +1,9 @@
 #include "agent/ctl/common/cert_args.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,9 +21,48 @@ void args_wipep(char **p)
     free(*p);
 }
 
+/* A command opens the user's key for signing and for every request, but a user types the passphrase
+ * only once, and a pipe can be read only once. */
+static struct remembered {
+    char *source, *passphrase;
+    struct remembered *next;
+} * remembered;
+
+static pthread_mutex_t remembered_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static char *recall(const char *source)
+{
+    pthread_mutex_lock(&remembered_lock);
+    const struct remembered *r = remembered;
+    while (r != NULL && strcmp(r->source, source) != 0)
+        r = r->next;
+    pthread_mutex_unlock(&remembered_lock);
+    return r != NULL ? xstrdup(r->passphrase) : NULL;
+}
+
+static void remember(const char *source, const char *passphrase)
+{
+    struct remembered *r = xmalloc(sizeof *r);
+    pthread_mutex_lock(&remembered_lock);
+    *r = (struct remembered){xstrdup(source), xstrdup(passphrase), remembered};
+    remembered = r;
+    pthread_mutex_unlock(&remembered_lock);
+}
+
+bool args_is_regular_file(const char *path)
+{
+    struct stat st;
+    return strncmp(path, "/dev/fd/", 8) != 0 && strcmp(path, "/dev/stdin") != 0 &&
+           stat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
 int args_passphrase(const char *path, char **ret, struct err *err)
 {
-    _cleanup_(args_wipep) char *text = NULL;
+    _cleanup_(args_wipep) char *text = recall(path);
+    if (text != NULL) {
+        *ret = TAKE_PTR(text);
+        return 0;
+    }
     int rc = file_read_text(path, PASSPHRASE_FILE_MAX, &text, NULL, err);
     if (rc < 0)
         return rc;
@@ -29,6 +70,8 @@ int args_passphrase(const char *path, char **ret, struct err *err)
     if (text[0] == '\0')
         return err_set(err, ERR_INVALID,
                        "cannot read a passphrase from %s: the first line is empty", path);
+    if (!args_is_regular_file(path))
+        remember(path, text);
     *ret = TAKE_PTR(text);
     return 0;
 }
@@ -48,10 +91,13 @@ char *args_ask_passphrase(void *user, const char *path)
     if (!isatty(STDIN_FILENO))
         return NULL;
     _cleanup_(freep) char *prompt = xasprintf("Passphrase for %s: ", path);
+    if ((passphrase = recall(prompt)) != NULL)
+        return passphrase;
     char *typed = getpass(prompt);
     if (typed == NULL)
         return NULL;
     passphrase = xstrdup(typed);
+    remember(prompt, passphrase);
     explicit_bzero(typed, strlen(typed));
     return passphrase;
 }

@@ -12,6 +12,8 @@
 int args_passphrase(const char *path, char **ret, struct err *err);
 /* Can the file be used, if one is named? Whoever asks for the passphrase later says less. */
 int args_check_passphrase(const char *path, struct err *err);
+/* False for a pipe or the standard input, which a later command cannot read again. */
+bool args_is_regular_file(const char *path);
 void args_wipep(char **p);
 
 /* An identity_passphrase: from the file that user names, else asked at the terminal, if there is

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/hash.h"
 
@@ -58,6 +59,7 @@ static const struct {
     {"tls-cert", "SKEIN_TLS_CERT", "SKEIN_CERT", offsetof(struct cli, tls_certificate)},
     {"tls-key", "SKEIN_TLS_KEY", "SKEIN_KEY", offsetof(struct cli, tls_key)},
     {"tls-ca", "SKEIN_TLS_CA", NULL, offsetof(struct cli, tls_ca)},
+    {"context", "SKEIN_CONTEXT", NULL, offsetof(struct cli, context_name)},
 };
 
 enum { COMMON_COUNT = ARRAY_SIZE(common) };
@@ -164,27 +166,57 @@ static int take_option(struct cli *cli, const struct parser *p, const struct cli
     return CLI_GO;
 }
 
+static void apply_variables(struct cli *cli)
+{
+    bool socket_option = cli->socket != NULL;
+    for (size_t i = 0; i < COMMON_COUNT; i++) {
+        const char **slot = common_at(cli, i), *value = getenv(common[i].variable);
+        if (value == NULL && common[i].otherwise != NULL)
+            value = getenv(common[i].otherwise);
+        if (*slot == NULL && value != NULL && value[0] != '\0' &&
+            !(slot == &cli->url && socket_option))
+            *slot = value;
+    }
+}
+
+static const char *option_text(const struct cli_option *options, const char *name)
+{
+    for (; options != NULL && options->name != NULL; options++)
+        if (strcmp(options->name, name) == 0 && options->text != NULL)
+            return *options->text;
+    return NULL;
+}
+
+/* Options take precedence over variables, and variables over the context. */
+static void apply_defaults(struct cli *cli, const struct cli_option *options)
+{
+    cli->context_option = cli->context_name != NULL;
+    if (!cli->context_option)
+        apply_variables(cli);
+    if (cli->url != NULL && cli->url[0] == '\0') {
+        cli->url = NULL;
+        cli->socket = cli->socket != NULL ? cli->socket : CLI_SOCKET;
+    }
+    cli_context_apply(cli);
+    if (cli->socket == NULL)
+        cli->socket = CLI_SOCKET;
+    const char *key = option_text(options, "key");
+    if (key == NULL || (cli->tls_key != NULL && strcmp(key, cli->tls_key) == 0))
+        cli->passphrase_file = option_text(options, "passphrase-file");
+}
+
 int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *options, int min,
               int max)
 {
     struct parser p = {0};
     build(&p, options);
-    cli->socket = CLI_SOCKET;
-    for (size_t i = 0; i < COMMON_COUNT; i++) {
-        const char *value = getenv(common[i].variable);
-        if (value == NULL && common[i].otherwise != NULL)
-            value = getenv(common[i].otherwise);
-        if (value != NULL && value[0] != '\0')
-            *common_at(cli, i) = value;
-    }
     optind = 0;
     for (int c; (c = getopt_long(argc, argv, p.letters, p.longs, NULL)) != -1;) {
         int rc = take_option(cli, &p, options, argv, c);
         if (rc != CLI_GO)
             return rc;
     }
-    if (cli->url != NULL && cli->url[0] == '\0')
-        cli->url = NULL;
+    apply_defaults(cli, options);
     if (cli->url != NULL && strncmp(cli->url, "https://", 8) != 0)
         return cli_usage(cli, "--url %.128s: the URL must start with https://", cli->url);
     cli->operands = argv + optind;

@@ -30,11 +30,18 @@ struct cli {
     const char *command; /* "plan show" */
     const char *help;
     unsigned formats;
+    bool local; /* the command is about this host, so the client configuration does not apply */
     /* filled by cli_parse */
     enum cli_format format;
     const char *socket;
     const char *url; /* of an agent elsewhere; NULL: the socket */
     const char *tls_certificate, *tls_key, *tls_ca;
+    const char *context_name;    /* NULL: the current context */
+    struct context *context;     /* borrowed; NULL: none applies */
+    bool context_option;         /* --context was given, which overrides the variables */
+    bool fails_over;             /* url is the first of the context's servers */
+    const char *avoid;           /* a host that is not asked while the context has others */
+    const char *passphrase_file; /* --passphrase-file, if it also opens tls_key */
     char **operands;
     int n_operands;
 };

@@ -6,12 +6,14 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "tls/pki/identity.h"
 
 #define ANSWER_MAX ((size_t)64 << 20) /* bytes; a fleet's snapshot fits */
 #define TIMEOUT_S 30L                 /* the agent itself gives up after 10 */
+#define CONNECT_TIMEOUT_S 4L /* until the next server is tried; includes the TLS handshake */
 
 static size_t on_data(char *data, size_t size, size_t n, void *arg)
 {
@@ -40,7 +42,7 @@ static int why_not_connected(const char *path, struct err *err)
                        path);
     return err_set(err, ERR_UNAVAILABLE,
                    "no agent answers at %s%s%s; try: systemctl status "
-                   "skein-agent, or --socket PATH",
+                   "skein-agent, or --socket PATH; on a workstation, see skein context --help",
                    path, why != 0 ? ": " : "", why != 0 ? strerror(why) : "");
 }
 
@@ -64,6 +66,11 @@ static int transport_error(CURLcode rc, const struct cli *cli, const char *detai
                        "%s: %s; --tls-ca must be the host root CA (machines.pem), and the URL must "
                        "use a name or address from the agent's certificate",
                        cli->url, detail[0] != '\0' ? detail : curl_easy_strerror(rc));
+    if (rc == CURLE_SSL_CERTPROBLEM)
+        return err_set(err, ERR_UNAUTHENTICATED,
+                       "cannot load the key %s with the certificate %s; check the passphrase, and "
+                       "that the certificate belongs to the key",
+                       cli->tls_key, cli->tls_certificate);
     if (rc == CURLE_OPERATION_TIMEDOUT)
         return err_set(err, ERR_TIMEOUT, "the agent at %s did not answer within %ld s", place(cli),
                        TIMEOUT_S);
@@ -86,6 +93,25 @@ static bool is_encrypted(const char *path)
     return found;
 }
 
+static int check_readable(const char *what, const char *path, struct err *err)
+{
+    if (identity_is_url(path) || access(path, R_OK) == 0)
+        return 0;
+    return err_set(err, ERR_NOT_FOUND, "cannot read your %s %s: %m%s", what, path,
+                   strcmp(what, "private key") == 0
+                       ? "; if the key is lost, see skein user recover --help"
+                       : "");
+}
+
+static const char *passphrase_file(const struct cli *cli)
+{
+    const char *file = getenv("SKEIN_TLS_PASSPHRASE_FILE");
+    if (file != NULL)
+        return file;
+    return cli->passphrase_file != NULL ? cli->passphrase_file
+                                        : cli_passphrase_file(cli, cli->tls_key);
+}
+
 /* A person's certificate and key, and the root that the agent's must lead to. */
 static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
 {
@@ -93,6 +119,11 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
         return err_set(err, ERR_INVALID,
                        "--url requires --tls-cert, --tls-key and --tls-ca (or SKEIN_TLS_CERT, "
                        "SKEIN_TLS_KEY and SKEIN_TLS_CA)");
+    int rc;
+    if ((rc = check_readable("private key", cli->tls_key, err)) < 0 ||
+        (rc = check_readable("certificate", cli->tls_certificate, err)) < 0 ||
+        (rc = check_readable("CA certificate", cli->tls_ca, err)) < 0)
+        return rc;
     curl_easy_setopt(curl, CURLOPT_SSLCERT, cli->tls_certificate);
     curl_easy_setopt(curl, CURLOPT_SSLKEY, cli->tls_key);
     curl_easy_setopt(curl, CURLOPT_CAINFO, cli->tls_ca);
@@ -100,11 +131,11 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
     if (!is_encrypted(cli->tls_key))
         return 0;
     _cleanup_(args_wipep) char *passphrase =
-        args_ask_passphrase(getenv("SKEIN_TLS_PASSPHRASE_FILE"), cli->tls_key);
+        args_ask_passphrase((void *)(uintptr_t)passphrase_file(cli), cli->tls_key);
     if (passphrase == NULL)
         return err_set(
             err, ERR_UNAUTHENTICATED,
-            "%s is encrypted; set SKEIN_TLS_PASSPHRASE_FILE to a file that contains the passphrase",
+            "%s is encrypted; set SKEIN_PASSPHRASE_FILE to a file that contains the passphrase",
             cli->tls_key);
     curl_easy_setopt(curl, CURLOPT_KEYPASSWD, passphrase); /* copied */
     return 0;
@@ -138,28 +169,125 @@ static CURL *prepare(const struct cli *cli, const char *path, char detail[CURL_E
     return curl;
 }
 
-int cli_exchange(const struct cli *cli, const char *path, const char *body, struct buf *answer,
-                 long *ret_status, struct err *err)
+/* One request, which may be sent to several servers in turn. */
+struct request {
+    const char *path, *body;
+    size_t (*take)(char *data, size_t size, size_t n, void *arg);
+    void *arg;
+    bool stream;
+    const char *connect_to; /* as CURLOPT_CONNECT_TO; NULL: the URL's host */
+    long status;
+};
+
+/* *ret_retry: another server may be asked. A command that may have arrived is never repeated. */
+static int send_to(const struct cli *cli, struct request *r, bool others, bool *ret_retry,
+                   struct err *err)
 {
     char detail[CURL_ERROR_SIZE];
-    CURL *curl = prepare(cli, path, detail, err);
+    long sent = 0;
+    CURL *curl = prepare(cli, r->path, detail, err);
+    *ret_retry = false;
     if (curl == NULL)
         return -(int)err->code;
     struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     headers = curl_slist_append(headers, "Content-Type: application/json");
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
-    if (body != NULL) {
-        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
-        curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)strlen(body));
+    if (r->stream) {
+        curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);
+    } else {
+        curl_easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
+        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    }
+    struct curl_slist *route =
+        r->connect_to != NULL ? curl_slist_append(NULL, r->connect_to) : NULL;
+    curl_easy_setopt(curl, CURLOPT_CONNECT_TO, route);
+    if (others)
+        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_TIMEOUT_S);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, r->take);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, r->arg);
+    if (r->body != NULL) {
+        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
+        curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)strlen(r->body));
     }
     CURLcode rc = curl_easy_perform(curl);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &r->status);
+    curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent);
     curl_slist_free_all(headers);
     curl_easy_cleanup(curl);
-    return rc == CURLE_OK ? 0 : transport_error(rc, cli, detail, err);
+    curl_slist_free_all(route);
+    if (rc == CURLE_OK)
+        return 0;
+    *ret_retry = rc != CURLE_SSL_CERTPROBLEM && r->status == 0 && (sent == 0 || r->body == NULL);
+    if (rc == CURLE_OPERATION_TIMEDOUT && sent == 0 && others)
+        rc = CURLE_COULDNT_CONNECT;
+    return transport_error(rc, cli, detail, err);
+}
+
+/* Hosts report their addresses, but a certificate may contain only the host's name. */
+static int send_by_name(const struct cli *cli, const char *host, struct request *r, bool *ret_retry,
+                        struct err *err)
+{
+    const char *address = cli->url + strlen("https://");
+    _cleanup_(freep) char *route = xasprintf("::%.*s", (int)strcspn(address, "/"), address);
+    _cleanup_(freep) char *url = xasprintf("https://%s", host);
+    struct cli named = *cli;
+    named.url = url;
+    r->connect_to = route;
+    int rc = send_to(&named, r, true, ret_retry, err);
+    r->connect_to = NULL;
+    return rc;
+}
+
+static int send_request(const struct cli *cli, struct request *r, struct err *err)
+{
+    _cleanup_json_ json_t *servers = cli_context_servers(cli);
+    size_t n = json_array_size(servers);
+    int rc = cli_context_check(err);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < n; i++) {
+        const char *host = text_at(json_array_get(servers, i), "host");
+        struct cli one = *cli;
+        bool retry;
+        one.url = text_at(json_array_get(servers, i), "url");
+        rc = send_to(&one, r, n > 1, &retry, err);
+        if (rc == -ERR_UNAUTHENTICATED && retry && host != NULL && one.url != NULL)
+            rc = send_by_name(&one, host, r, &retry, err);
+        if (rc == 0)
+            *err = (struct err){0};
+        if (rc == 0 && i > 0)
+            cli_context_prefer(cli, one.url);
+        if (rc == 0 || !retry || n == 1)
+            return rc;
+    }
+    return err_wrap(err, "none of the %zu hosts of context %s answers; the last error was", n,
+                    cli->context->name);
+}
+
+int cli_exchange(const struct cli *cli, const char *path, const char *body, struct buf *answer,
+                 long *ret_status, struct err *err)
+{
+    struct request r = {.path = path, .body = body, .take = on_data, .arg = answer};
+    int rc = send_request(cli, &r, err);
+    *ret_status = r.status;
+    return rc;
+}
+
+/* Keeps the context's servers in step with the cluster's hosts. */
+static void learn_servers(const struct cli *cli, const char *path, const json_t *doc)
+{
+    static const char hosts[] = "/v1/hosts";
+    _cleanup_(buf_done) struct buf answer = {0};
+    _cleanup_json_ json_t *fetched = NULL;
+    struct err err;
+    long status = 0;
+    if (strcmp(path, hosts) != 0) {
+        if (!cli_context_should_learn(cli) ||
+            cli_exchange(cli, hosts, NULL, &answer, &status, &err) < 0 || answer.data == NULL)
+            return;
+        doc = fetched = json_loadb(answer.data, answer.len, 0, NULL);
+    }
+    if (json_is_array(json_object_get(doc, "hosts")))
+        cli_context_learn(cli, json_object_get(doc, "hosts"));
 }
 
 /* {"error": {"code", "message"}} */
@@ -192,6 +320,7 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
             place(cli), status);
     }
     if (status == 200) {
+        learn_servers(cli, path, doc);
         *ret = doc;
         return 0;
     }
@@ -245,17 +374,10 @@ int cli_stream(const struct cli *cli, const char *path,
                size_t (*take)(char *data, size_t size, size_t n, void *arg), void *arg,
                struct err *err)
 {
-    char detail[CURL_ERROR_SIZE];
-    CURL *curl = prepare(cli, path, detail, err);
-    if (curl == NULL)
-        return -(int)err->code;
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, arg);
-    curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);
-    CURLcode rc = curl_easy_perform(curl);
-    curl_easy_cleanup(curl);
-    if (rc != CURLE_OK)
-        return transport_error(rc, cli, detail, err);
+    struct request r = {.path = path, .take = take, .arg = arg, .stream = true};
+    int rc = send_request(cli, &r, err);
+    if (rc < 0)
+        return rc;
     return err_set(err, ERR_UNAVAILABLE, "the agent at %s closed the event stream", place(cli));
 }
 

@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/tidy.h"
@@ -34,16 +35,31 @@ static int longest(const struct sign_args *args)
     return args->lifetime_max > 0 ? args->lifetime_max : LIFETIME_MAX_S;
 }
 
+void sign_defaults(const struct cli *cli, struct sign_args *args)
+{
+    if (!cli->context_option) {
+        args->key = or_environment(args->key, "SKEIN_KEY");
+        args->certificate = or_environment(args->certificate, "SKEIN_CERT");
+    }
+    if (args->key == NULL && cli->context != NULL) {
+        args->key = cli->context->key;
+        if (args->certificate == NULL)
+            args->certificate = cli->context->certificate;
+    }
+    if (args->passphrase_file == NULL)
+        args->passphrase_file = cli_passphrase_file(cli, args->key);
+}
+
 int sign_check(const struct cli *cli, struct sign_args *args)
 {
     struct err err;
     int64_t seconds;
-    args->key = or_environment(args->key, "SKEIN_KEY");
-    args->certificate = or_environment(args->certificate, "SKEIN_CERT");
+    sign_defaults(cli, args);
+    if (args->key == NULL && cli_context_check(&err) < 0)
+        return cli_usage(cli, "%s", err.msg);
     if (args->key == NULL)
-        return cli_usage(
-            cli,
-            "--key (or SKEIN_KEY) is missing: this command must be signed with your private key");
+        return cli_usage(cli, "--key (or SKEIN_KEY) is missing: this command must be signed with "
+                              "your private key, and no context provides one");
     if (args->lifetime != NULL &&
         duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
@@ -99,8 +115,8 @@ static void warn_of_expiry(const struct signer *s)
         return;
     time_format(subject.not_after, at);
     fprintf(stderr,
-            "warning: your certificate expires at %s; an admin can renew it with skein cert issue "
-            "--person %s --public-key\n",
+            "warning: your certificate expires at %s; an admin can renew it with: skein user "
+            "renew %s\n",
             at, s->name);
 }
 

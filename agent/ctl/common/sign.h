@@ -22,12 +22,17 @@ struct sign_args {
     }
 
 #define SIGN_HELP                                                                                  \
-    "  --key FILE              your private key: a PEM file or a pkcs11: URL (SKEIN_KEY)\n"        \
+    "  --key FILE              your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"        \
+    "                          default: the key of the current context)\n"                         \
     "  --cert FILE             your certificate (SKEIN_CERT; default: next to the key)\n"          \
     "  --passphrase-file FILE  read the passphrase or PIN from FILE (default: prompt)\n"           \
     "  --reason TEXT           record this reason with your signature\n"                           \
     "  --lifetime TIME         how long your signature is valid, such as 30m (default: 1h)\n"      \
     "  --yes                   do not ask for confirmation\n"
+
+/* Takes the key, the certificate and the passphrase file from variables or from the context, if no
+ * option names them. sign_check does this too. */
+void sign_defaults(const struct cli *cli, struct sign_args *args);
 
 /* 0 when the options name a key and make sense; else the exit status 2, said. Call it first. */
 int sign_check(const struct cli *cli, struct sign_args *args);

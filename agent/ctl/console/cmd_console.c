@@ -81,10 +81,11 @@ int cmd_console(int argc, char **argv)
     int port = 0, rc = cli_parse(&cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO)
         return rc;
+    if (ssh != NULL && cli.fails_over) /* the URL is only the context's default */
+        cli.url = NULL;
     if (ssh != NULL && cli.url != NULL)
         return cli_usage(&cli, "--ssh cannot be used with --url");
-    if (sign.key == NULL)
-        sign.key = getenv("SKEIN_KEY");
+    sign_defaults(&cli, &sign);
     if (sign.key != NULL && (rc = sign_check(&cli, &sign)) != 0)
         return rc;
     signal(SIGPIPE, SIG_IGN); /* browsers go as they please */

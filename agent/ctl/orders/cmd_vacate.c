@@ -183,7 +183,7 @@ int cmd_vacate(int argc, char **argv)
                                          {"at-shutdown", '\0', &at_shutdown, NULL},
                                          {"cancel", '\0', &cancel, NULL},
                                          {0}};
-    struct cli cli = {.command = "vacate", .help = help};
+    struct cli cli = {.command = "vacate", .help = help, .local = true};
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO)

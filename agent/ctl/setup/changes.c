@@ -9,6 +9,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/ctl/setup/issuer_setting.h"
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -193,6 +194,18 @@ static int find_names(const json_t *order, struct changes *c, struct err *err)
     return 0;
 }
 
+static void find_new_issuer(const json_t *order, const struct settings_agent *a, struct changes *c)
+{
+    size_t n;
+    _cleanup_(freep) const char **retired = texts_of(order, "retired_issuers", &n);
+    _cleanup_(freep) char *before = NULL;
+    struct err err;
+    if (n > 0 && a->issuer != NULL && read_file(HOST_AGENT_CONF, &before, &err) == 0)
+        c->agent =
+            add(c, HOST_AGENT_CONF, before,
+                issuer_setting_update(before, retired, n, a->issuer, a->issues ? a->issuer : NULL));
+}
+
 static void find_agent(const json_t *order, struct changes *c)
 {
     struct settings_agent a = {.cluster = text_of(order, "cluster"),
@@ -208,6 +221,8 @@ static void find_agent(const json_t *order, struct changes *c)
     a.voters = voters;
     if (!file_exists(HOST_AGENT_CONF)) /* its own stays */
         c->agent = add(c, HOST_AGENT_CONF, "", settings_agent(&a));
+    else
+        find_new_issuer(order, &a, c);
 }
 
 int changes_find(const json_t *order, enum libvirt_kind kind, struct changes *ret, struct err *err)

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/hosts_file.h"
 #include "agent/ctl/setup/fleet.h"
@@ -24,7 +24,8 @@ static const char help[] =
     "       skein setup --undo [HOST...]\n\n"
     "Add libvirt hosts to a cluster. The command installs the packages and certificates,\n"
     "configures libvirt and QEMU, writes agent.conf and starts the agent. It shows the changes\n"
-    "and asks for confirmation first.\n\n"
+    "and asks for confirmation first. On a workstation, it also creates your client\n"
+    "configuration (see skein context --help).\n\n"
     "Running VMs, your own settings and libvirt's other TLS clients are preserved. Running the\n"
     "command again changes nothing. To add a host later, run the command with that host.\n\n"
     "  --yes                 do not ask for confirmation\n"
@@ -35,7 +36,8 @@ static const char help[] =
     "  --inventory FILE      read the hosts from an Ansible inventory (INI or YAML)\n"
     "  --limit LIST          use only these inventory groups and hosts; !NAME excludes one\n"
     "  --directory DIR       the identity directory with the cluster's CA keys, created if\n"
-    "                        missing; do not store it on the hosts (default: ~/skein-identity)\n"
+    "                        missing; do not store it on the hosts (default: the context's\n"
+    "                        directory, or ~/skein-identity)\n"
     "  --cluster NAME        the name of a new cluster (default: skein)\n"
     "  --admin NAME          the first admin of a new cluster (default: your user name)\n"
     "  --passphrase-file FILE  encrypt that admin's key with the first line of FILE\n"
@@ -185,14 +187,36 @@ static char *own_name(void)
                                                                                      : name);
 }
 
+/* The context's directory, unless --cluster asks for another cluster. */
+static int identity_directory(const struct cli *cli, const struct setup_args *a, char **ret,
+                              struct err *err)
+{
+    const char *home = getenv("HOME");
+    const struct context *c = cli->context;
+    bool same =
+        c != NULL && (a->cluster == NULL || strcmp(a->cluster, context_text(c, "cluster")) == 0);
+    const char *known = same ? context_text(c, "identity_directory") : "";
+    if (a->directory != NULL || known[0] == '\0') {
+        *ret = a->directory != NULL ? xstrdup(a->directory)
+                                    : xasprintf("%s/skein-identity", home != NULL ? home : "");
+        return 0;
+    }
+    if (access(known, F_OK) != 0) /* it is offline; a second cluster would be a surprise */
+        return err_set(err, ERR_NOT_FOUND,
+                       "the identity directory of context %s, %s, is not available; name its "
+                       "location, or a directory for a new cluster, with --directory",
+                       c->name, known);
+    *ret = xstrdup(known);
+    return 0;
+}
+
 static int fleet(const struct cli *cli, const struct setup_args *a, struct err *err)
 {
     _cleanup_(inventory_done) struct inventory hosts = {0};
     _cleanup_(freep) char *name = own_name();
-    const char *home = getenv("HOME");
-    _cleanup_(freep) char *directory =
-        a->directory != NULL ? xstrdup(a->directory)
-                             : xasprintf("%s/skein-identity", home != NULL ? home : "");
+    _cleanup_(freep) char *directory = NULL;
+    if (identity_directory(cli, a, &directory, err) < 0)
+        return -(int)err->code;
     if ((a->hosts != NULL || a->inventory != NULL) &&
         hosts_file_read(a->hosts, a->inventory, a->limit, &hosts, err) < 0)
         return -(int)err->code;

@@ -156,11 +156,11 @@ static void show_identity(const struct fleet *f)
         "Its CA keys will be stored in %s. Anyone with access to that directory can add hosts and\n"
         "admins.\n"
         "Its only user, %s, may approve their own plans. When you add more users, turn this off:\n"
-        "  skein roster set --directory %s --one-person no\n\n",
-        f->authority.cluster.name, o->directory, o->admin, o->directory);
+        "  skein roster set --one-person no\n\n",
+        f->authority.cluster.name, o->directory, o->admin);
 }
 
-static int read_notes(const char *directory, json_t **ret, struct err *err)
+int fleet_read_notes(const char *directory, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" FLEET_NOTES, directory), *text = NULL;
     if (file_exists(path) && file_read(path, NOTES_MAX, &text, NULL, err) < 0)
@@ -172,7 +172,7 @@ static int read_notes(const char *directory, json_t **ret, struct err *err)
                : err_set(err, ERR_INVALID, "%s is damaged or was not written by skein setup", path);
 }
 
-static int write_notes(const json_t *notes, const char *directory, struct err *err)
+int fleet_write_notes(const json_t *notes, const char *directory, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" FLEET_NOTES, directory);
     _cleanup_(freep) char *text = json_dumps(notes, JSON_INDENT(2));
@@ -181,13 +181,37 @@ static int write_notes(const json_t *notes, const char *directory, struct err *e
 
 /* ---- the whole ---- */
 
+/* Revoking an issuer locks out every host that has not received certificates from elsewhere. */
+static int check_all_reached(const struct fleet *f, struct err *err)
+{
+    const json_t *staying = f->options->staying;
+    if (f->n == 0)
+        return err_set(err, ERR_UNAVAILABLE, "ssh reaches no host that could become the issuer");
+    for (size_t k = 0; k < json_array_size(staying); k++) {
+        const char *name = fleet_text(json_array_get(staying, k), "name");
+        bool reached = strcmp(name, f->options->leaving) == 0;
+        for (size_t i = 0; i < f->n; i++) {
+            const json_t *facts = f->hosts[i].facts;
+            reached = reached ||
+                      (json_object_get(facts, "certificate") != NULL &&
+                       strcmp(fleet_text(json_object_get(facts, "member"), "host"), name) == 0);
+        }
+        if (!reached)
+            return err_set(err, ERR_UNAVAILABLE,
+                           "%s must learn the new issuer, but ssh does not reach it or its Skein "
+                           "is too old; upgrade it and run skein setup %s, or use --force",
+                           name, name);
+    }
+    return 0;
+}
+
 static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *tasks,
                      struct err *err)
 {
     const struct fleet_options *o = f->options;
     size_t changes;
     int rc = ask_all(ssh, f, tasks, err);
-    if (rc < 0)
+    if (rc < 0 || (rc = check_all_reached(f, err)) < 0)
         return rc;
     fleet_show_block_disks(ssh, f);
     if ((rc = bring_packages(ssh, f, tasks, err)) != 0 || (rc = fleet_meet(f, err)) < 0 ||
@@ -196,23 +220,56 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
     fleet_remember(f);
     if (changes == 0) {
         fputs(HOST_NOTHING, stdout);
-        return 0;
+        if (f->is_new || o->consent == HOST_DRY_RUN)
+            return 0;
+        rc = fleet_write_notes(f->notes, o->directory, err);
+        fleet_write_context(f);
+        return rc;
     }
     if (f->is_new)
         show_identity(f);
-    show_all(f, tasks);
+    if (o->leaving == NULL)
+        show_all(f, tasks);
     if (o->consent == HOST_DRY_RUN)
         return 0;
     if ((rc = host_agree(o->consent, "Apply these changes to the hosts?", err)) < 0 ||
         (f->is_new && (rc = open_identity(f, o->directory, err)) < 0) ||
-        (rc = write_notes(f->notes, o->directory, err)) < 0)
+        (rc = fleet_write_notes(f->notes, o->directory, err)) < 0)
         return rc;
     printf("setting up %zu host%s\n", changes, changes == 1 ? "" : "s");
     fflush(stdout);
     if (tell_all(ssh, f, tasks, true, &changes, err) < 0)
-        return err_wrap(err, "setup did not finish (run the same command again to continue, or use "
-                             "--undo to revert)");
-    return fleet_report(ssh, f, tasks, err);
+        rc = err_wrap(err, "setup did not finish (run the same command again to continue, or use "
+                           "--undo to revert)");
+    else
+        rc = fleet_report(ssh, f, tasks, err);
+    fleet_write_context(f);
+    return rc;
+}
+
+/* A host whose certificates were all revoked is set up again only if it is named. */
+static void forget_departed(struct fleet *f)
+{
+    _cleanup_json_ json_t *issued = NULL, *revoked = json_object();
+    const char *name;
+    json_t *all;
+    struct err err;
+    if (f->options->leaving != NULL)
+        fleet_forget_host(f->notes, f->options->leaving);
+    authority_list(&f->authority, args_now(), &issued, &err);
+    for (size_t i = 0; i < json_array_size(issued); i++) {
+        const json_t *crt = json_array_get(issued, i);
+        const char *status = fleet_text(crt, "status");
+        name = fleet_text(crt, "name");
+        if (strcmp(fleet_text(crt, "use"), "agent") == 0 && strcmp(status, "expired") != 0 &&
+            !json_is_false(json_object_get(revoked, name)))
+            json_object_set_new(revoked, name, json_boolean(strcmp(status, "revoked") == 0));
+    }
+    json_object_foreach(revoked, name, all)
+    {
+        if (json_is_true(all))
+            fleet_forget_host(f->notes, name);
+    }
 }
 
 /* The named ones, and those that the fleet has already. */
@@ -220,6 +277,7 @@ static int with_all(const struct ssh *ssh, struct fleet *f, struct inventory *ho
                     struct err *err)
 {
     f->given = hosts->n;
+    forget_departed(f);
     fleet_recall_ways(f->notes, hosts);
     fleet_recall(f->notes, hosts);
     struct ssh_task *tasks = xcalloc(hosts->n, sizeof *tasks);
@@ -243,7 +301,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
     if (f.is_new && mkdtemp(trial) == NULL)
         return err_set(err, ERR_IO, "%s: %m", trial);
     int rc = open_identity(&f, f.is_new ? trial : o->directory, err);
-    if (rc == 0 && (rc = read_notes(o->directory, &f.notes, err)) == 0 &&
+    if (rc == 0 && (rc = fleet_read_notes(o->directory, &f.notes, err)) == 0 &&
         (rc = ssh_open(&ssh, err)) == 0)
         rc = with_all(&ssh, &f, hosts, err);
     if (f.is_new)
@@ -281,7 +339,7 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
 {
     _cleanup_(ssh_close) struct ssh ssh = {0};
     _cleanup_json_ json_t *notes = NULL;
-    if (read_notes(directory, &notes, err) < 0 || ssh_open(&ssh, err) < 0)
+    if (fleet_read_notes(directory, &notes, err) < 0 || ssh_open(&ssh, err) < 0)
         return -(int)err->code;
     fleet_recall_ways(notes, hosts);
     struct ssh_task *tasks = xcalloc(hosts->n, sizeof *tasks);
@@ -294,5 +352,5 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
     if (rc < 0 || consent == HOST_DRY_RUN || json_object_get(notes, "ssh") == NULL)
         return rc;
     fleet_forget(notes, hosts);
-    return write_notes(notes, directory, err);
+    return fleet_write_notes(notes, directory, err);
 }

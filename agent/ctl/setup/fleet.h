@@ -6,6 +6,7 @@
 
 #include "agent/ctl/setup/host.h"
 #include "agent/setup/inventory.h"
+#include "tls/authority/authority.h"
 
 struct fleet_options {
     const char *directory;       /* of the identity; made when it is missing */
@@ -14,6 +15,8 @@ struct fleet_options {
     const char *packages;        /* a folder with *.deb; NULL: hosts have them, or apt does */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
     enum host_consent consent;
+    const char *leaving;   /* an issuer that is being removed, and that another host replaces */
+    const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */
 };
 
 /* hosts: those that the fleet has already are added. */
@@ -21,5 +24,17 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 /* directory: of the identity, which forgets them. */
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
                struct err *err);
+
+/* ---- for skein host remove ---- */
+
+/* True if skein setup has recorded how ssh reaches this host. */
+bool fleet_knows(const char *directory, const char *host);
+/* Removes the host from the list, so that skein setup leaves it alone. */
+int fleet_drop(const char *directory, const char *host, struct err *err);
+/* Undoes the host's setup and stops its agent. */
+int fleet_stop(const char *directory, const char *host, struct err *err);
+/* Copies the certificates that this issuer made for the host into the identity directory. */
+int fleet_collect_renewals(const struct authority *a, const char *issuer, const char *host,
+                           struct err *err);
 
 #endif

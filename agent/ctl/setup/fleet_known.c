@@ -103,6 +103,14 @@ void fleet_leave_out(struct fleet *f, struct ssh_task *tasks)
     }
 }
 
+void fleet_forget_host(json_t *notes, const char *name)
+{
+    json_t *known = json_object_get(notes, "hosts");
+    if (strcmp(name, fleet_text(notes, "issuer")) == 0 && json_object_get(known, name) != NULL)
+        fleet_retire_issuer(notes, name, fleet_text(known, name));
+    json_object_del(known, name);
+}
+
 /* Voters and issuer stay while any host does: the others' configuration names them. */
 void fleet_forget(json_t *notes, const struct inventory *hosts)
 {
@@ -121,10 +129,11 @@ void fleet_forget(json_t *notes, const struct inventory *hosts)
                 (strcspn(said, ".") == strlen(name) && strncasecmp(said, name, strlen(name)) == 0);
         }
         if (gone)
-            json_object_del(known, name);
+            fleet_forget_host(notes, name);
     }
     if (json_object_size(known) == 0) {
         json_array_clear(json_object_get(notes, "voters"));
         json_object_del(notes, "issuer");
+        json_object_del(notes, "retired_issuers");
     }
 }

@@ -11,7 +11,6 @@
 #define LASTS_MS (30 * 86400000LL) /* a certificate that ends sooner is made anew */
 #define VOTERS_MAX 5
 #define MESH_PORT "7440"
-#define ISSUER_PORT "7444"
 
 const char *fleet_text(const json_t *o, const char *key)
 {
@@ -133,32 +132,37 @@ static int check_unknown(const struct fleet *f, struct err *err)
     return 0;
 }
 
+/* Has one of these hosts left the cluster? */
+static bool has_left(const struct fleet *f, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_object_get(json_object_get(f->notes, "hosts"),
+                            json_string_value(json_array_get(names, i))) == NULL)
+            return true;
+    return false;
+}
+
 /* Those of a cluster that runs. Of a new one the first hosts; a single voter is safer than two, of
  * which both would be needed. */
 static int choose_voters(struct fleet *f, struct err *err)
 {
     json_t *voters = json_object_get(f->notes, "voters");
     size_t n = f->n >= VOTERS_MAX ? VOTERS_MAX : f->n >= 3 ? 3 : 1;
-    for (size_t i = 0; i < f->n && json_array_size(voters) == 0; i++)
-        json_array_extend(voters, json_object_get(f->hosts[i].facts, "voters"));
+    /* A new host cannot verify signatures of earlier voters whose certificates are revoked. */
+    bool current = json_array_size(voters) == 0 || has_left(f, voters);
+    for (size_t i = 0; i < f->n && current; i++) {
+        json_t *reported = json_object_get(f->hosts[i].facts, "voters");
+        if (json_array_size(reported) == 0)
+            continue;
+        json_array_clear(voters);
+        json_array_extend(voters, reported);
+        break;
+    }
     if (json_array_size(voters) > 0)
         return 0;
     for (size_t i = 0; i < n; i++)
         json_array_append_new(voters, json_string(f->hosts[i].name));
     return json_object_get(f->notes, "ssh") == NULL ? check_unknown(f, err) : 0;
-}
-
-/* Who is one; else the first host that gets its certificates now, where all do. */
-static void choose_issuer(struct fleet *f)
-{
-    const struct fleet_host *chosen = &f->hosts[0];
-    for (size_t i = 0; i < f->n; i++)
-        chosen = f->hosts[i].member ? NULL : chosen;
-    for (size_t i = f->n; i-- > 0;)
-        if (json_is_true(json_object_get(f->hosts[i].facts, "issues")))
-            chosen = &f->hosts[i];
-    if (chosen != NULL)
-        json_object_set_new(f->notes, "issuer", json_string(chosen->name));
 }
 
 int fleet_meet(struct fleet *f, struct err *err)
@@ -175,8 +179,7 @@ int fleet_meet(struct fleet *f, struct err *err)
     }
     if (choose_voters(f, err) < 0)
         return -(int)err->code;
-    if (json_object_get(f->notes, "issuer") == NULL)
-        choose_issuer(f);
+    fleet_choose_issuer(f);
     for (size_t i = 0; i < f->n; i++)
         json_object_set_new(json_object_get(f->notes, "hosts"), f->hosts[i].name,
                             json_string(f->hosts[i].address));
@@ -267,6 +270,8 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                   "seeds", seeds, "voters", json_object_get(f->notes, "voters"), "hosts", hosts,
                   "issues", (int)issues(f, h), "issuer", door);
     add_others(f, order);
+    if (json_object_get(f->notes, "retired_issuers") != NULL)
+        json_object_set(order, "retired_issuers", json_object_get(f->notes, "retired_issuers"));
     if (!h->member && !certificates)
         files = json_pack("{s:s}", "skein/machines.pem", f->authority.machines_document);
     else if (!h->member && make_files(f, h, &files, err) < 0) {

@@ -10,6 +10,7 @@
 #include "tls/authority/authority.h"
 
 #define FLEET_NOTES "fleet.json"
+#define ISSUER_PORT "7444"
 
 struct fleet_host {
     const struct inventory_host *to;
@@ -34,6 +35,21 @@ const char *fleet_text(const json_t *o, const char *key);
 /* To be freed. */
 char *fleet_with_port(const char *address, const char *port);
 
+int fleet_read_notes(const char *directory, json_t **ret, struct err *err);
+int fleet_write_notes(const json_t *notes, const char *directory, struct err *err);
+
+/* ---- fleet_issuer.c ---- */
+
+/* Records the issuer in the notes, and clears "member" of hosts that need new certificates. */
+void fleet_choose_issuer(struct fleet *f);
+/* Records that the hosts' issuer.from must no longer name this host. */
+void fleet_retire_issuer(json_t *notes, const char *name, const char *address);
+
+/* ---- fleet_context.c ---- */
+
+/* Creates the admin's context, or adds the hosts to the existing one. */
+void fleet_write_context(const struct fleet *f);
+
 /* ---- fleet_known.c ---- */
 
 /* How ssh gets to its hosts, into the notes; and from there, to those that are not named. */
@@ -45,6 +61,7 @@ void fleet_recall_ways(const json_t *notes, struct inventory *hosts);
 void fleet_leave_out(struct fleet *f, struct ssh_task *tasks);
 /* These are members no more. */
 void fleet_forget(json_t *notes, const struct inventory *hosts);
+void fleet_forget_host(json_t *notes, const char *name);
 
 /* ---- fleet_packages.c ---- */
 

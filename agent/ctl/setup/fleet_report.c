@@ -61,7 +61,7 @@ static json_t *answer_of(const struct ssh_task *t)
 static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_task *one)
 {
     for (int i = 0;; i++) {
-        ssh_all(ssh, "skein status -o json", one, 1);
+        ssh_all(ssh, "skein status -o json " HOST_SOCKET, one, 1);
         _cleanup_json_ json_t *status = answer_of(one);
         json_int_t there = 0;
         const char *state;
@@ -103,26 +103,16 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
     }
 }
 
-static void show_next(const struct fleet *f)
-{
-    const char *directory = f->options->directory, *admin = f->options->admin;
-    _cleanup_(freep) char *api = fleet_with_port(f->hosts[0].address, "7443");
-    printf("\nTo work with the cluster from here:\n"
-           "  export SKEIN_URL=https://%s SKEIN_TLS_CA=%s/machines.pem\n"
-           "  export SKEIN_KEY=%s/people/%s.key SKEIN_TLS_CERT=%s/people/%s.pem\n",
-           api, directory, directory, admin, directory, admin);
-}
-
 int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *tasks,
                  struct err *err)
 {
     bool all = settles(ssh, f, &tasks[0]);
-    ssh_all(ssh, "skein doctor -o json", tasks, f->n);
-    show_findings(f, tasks);
-    ssh_all(ssh, "skein status", tasks, 1);
-    fputs(tasks[0].out != NULL ? tasks[0].out : "", stdout);
-    if (f->is_new)
-        show_next(f);
+    if (f->options->leaving == NULL) {
+        ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
+        show_findings(f, tasks);
+        ssh_all(ssh, "skein status " HOST_SOCKET, tasks, 1);
+        fputs(tasks[0].out != NULL ? tasks[0].out : "", stdout);
+    }
     return all ? 0
                : err_set(err, ERR_UNAVAILABLE,
                          "the hosts are set up, but did not connect to each other within %d s; "

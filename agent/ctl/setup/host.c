@@ -80,7 +80,7 @@ static void show_identity(const json_t *order, bool believes)
 
 static bool answers(void)
 {
-    const char *const status[] = {"/proc/self/exe", "status", NULL};
+    const char *const status[] = {"/proc/self/exe", "status", HOST_SOCKET, NULL};
     for (int i = 0; i < ANSWERS_AFTER; i++) {
         if (run_succeeds(status))
             return true;
@@ -94,7 +94,7 @@ static int look_after(struct err *err)
 {
     struct run run;
     _cleanup_(freep) char *out = NULL;
-    const char *const doctor[] = {"/proc/self/exe", "doctor", NULL};
+    const char *const doctor[] = {"/proc/self/exe", "doctor", HOST_SOCKET, NULL};
     if (!answers())
         return err_set(err, ERR_UNAVAILABLE,
                        "the agent is not responding; see: journalctl -u skein-agent");
@@ -286,7 +286,7 @@ static void add_others(json_t *facts)
 /* Who votes, as the agent that runs here says. */
 static json_t *voters(void)
 {
-    const char *const argv[] = {"/proc/self/exe", "status", "-o", "json", NULL};
+    const char *const argv[] = {"/proc/self/exe", "status", HOST_SOCKET, "-o", "json", NULL};
     _cleanup_(freep) char *out = NULL;
     json_t *names = json_array(), *voter;
     struct run run;
@@ -300,6 +300,18 @@ static json_t *voters(void)
         json_array_append(names, json_object_get(voter, "host"));
     }
     return names;
+}
+
+/* The workstation decides from these whether the host needs new certificates. */
+static void add_certificates(json_t *facts)
+{
+    _cleanup_(freep) char *chain = NULL;
+    struct err err;
+    msec end;
+    if (file_read(HOST_PKI "/skein/host.pem", PEM_MAX, &chain, NULL, &err) == 0)
+        json_object_set_new(facts, "certificate", json_string(chain));
+    if (pki_certificate_end(HOST_PKI "/skein/issuer.pem", &end, &err) == 0)
+        json_object_set_new(facts, "issues_until", json_integer(end));
 }
 
 json_t *host_facts(void)
@@ -317,6 +329,7 @@ json_t *host_facts(void)
         (int)run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}));
     json_object_set_new(facts, "voters", voters());
     json_object_set_new(facts, "issues", json_boolean(file_exists(HOST_PKI "/skein/issuer.key")));
+    add_certificates(facts);
     add_others(facts);
     return facts;
 }

@@ -3,6 +3,7 @@
  *   {"schema": "skein.setup/1", "cluster": NAME, "host": NAME, "address": IP,
  *    "seeds": [IP:PORT...], "voters": [NAME...], "hosts": {NAME: IP...},
  *    "issues": BOOL, "issuer": IP:PORT or null,
+ *    "retired_issuers": [HOST:PORT...]   an existing agent.conf gets "issuer" in their place
  *    "files": {NAME: TEXT...}   certificates and keys, as skein cert issue writes them; absent: it
  *                               has its own
  *    "authorities": PEM, "members": [NAME...]}   those of hosts whose libvirt has certificates of
@@ -18,7 +19,8 @@
 #define HOST_PKI "/etc/pki"
 #define HOST_AGENT_CONF "/etc/skein/agent.conf"
 #define HOST_UNDO "/var/lib/skein/setup"
-#define HOST_NOTHING "nothing to change\n" /* the whole answer then */
+#define HOST_SOCKET "--socket=/run/skein/agent.sock" /* overrides a context on that host */
+#define HOST_NOTHING "nothing to change\n"           /* the whole answer then */
 
 enum host_consent { HOST_ASK, HOST_YES, HOST_DRY_RUN };
 

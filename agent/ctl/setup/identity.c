@@ -132,8 +132,7 @@ static int put_issuer(const json_t *files, struct err *err)
     const char *crt = text_of(files, "skein/issuer.pem"), *key = text_of(files, "skein/issuer.key");
     if (crt == NULL || key == NULL)
         return 0;
-    int rc = file_write(HOST_PKI "/skein/issuer.key", key, strlen(key), FILE_KEY_MODE,
-                        FILE_ANY_GROUP, err);
+    int rc = file_write_key(HOST_PKI "/skein/issuer.key", key, FILE_KEY_MODE, FILE_ANY_GROUP, err);
     return rc < 0 ? rc
                   : file_write(HOST_PKI "/skein/issuer.pem", crt, strlen(crt), FILE_PUBLIC_MODE,
                                FILE_ANY_GROUP, err);

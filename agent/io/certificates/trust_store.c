@@ -143,6 +143,8 @@ static int court_new(const struct cluster *cluster, const struct trust_roots *ro
         .roster_version = c->roster->version,
         .speaks = c->roster->n_passkeys > 0 ? VIEW_SPEAKS_PASSKEYS : 0,
     };
+    if (c->roster->recovered)
+        c->roots.speaks = VIEW_SPEAKS_AUTO; /* the same release */
     *ret = TAKE_PTR(c);
     return 0;
 }

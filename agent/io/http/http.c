@@ -345,9 +345,13 @@ static int judge(struct exchange *x, struct err *err)
         return 0;
     if (session == NULL)
         err_set(err, ERR_UNAUTHENTICATED, "no TLS session");
-    else if (http->conf.admit(http->conf.arg, session, x->guest, err) == 0)
+    else if (http->conf.admit(http->conf.arg, session, x->guest, err) == 0 ||
+             (http->conf.admit_request != NULL &&
+              http->conf.admit_request(http->conf.arg, session, x->method, x->path)))
         return 0;
-    return err_wrap(err, "a user certificate is required");
+    return err_wrap(err, err->code == ERR_DENIED || err->code == ERR_EXPIRED
+                             ? "the user certificate was rejected"
+                             : "a user certificate is required");
 }
 
 static void admit(struct exchange *x)

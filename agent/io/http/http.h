@@ -40,6 +40,8 @@ struct http_conf {
     void *arg;
     /* Who calls over HTTPS? session: a gnutls_session_t; judged at each request. */
     int (*admit)(void *arg, void *session, char ret_name[NAME_SIZE], struct err *err);
+    /* May a client that admit refuses make this request nevertheless? NULL: never. */
+    bool (*admit_request)(void *arg, void *session, const char *method, const char *path);
     /* The same of who shows no certificate, but the cookie that http_answer_cookie gave. */
     int (*admit_cookie)(void *arg, const char *cookie, char ret_name[NAME_SIZE], struct err *err);
     /* Paths of the HTTPS door that are for everybody: they are given to on_anyone, and to nobody

@@ -15,6 +15,7 @@
 #
 # The plan ("1..N") comes last; the exit status is 1 when a check failed or the script broke off.
 set -euo pipefail
+export SKEIN_CONFIG=/dev/null # never the user's own client configuration
 
 E2E=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 REPO=$(cd "$E2E/../.." && pwd)

@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 
-#include "tls/authority/authority.h"
+#include "tls/authority/authority_users.h"
 
 #define SECRET "of the roots"
 
@@ -116,8 +116,70 @@ static void test_keys_that_are_away(void **state _unused_)
     }
 }
 
+static int recover(const struct place *p, const char *name, msec now, struct authority *a,
+                   struct err *err)
+{
+    _cleanup_(user_credentials_done) struct user_credentials user = {0};
+    _cleanup_(freep) char *key = xasprintf("%s/new.key", p->away),
+                          *crt = xasprintf("%s/new.pem", p->away);
+    const struct person_request request = {.name = name, .roles = ROLE_ADMIN, .days = 30};
+    assert_ok(authority_certify_user(a, &request, now, &user, err), err);
+    assert_ok(file_write_key(key, user.key, 0600, FILE_ANY_GROUP, err), err);
+    assert_ok(
+        file_write(crt, user.certificate, strlen(user.certificate), 0644, FILE_ANY_GROUP, err),
+        err);
+    return authority_recover_admin(
+        a, &user.person, &(struct admin_request){.key = key, .certificate = crt}, now, err);
+}
+
+static void the_root_counts_as_one_admin_of_the_previous_roster(void **state _unused_)
+{
+    struct place p;
+    struct authority a = {0};
+    struct err err = {0};
+    begin(&p, &a);
+    sign_as_bob(&p, &a);
+    reopen(&p, &keys, &a);
+    assert_false(a.roster->recovered);
+    uint64_t version = a.roster->version;
+    assert_ok(recover(&p, "admin", NOW, &a, &err), &err);
+    assert_true(a.waits); /* the threshold is 2 */
+    sign_as_bob(&p, &a);
+    reopen(&p, &keys, &a);
+    assert_int_equal(a.roster->version, version + 1);
+    assert_true(a.roster->recovered);
+    end(&p, &a);
+}
+
+static void a_sole_admin_renews_after_the_certificate_has_expired(void **state _unused_)
+{
+    const msec later = NOW + 400 * DAY;
+    struct place p = {.directory = "/tmp/skein-authority-XXXXXX"};
+    struct authority a = {0};
+    struct user_credentials user = {0};
+    struct err err = {0};
+    struct cluster cluster;
+    const struct admin_request admin = {.name = "admin"};
+    assert_non_null(mkdtemp(p.directory));
+    assert_ok(cluster_new("dc1", &cluster, &err), &err);
+    assert_ok(authority_create(p.directory, &cluster, "admin", NULL, &(struct authority_custody){0},
+                               NOW, &err),
+              &err);
+    assert_ok(authority_open(p.directory, &keys, later, &a, &err), &err);
+    assert_ok(authority_renew_user(&a, "admin", 365, later, &user, &err), &err);
+    assert_string_equal(user.person.key, a.roster->people[0].key);
+    assert_null(user.key);
+    assert_ok(authority_roster_change(&a, &(struct roster_change){0}, &admin, later, &err), &err);
+    assert_false(a.waits);
+    user_credentials_done(&user);
+    end(&p, &a);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_keys_that_are_away)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_root_counts_as_one_admin_of_the_previous_roster),
+        cmocka_unit_test(a_sole_admin_renews_after_the_certificate_has_expired),
+        cmocka_unit_test(test_keys_that_are_away)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

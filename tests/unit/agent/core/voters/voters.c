@@ -127,6 +127,9 @@ static void a_voter_that_is_emptied_is_replaced(void **state _unused_)
     host(&f, 'b')->leaves = true;
     expect(&f, "-b+d");
     assert_string_equal(f.change.why, "b is being drained or put into standby");
+    lose(&f, 'b', 1000); /* a dead host in maintenance mode is not waited for */
+    expect(&f, "-b+d");
+    make(&f, "1234", 3);
     host(&f, 'b')->leaves = false;
     host(&f, 'a')->leaves = true; /* plans: it hands over first */
     expect(&f, "");

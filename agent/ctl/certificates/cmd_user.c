@@ -1,0 +1,460 @@
+/* skein user: changes the roster in the identity directory and publishes it, in one step. */
+#include <unistd.h>
+
+#include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/user_context.h"
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/finding.h"
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+#include "tls/authority/authority_users.h"
+#include "tls/pki/file.h"
+
+#define PEM_MAX 65536
+
+static const char help[] =
+    "usage: skein user list [-o json|name]\n"
+    "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
+    "       skein user set --roles ROLES [OPTION]... NAME\n"
+    "       skein user renew [--out DIR] [OPTION]... [NAME]\n"
+    "       skein user remove [OPTION]... NAME\n"
+    "       skein user recover [OPTION]... [NAME]\n\n"
+    "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
+    "command returns. All commands except \"list\" require the identity directory.\n\n"
+    "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
+    "user installs it with skein context import.\n\n"
+    "\"renew\" issues a new certificate for the user's existing key, also after the old one has\n"
+    "expired. Automatic policies keep running. Without NAME, it renews your own certificate.\n\n"
+    "\"recover\" gives an admin a new key if the old key is lost. The user root CA signs the\n"
+    "roster in place of the lost key, and every host records that in its audit log.\n\n"
+    "  --roles ROLES               one or more of viewer, operator, approver and admin, separated\n"
+    "                              by commas (default: viewer)\n"
+    "  --out DIR                   write the user's files to DIR (default: ./NAME-CLUSTER)\n"
+    "  --days N                    the certificate's validity in days (default: 365)\n"
+    "  --new-passphrase-file FILE  encrypt the new key with the first line of FILE\n"
+    "  --public-key FILE           certify this public key (PEM) instead of creating a key\n"
+    "  --directory DIR             the identity directory (default: from the context)\n"
+    "  --key FILE, --cert FILE     your admin key and certificate (default: from the context)\n"
+    "  --passphrase-file FILE      read the passphrase of your key from FILE (default: prompt)\n\n"
+    "Examples:\n"
+    "  skein user add --roles operator,approver bob\n"
+    "  skein user renew\n"
+    "  skein user remove bob\n"
+    "  skein user recover --directory /media/usb/skein-identity admin\n";
+
+struct job {
+    struct cli cli;
+    struct sign_args sign;
+    const char *name, *directory, *roles_text, *out, *days_text, *new_passphrase_file, *public_key;
+    roles roles;
+    int days;
+    struct authority a;
+    struct admin_request by;
+    json_t *result; /* for -o json */
+    FILE *to;       /* for progress and advice */
+};
+
+/* ---- shared steps ---- */
+
+static const struct roster_person *find_user(const struct job *j, struct err *err)
+{
+    const struct roster_person *p = roster_by_name(j->a.roster, j->name);
+    if (p == NULL)
+        err_set(err, ERR_NOT_FOUND, "user %s is not in the roster; try: skein user list", j->name);
+    return p;
+}
+
+/* Publishes the roster that was just written, unless it needs more signatures. */
+static int publish(struct job *j, const char *done, struct err *err)
+{
+    json_object_set_new(j->result, "effective", json_boolean(!j->a.waits));
+    if (j->a.waits) {
+        fprintf(j->to,
+                "the change needs the signature of another admin (%s)\n"
+                "to finish, run: skein roster sign --directory %s --key FILE\n"
+                "and then: skein cert publish --directory %s\n",
+                j->a.lacks, j->directory, j->directory);
+        return 0;
+    }
+    if (cert_publish(&j->cli, j->directory, NULL, j->to, err) < 0)
+        return err_wrap(err,
+                        "the change is saved in %s, but is not in effect on all hosts (run skein "
+                        "cert publish to try again)",
+                        j->directory);
+    fprintf(j->to, "%s %s\n", done, j->name);
+    return 0;
+}
+
+static int certify(const struct job *j, roles set, struct user_credentials *ret, struct err *err)
+{
+    _cleanup_(args_wipep) char *passphrase = NULL;
+    _cleanup_(freep) char *public_key = NULL;
+    int rc;
+    if ((j->new_passphrase_file != NULL &&
+         (rc = args_passphrase(j->new_passphrase_file, &passphrase, err)) < 0) ||
+        (j->public_key != NULL &&
+         (rc = file_read_text(j->public_key, PEM_MAX, &public_key, NULL, err)) < 0))
+        return rc;
+    const struct person_request request = {.name = j->name,
+                                           .roles = set,
+                                           .days = j->days,
+                                           .passphrase = passphrase,
+                                           .public_key = public_key};
+    return authority_certify_user(&j->a, &request, args_now(), ret, err);
+}
+
+/* The directory that is handed to the user, not yet saved. */
+static struct context *bundle_for(const struct job *j)
+{
+    _cleanup_(freep) char *usual = xasprintf("%s-%s", j->name, j->a.cluster.name);
+    _cleanup_json_ json_t *hosts = NULL;
+    struct context *c = context_new_in(j->out != NULL ? j->out : usual, &j->a.cluster, j->name);
+    struct err err;
+    user_context_servers(c, &j->cli, &j->a);
+    if (cli_call(&j->cli, "/v1/hosts", NULL, &hosts, &err) == 0)
+        context_learn(c, json_object_get(hosts, "hosts"));
+    json_object_set_new(j->result, "directory", json_string(c->directory));
+    return c;
+}
+
+static int check_bundle_is_free(const struct context *c, struct err *err)
+{
+    _cleanup_(context_freep) struct context *old = NULL;
+    struct err none;
+    if (context_read(c->directory, &old, &none) < 0 ||
+        (strcmp(context_text(old, "user"), context_text(c, "user")) == 0 &&
+         strcmp(context_text(old, "cluster_uuid"), context_text(c, "cluster_uuid")) == 0))
+        return 0;
+    return err_set(err, ERR_EXISTS,
+                   "%s contains the files of another user or cluster; choose another --out",
+                   c->directory);
+}
+
+static void say_how_to_import(const struct job *j, const struct context *c)
+{
+    fprintf(j->to, "give the directory %s to %s, who then runs: skein context import %s\n",
+            c->directory, j->name, c->name);
+}
+
+/* ---- add, set, remove ---- */
+
+static int run_add(struct job *j, struct err *err)
+{
+    _cleanup_(user_credentials_done) struct user_credentials user = {0};
+    if (roster_by_name(j->a.roster, j->name) != NULL)
+        return err_set(err, ERR_EXISTS,
+                       "user %s already exists; use skein user renew for a new certificate, or "
+                       "skein user set for other roles",
+                       j->name);
+    _cleanup_(context_freep) struct context *c = bundle_for(j);
+    if (j->public_key == NULL && file_exists(c->key))
+        return err_set(err, ERR_EXISTS,
+                       "%s already exists, and keys are never overwritten; choose another --out",
+                       c->key);
+    int rc;
+    if ((rc = check_bundle_is_free(c, err)) < 0 ||
+        (rc = authority_check_admin(&j->a, &j->by, err)) < 0 ||
+        (rc = certify(j, j->roles, &user, err)) < 0 ||
+        (rc = context_save(c, j->a.machines_document, user.certificate, user.key, err)) < 0 ||
+        (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &user.person},
+                                      &j->by, args_now(), err)) < 0 ||
+        (rc = publish(j, "added user", err)) < 0)
+        return rc;
+    say_how_to_import(j, c);
+    if (j->a.roster->gates->one_person && (j->roles & (ROLE_APPROVER | ROLE_ADMIN)) != 0)
+        fprintf(j->to, "users may approve their own plans; to require a second user, run: skein "
+                       "roster set --one-person no\n");
+    return 0;
+}
+
+/* A new roster needs the signature of one of its own admins. */
+static int check_not_own_role(const struct job *j, const struct roster_person *p, struct err *err)
+{
+    _cleanup_(identity_freep) struct identity *admin = NULL;
+    int rc = authority_open_admin(&j->a, &j->by, &admin, err);
+    if (rc < 0 || strcmp(identity_key(admin), p->key) != 0)
+        return rc;
+    return err_set(err, ERR_DENIED,
+                   "%s cannot remove their own admin role; another admin must run this command",
+                   p->name);
+}
+
+static int run_set(struct job *j, struct err *err)
+{
+    const struct roster_person *old = find_user(j, err);
+    if (old == NULL)
+        return -(int)err->code;
+    struct roster_person person = *old;
+    int rc;
+    person.roles = j->roles;
+    if (((j->roles & ROLE_ADMIN) == 0 && (rc = check_not_own_role(j, old, err)) < 0) ||
+        (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &person}, &j->by,
+                                      args_now(), err)) < 0 ||
+        (rc = publish(j, "changed the roles of", err)) < 0)
+        return rc;
+    finding_warn(&j->cli, "SKEIN_ORDER_INEFFECTIVE", NULL);
+    return 0;
+}
+
+static int run_remove(struct job *j, struct err *err)
+{
+    const struct roster_person *p = find_user(j, err);
+    int rc;
+    if (p == NULL)
+        return -(int)err->code;
+    if ((rc = check_not_own_role(j, p, err)) < 0 ||
+        (rc = authority_roster_change(&j->a, &(struct roster_change){.remove = j->name}, &j->by,
+                                      args_now(), err)) < 0 ||
+        (rc = publish(j, "removed user", err)) < 0)
+        return rc;
+    if ((p->roles & ROLE_ADMIN) != 0 && !j->a.waits)
+        fprintf(j->to,
+                "policies that %s made automatic are now suspended; see: skein policy list\n",
+                j->name);
+    return 0;
+}
+
+/* ---- renew ---- */
+
+static bool certifies_same_key(const char *path, const char *certificate)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct err err;
+    return path != NULL && file_read(path, PEM_MAX, &text, NULL, &err) == 0 &&
+           user_same_key(text, certificate);
+}
+
+static int run_renew(struct job *j, struct err *err)
+{
+    _cleanup_(user_credentials_done) struct user_credentials user = {0};
+    _cleanup_(freep) char *path = xasprintf("%s/people/%s.pem", j->directory, j->name);
+    _cleanup_(context_freep) struct context *own = context_find(j->a.cluster.uuid, j->name);
+    int rc;
+    if (find_user(j, err) == NULL)
+        return -(int)err->code;
+    if ((rc = authority_renew_user(&j->a, j->name, j->days, args_now(), &user, err)) < 0 ||
+        (rc = user_context_refresh(&j->a, err)) < 0)
+        return rc;
+    /* The old certificate may have expired, so the rest of this command uses the new one. */
+    if (certifies_same_key(j->by.certificate, user.certificate))
+        j->by.certificate = path;
+    if (certifies_same_key(j->cli.tls_certificate, user.certificate))
+        j->cli.tls_certificate = path;
+    if (own == NULL || j->out != NULL) {
+        _cleanup_(context_freep) struct context *c = bundle_for(j);
+        if ((rc = check_bundle_is_free(c, err)) < 0 ||
+            (rc = context_save(c, j->a.machines_document, user.certificate, NULL, err)) < 0)
+            return rc;
+        say_how_to_import(j, c);
+    }
+    if ((user.person.roles & ROLE_ADMIN) == 0) {
+        json_object_set_new(j->result, "effective", json_true());
+        fprintf(j->to, "renewed the certificate of %s\n", j->name);
+        return 0;
+    }
+    /* The cluster watches the certificates that signed the roster. */
+    rc = authority_roster_change(&j->a, &(struct roster_change){0}, &j->by, args_now(), err);
+    return rc < 0 ? rc : publish(j, "renewed the certificate of", err);
+}
+
+/* ---- recover ---- */
+
+static int recovered_context(const struct job *j, struct context **ret, struct err *err)
+{
+    struct context *c = context_find(j->a.cluster.uuid, j->name);
+    int rc = c == NULL ? context_new(NULL, &j->a.cluster, j->name, &c, err) : 0;
+    if (rc < 0)
+        return rc;
+    json_object_del(c->doc, "key");
+    json_object_del(c->doc, "passphrase_file");
+    free(c->key);
+    c->key = xasprintf("%s/%s.key", c->directory, j->name);
+    if (j->new_passphrase_file != NULL && args_is_regular_file(j->new_passphrase_file))
+        context_set_path(c, "passphrase_file", j->new_passphrase_file);
+    context_set_path(c, "identity_directory", j->directory);
+    user_context_servers(c, &j->cli, &j->a);
+    *ret = c;
+    return 0;
+}
+
+/* The rest of the command connects with the new key. */
+static void connect_as(struct job *j, struct context *c)
+{
+    const char *first = text_at(json_array_get(json_object_get(c->doc, "servers"), 0), "url");
+    bool other_socket = strcmp(j->cli.socket, CLI_SOCKET) != 0;
+    j->cli.context = c;
+    j->cli.tls_ca = c->ca;
+    j->cli.tls_certificate = c->certificate;
+    j->cli.tls_key = c->key;
+    j->cli.passphrase_file = j->new_passphrase_file;
+    if (j->cli.fails_over || (j->cli.url == NULL && !other_socket)) {
+        j->cli.url = first != NULL ? "https://" : NULL; /* the context's servers are tried */
+        j->cli.fails_over = first != NULL;
+    }
+}
+
+static int run_recover(struct job *j, struct err *err)
+{
+    _cleanup_(user_credentials_done) struct user_credentials user = {0};
+    _cleanup_(context_freep) struct context *c = NULL;
+    _cleanup_(freep) char *path = xasprintf("%s/people/%s.pem", j->directory, j->name);
+    const struct roster_person *p = find_user(j, err);
+    int rc;
+    if (p == NULL)
+        return -(int)err->code;
+    if ((p->roles & ROLE_ADMIN) == 0)
+        return err_set(err, ERR_INVALID,
+                       "%s is not an admin; an admin can remove this user, and add the user again "
+                       "with a new key",
+                       j->name);
+    if ((rc = authority_roster_free(&j->a, err)) < 0 || (rc = recovered_context(j, &c, err)) < 0 ||
+        (rc = certify(j, p->roles, &user, err)) < 0 ||
+        (rc = context_save(c, j->a.machines_document, user.certificate, user.key, err)) < 0 ||
+        (rc = context_use(c->name, err)) < 0)
+        return rc;
+    fprintf(j->to, "saved the new key of %s in context %s\n", j->name, c->name);
+    const struct admin_request by = {.key = c->key,
+                                     .certificate = c->certificate,
+                                     .ask = args_ask_passphrase,
+                                     .user = (void *)(uintptr_t)j->new_passphrase_file};
+    if ((rc = authority_recover_admin(&j->a, &user.person, &by, args_now(), err)) < 0 ||
+        (rc = user_context_link_key(c, &j->a, err)) < 0 ||
+        (rc = file_write(path, user.certificate, strlen(user.certificate), FILE_PUBLIC_MODE,
+                         FILE_ANY_GROUP, err)) < 0)
+        return rc;
+    connect_as(j, c);
+    if ((rc = publish(j, "replaced the key of", err)) < 0)
+        return rc;
+    fprintf(j->to, "policies that the old key made automatic are suspended; see skein policy list, "
+                   "and run skein policy auto again for each\n");
+    return 0;
+}
+
+/* ---- the command ---- */
+
+static const struct verb {
+    const char *name, *command;
+    int (*run)(struct job *j, struct err *err);
+    int min, max;
+    bool root_keys; /* it issues a certificate */
+    bool connects;  /* the caller's credentials work before the change */
+} verbs[] = {
+    {"list", "user list", NULL, 0, 0, false, true},
+    {"add", "user add", run_add, 1, 1, true, true},
+    {"set", "user set", run_set, 1, 1, false, true},
+    {"remove", "user remove", run_remove, 1, 1, false, true},
+    {"renew", "user renew", run_renew, 0, 1, true, false},
+    {"recover", "user recover", run_recover, 0, 1, true, false},
+};
+
+static int check_options(struct job *j, const struct verb *verb)
+{
+    struct err err;
+    bool add = verb->run == run_add, new_key = add || verb->run == run_recover;
+    if (verb->run == run_set && j->roles_text == NULL)
+        return cli_usage(&j->cli, "--roles is missing");
+    if (j->roles_text != NULL && !add && verb->run != run_set)
+        return cli_usage(&j->cli, "--roles can only be used with add and set");
+    if (j->public_key != NULL && (!add || j->new_passphrase_file != NULL))
+        return cli_usage(&j->cli, "--public-key can only be used with add, and without "
+                                  "--new-passphrase-file");
+    if (j->new_passphrase_file != NULL && !new_key)
+        return cli_usage(&j->cli, "--new-passphrase-file can only be used with add and recover");
+    if (roles_parse(j->roles_text != NULL ? j->roles_text : "viewer", &j->roles, &err) < 0 ||
+        (j->name != NULL && name_check("user", j->name, &err) < 0))
+        return cli_usage(&j->cli, "%s", err.msg);
+    j->days = PKI_LEAF_DAYS;
+    int rc = cli_number(&j->cli, "--days", j->days_text, PKI_ROOT_DAYS, &j->days);
+    return rc != 0 ? rc : cli_identity_directory(&j->cli, &j->directory);
+}
+
+/* Without a name: the context's user, or else the only admin. */
+static int choose_user(struct job *j, struct err *err)
+{
+    const struct roster *roster = j->a.roster;
+    if (j->name == NULL && j->cli.context != NULL &&
+        strcmp(context_text(j->cli.context, "cluster_uuid"), j->a.cluster.uuid) == 0)
+        j->name = context_text(j->cli.context, "user");
+    if (j->name != NULL)
+        return 0;
+    for (size_t i = 0; i < roster->n_people; i++) {
+        if ((roster->people[i].roles & ROLE_ADMIN) == 0)
+            continue;
+        if (j->name != NULL)
+            return err_set(err, ERR_INVALID, "the cluster has several admins; name the user");
+        j->name = roster->people[i].name;
+    }
+    return 0;
+}
+
+static int change(struct job *j, const struct verb *verb, struct err *err)
+{
+    const struct pki_keys keys = args_root_keys();
+    int rc;
+    sign_defaults(&j->cli, &j->sign);
+    _cleanup_(freep) char *beside = j->sign.key != NULL ? args_certificate(j->sign.key) : NULL;
+    j->by = (struct admin_request){.key = j->sign.key,
+                                   .certificate =
+                                       j->sign.certificate != NULL ? j->sign.certificate : beside,
+                                   .ask = args_ask_passphrase,
+                                   .user = (void *)(uintptr_t)j->sign.passphrase_file};
+    if ((rc = authority_open(j->directory, verb->root_keys ? &keys : NULL, args_now(), &j->a,
+                             err)) < 0 ||
+        (rc = choose_user(j, err)) < 0 ||
+        (rc = cert_check_directory(&j->cli, &j->a, verb->connects, err)) < 0)
+        return rc;
+    json_object_set_new(j->result, "user", json_string(j->name));
+    return verb->run(j, err);
+}
+
+static int run_verb(int argc, char **argv)
+{
+    const struct verb *verb = verbs;
+    while (strcmp(verb->name, argv[0]) != 0)
+        verb++;
+    struct job j = {.cli = {.command = verb->command,
+                            .help = help,
+                            .formats = verb->run == NULL ? CLI_JSON | CLI_NAME : CLI_JSON}};
+    const struct cli_option options[] = {
+        {"roles", '\0', NULL, &j.roles_text},
+        {"out", '\0', NULL, &j.out},
+        {"days", '\0', NULL, &j.days_text},
+        {"new-passphrase-file", '\0', NULL, &j.new_passphrase_file},
+        {"public-key", '\0', NULL, &j.public_key},
+        {"directory", '\0', NULL, &j.directory},
+        {"key", '\0', NULL, &j.sign.key},
+        {"cert", '\0', NULL, &j.sign.certificate},
+        {"passphrase-file", '\0', NULL, &j.sign.passphrase_file},
+        {0}};
+    struct err err = {0};
+    int rc = cli_parse(&j.cli, argc, argv, options, verb->min, verb->max);
+    if (rc != CLI_GO)
+        return rc;
+    if (verb->run == NULL) {
+        if (j.directory == NULL && j.cli.context != NULL)
+            j.directory = text_at(j.cli.context->doc, "identity_directory");
+        return user_list(&j.cli, j.directory, &err) < 0 ? cli_failed(&err) : 0;
+    }
+    j.name = j.cli.n_operands > 0 ? j.cli.operands[0] : NULL;
+    if ((rc = check_options(&j, verb)) != 0)
+        return rc;
+    j.to = j.cli.format == CLI_JSON ? stderr : stdout;
+    j.result = json_object();
+    rc = change(&j, verb, &err);
+    if (rc == 0 && j.cli.format == CLI_JSON)
+        cli_print_json(j.result);
+    json_decref(j.result);
+    authority_done(&j.a);
+    return rc < 0 ? cli_failed(&err) : 0;
+}
+
+int cmd_user(int argc, char **argv)
+{
+    static const struct command commands[] = {
+        {"list", NULL, run_verb},  {"add", NULL, run_verb},    {"set", NULL, run_verb},
+        {"renew", NULL, run_verb}, {"remove", NULL, run_verb}, {"recover", NULL, run_verb},
+    };
+    return commands_run("skein user", commands, ARRAY_SIZE(commands), help, argc, argv);
+}

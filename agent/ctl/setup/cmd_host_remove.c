@@ -1,0 +1,445 @@
+/* skein host remove: takes a host out of the cluster permanently. Every step can be repeated, so an
+ * interrupted removal continues when the command is run again. */
+#include <unistd.h>
+
+#include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/setup/fleet.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+#include "tls/authority/authority_users.h"
+
+#define WAIT_S 120       /* for a new leader or voter */
+#define FORGET_WAIT_S 60 /* until the other hosts notice that the agent has stopped */
+#define NAMES_MAX 300    /* characters of VM names in a message */
+
+static const char help[] =
+    "usage: skein host remove [OPTION]... HOST\n\n"
+    "Remove a host from the cluster permanently. The command shows its steps and asks once. It\n"
+    "migrates the host's running and shut-off VMs, hands over the issuer and voter roles, undoes\n"
+    "the host's setup, and revokes its certificates. It also works if the host is dead. If the\n"
+    "command is interrupted, run it again. Requires the admin role and the identity directory.\n\n"
+    "  --yes                   do not ask for confirmation\n"
+    "  --dry-run               show the steps without running them\n"
+    "  --abandon-vms           leave shut-off VMs, or the VMs of a dead host, on that host\n"
+    "  --force                 continue if no host can replace the voter, or if other hosts "
+    "cannot\n"
+    "                          be reached over ssh\n"
+    "  --directory DIR         the identity directory (default: from the context)\n"
+    "  --key FILE, --cert FILE your admin key and certificate (default: from the context)\n"
+    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n\n"
+    "Examples:\n"
+    "  skein host remove --dry-run hv1\n"
+    "  skein host remove hv1\n"
+    "  skein host remove --yes --abandon-vms hv3\n";
+
+struct removal {
+    struct cli cli;
+    struct sign_args sign;
+    const char *host, *directory;
+    bool dry_run, abandon, force;
+    struct authority a;
+    json_t *hosts;        /* owned: GET /v1/hosts */
+    json_t *issuers;      /* owned: the names of the other issuers */
+    bool listed, alive;   /* as the cluster reports the host */
+    bool issues, has_ssh; /* it is an issuer; skein setup knows how to reach it */
+    bool votes, replaceable;
+    size_t voters;
+    struct buf active, shut_off; /* names of its VMs */
+};
+
+static void removal_done(struct removal *r)
+{
+    authority_done(&r->a);
+    json_decref(r->hosts);
+    json_decref(r->issuers);
+    buf_done(&r->active);
+    buf_done(&r->shut_off);
+}
+
+static bool is_named(const json_t *o, const char *member, const char *name)
+{
+    return strcmp(text_or(o, member, ""), name) == 0;
+}
+
+static const json_t *find(const json_t *doc, const char *list, const char *member, const char *name)
+{
+    const json_t *all = json_object_get(doc, list);
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (is_named(json_array_get(all, i), member, name))
+            return json_array_get(all, i);
+    return NULL;
+}
+
+/* ---- what the host is ---- */
+
+static int look_at_vms(struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_get(&r->cli, "/v1/vms", &doc, err);
+    const json_t *vms = json_object_get(doc, "vms");
+    r->active.len = r->shut_off.len = 0;
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const json_t *vm = json_array_get(vms, i);
+        bool active = is_named(vm, "state", "running") || is_named(vm, "state", "paused");
+        struct buf *to = active ? &r->active : &r->shut_off;
+        if (is_named(vm, "host", r->host))
+            buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
+    }
+    int64_t counted = number_at(find(r->hosts, "hosts", "name", r->host), "vms");
+    if (!r->alive && r->active.len + r->shut_off.len == 0 && counted > 0 &&
+        counted != QUANTITY_UNKNOWN)
+        buf_addf(&r->active, "%lld with unknown names", (long long)counted);
+    return rc;
+}
+
+static int look_at_cluster(struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *status = NULL;
+    int rc;
+    if ((rc = cli_get(&r->cli, "/v1/status", &status, err)) < 0 ||
+        (rc = cli_get(&r->cli, "/v1/hosts", &r->hosts, err)) < 0)
+        return rc;
+    const json_t *own = find(r->hosts, "hosts", "name", r->host);
+    const json_t *hosts = json_object_get(r->hosts, "hosts");
+    r->listed = own != NULL;
+    r->alive = json_is_true(json_object_get(own, "alive"));
+    r->votes = find(status, "voters", "host", r->host) != NULL;
+    r->voters = json_array_size(json_object_get(status, "voters"));
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *h = json_array_get(hosts, i);
+        if (h != own && json_is_true(json_object_get(h, "alive")) && is_named(h, "state", "up") &&
+            find(status, "voters", "host", text_or(h, "name", "")) == NULL)
+            r->replaceable = true;
+    }
+    if (is_named(status, "host", r->host) && json_array_size(hosts) > 1) {
+        return err_set(err, ERR_CONFLICT,
+                       "this command is connected to %s itself; run it on a workstation, or "
+                       "connect to another host with --url",
+                       r->host);
+    }
+    return look_at_vms(r, err);
+}
+
+static int look_at_certificates(struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *issued = NULL;
+    bool known = false;
+    int rc = authority_list(&r->a, args_now(), &issued, err);
+    r->issuers = json_object();
+    for (size_t i = 0; i < json_array_size(issued); i++) {
+        const json_t *crt = json_array_get(issued, i);
+        bool own = is_named(crt, "name", r->host);
+        known = known || (own && is_named(crt, "use", "agent"));
+        if (!is_named(crt, "use", "issuer") || !is_named(crt, "status", "valid"))
+            continue;
+        if (own)
+            r->issues = true;
+        else
+            json_object_set_new(r->issuers, text_or(crt, "name", ""), json_true());
+    }
+    r->has_ssh = fleet_knows(r->directory, r->host);
+    if (rc == 0 && !known && !r->listed)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", r->host);
+    return rc;
+}
+
+static int check_vms(const struct removal *r, struct err *err)
+{
+    if (r->alive && r->active.len > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "VMs are still running on %s: %.*s; migrate or shut down these VMs, and run "
+                       "this command again",
+                       r->host, NAMES_MAX, r->active.data);
+    if (r->abandon || r->active.len + r->shut_off.len == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT, "%s %s: %.*s%s%.*s; %s, or give them up with --abandon-vms",
+                   r->host, r->alive ? "still has shut-off VMs" : "is unreachable and had VMs",
+                   NAMES_MAX / 2, r->active.len > 0 ? r->active.data : "",
+                   r->active.len > 0 && r->shut_off.len > 0 ? ", " : "", NAMES_MAX / 2,
+                   r->shut_off.len > 0 ? r->shut_off.data : "",
+                   r->alive ? "migrate them" : "start them on other hosts first");
+}
+
+static int check(const struct removal *r, struct err *err)
+{
+    if (r->votes && !r->replaceable && r->voters == 1)
+        return err_set(err, ERR_CONFLICT,
+                       "%s is the only voter, and no host can replace it; to dissolve the cluster, "
+                       "use skein setup --undo",
+                       r->host);
+    if (r->votes && !r->replaceable && r->voters <= 3 && !r->force)
+        return err_set(err, ERR_CONFLICT,
+                       "%s is a voter, and no host can replace it, so the next host failure would "
+                       "cost the quorum; add a host first with skein setup HOST, or use --force",
+                       r->host);
+    if (r->issues && !r->has_ssh && !r->force)
+        return err_set(
+            err, ERR_CONFLICT,
+            "%s is a certificate issuer that skein setup did not install; set up another "
+            "issuer, renew all hosts from it (skein cert rotate), and then use --force",
+            r->host);
+    return r->alive ? 0 : check_vms(r, err);
+}
+
+static void show_steps(const struct removal *r)
+{
+    printf("removing %s%s from cluster %s takes these steps:\n", r->host,
+           r->listed && !r->alive ? " (unreachable)" : "", r->a.cluster.name);
+    if (r->active.len > 0)
+        printf("  %s its running VMs: %s\n", r->alive ? "migrate" : "abandon", r->active.data);
+    if (r->shut_off.len > 0)
+        printf("  %s its %sVMs: %s\n", r->abandon ? "abandon" : "migrate",
+               r->alive ? "shut-off " : "", r->shut_off.data);
+    if (r->issues && r->has_ssh)
+        printf("  make another host the certificate issuer, which restarts the agents and libvirt "
+               "daemons (VMs keep running)\n");
+    if (r->votes && r->replaceable)
+        printf("  make another host a voter\n");
+    if (r->votes && !r->replaceable)
+        printf("  leave its voter seat empty, because no host can replace it\n");
+    if (r->has_ssh)
+        printf("  stop its agent and undo its setup%s\n", r->alive ? "" : ", if ssh reaches it");
+    printf("  revoke its certificates\n");
+    fflush(stdout);
+}
+
+/* ---- the steps ---- */
+
+static void add_option(json_t *words, const char *option, const char *value)
+{
+    if (value != NULL)
+        json_array_append_new(words, json_sprintf("%s=%s", option, value));
+}
+
+static int drain(struct removal *r, struct err *err)
+{
+    const struct cli *cli = &r->cli;
+    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
+    if (!r->abandon)
+        json_array_append_new(words, json_string("--include-shut-off"));
+    add_option(words, "--reason", "the host is being removed");
+    add_option(words, "--key", r->sign.key);
+    add_option(words, "--cert", r->sign.certificate);
+    add_option(words, "--passphrase-file", r->sign.passphrase_file);
+    add_option(words, "--context", cli->context_option ? cli->context_name : NULL);
+    add_option(words, "--socket", cli->url == NULL ? cli->socket : NULL);
+    add_option(words, "--url", cli->fails_over ? NULL : cli->url);
+    add_option(words, "--tls-cert", cli->tls_certificate);
+    add_option(words, "--tls-key", cli->tls_key);
+    add_option(words, "--tls-ca", cli->tls_ca);
+    size_t n = json_array_size(words);
+    _cleanup_(freep) char **argv = xcalloc(n + 1, sizeof *argv);
+    for (size_t i = 0; i < n; i++)
+        argv[i] = (char *)(uintptr_t)json_string_value(json_array_get(words, i));
+    if (cmd_drain((int)n, argv) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "%s could not be drained and was not removed; fix the cause above and run "
+                       "this command again, or end the drain with skein restore",
+                       r->host);
+    for (int second = 0; second < 10;
+         second++) { /* the hosts report the last move a little later */
+        if (look_at_vms(r, err) == 0 && check_vms(r, err) == 0)
+            return 0;
+        sleep(1);
+    }
+    return -(int)err->code;
+}
+
+static int hand_over_issuer(const struct removal *r, struct err *err)
+{
+    _cleanup_(inventory_done) struct inventory none = {0};
+    const struct fleet_options options = {.directory = r->directory,
+                                          .consent = HOST_YES,
+                                          .leaving = r->host,
+                                          .staying = r->force ? NULL : json_at(r->hosts, "hosts")};
+    puts("handing over the issuer role");
+    fflush(stdout);
+    return fleet_setup(&none, &options, err);
+}
+
+/* Repeats the order while the cluster has no leader. */
+static int order(const struct removal *r, const char *type, int seconds, struct err *err)
+{
+    for (int second = 0;; second++) {
+        _cleanup_json_ json_t *answer = NULL;
+        json_t *command = host_order(type, r->cli.operands, 1);
+        if (strcmp(type, "restore") == 0)
+            json_object_set_new(command, "no_return", json_true());
+        int rc = host_order_sign(&r->cli, &r->sign, command, &answer, err);
+        if (rc != -ERR_UNAVAILABLE || second >= seconds)
+            return rc;
+        sleep(1);
+    }
+}
+
+/* Waits until the list in the answer to path no longer names the host. */
+static bool wait_until_gone(const struct removal *r, const char *path, const char *list,
+                            const char *member, int seconds)
+{
+    for (int second = 0; second < seconds; second++) {
+        _cleanup_json_ json_t *doc = NULL;
+        struct err err;
+        if (cli_call(&r->cli, path, NULL, &doc, &err) == 0 &&
+            find(doc, list, member, r->host) == NULL)
+            return true;
+        sleep(1);
+    }
+    return false;
+}
+
+static int hand_over_vote(const struct removal *r, struct err *err)
+{
+    puts("handing over the voter role");
+    fflush(stdout);
+    if (wait_until_gone(r, "/v1/status", "voters", "host", WAIT_S) || r->force)
+        return 0;
+    return err_set(err, ERR_TIMEOUT,
+                   "%s is still a voter after %d s; check skein status and that "
+                   "raft.replace_after_s is not 0, and run this command again",
+                   r->host, WAIT_S);
+}
+
+/* An issuer keeps the only copies of the certificates that it has issued or renewed. */
+static int collect_renewals(const struct removal *r, struct err *err)
+{
+    const char *issuer;
+    json_t *unused;
+    json_object_foreach(r->issuers, issuer, unused)
+    {
+        if (!fleet_knows(r->directory, issuer))
+            fprintf(stderr,
+                    "warning: the issuer %s may have issued more certificates for %s; copy "
+                    "issued/%s.*.pem from its state directory, and run skein cert revoke and "
+                    "skein cert publish\n",
+                    issuer, r->host, r->host);
+        else if (fleet_collect_renewals(&r->a, issuer, r->host, err) < 0 && !r->force)
+            return err_wrap(err,
+                            "cannot get the renewed certificates of %s from the issuer (--force "
+                            "leaves them valid)",
+                            r->host);
+    }
+    return 0;
+}
+
+static void stop_agent(const struct removal *r)
+{
+    struct err err;
+    if (r->has_ssh && fleet_stop(r->directory, r->host, &err) == 0)
+        printf("stopped the agent on %s and undid its setup; the packages are still installed\n",
+               r->host);
+    else if (r->alive)
+        printf("stop the agent on %s yourself: systemctl disable --now skein-agent\n", r->host);
+    else if (r->has_ssh)
+        printf("%s is unreachable; if it returns, run on it: skein setup --undo\n", r->host);
+}
+
+static int forget_in_contexts(const struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *names = context_names();
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < json_array_size(names); i++) {
+        _cleanup_(context_freep) struct context *c = NULL;
+        struct err ignored;
+        if (context_open(json_string_value(json_array_get(names, i)), &c, &ignored) < 0 ||
+            strcmp(context_text(c, "cluster_uuid"), r->a.cluster.uuid) != 0)
+            continue;
+        context_remove_server(c, r->host);
+        rc = context_save(c, NULL, NULL, NULL, err);
+    }
+    return rc;
+}
+
+/* The issuer role moves first, so that the voters sign their successors with certificates that stay
+ * valid. The certificates are revoked last, because a voter needs them to hand over its seat. */
+static int carry_out(struct removal *r, struct err *err)
+{
+    struct err ignored;
+    unsigned revoked;
+    int rc;
+    if ((rc = collect_renewals(r, err)) < 0 ||
+        (r->alive && r->active.len + r->shut_off.len > 0 && (rc = drain(r, err)) < 0) ||
+        (r->issues && r->has_ssh && (rc = hand_over_issuer(r, err)) < 0) ||
+        (r->listed && (rc = order(r, "maintenance", WAIT_S, err)) < 0) ||
+        (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0) ||
+        (rc = fleet_drop(r->directory, r->host, err)) < 0)
+        return rc;
+    stop_agent(r);
+    if ((rc = authority_revoke_named(&r->a, r->host, false, args_now(), &revoked, err)) < 0)
+        return rc;
+    printf("revoked %u certificate%s\n", revoked, revoked == 1 ? "" : "s");
+    if ((rc = cert_publish(&r->cli, r->directory, r->host, stdout, err)) < 0)
+        return rc;
+    bool gone = (r->votes && !r->replaceable) ||
+                wait_until_gone(r, "/v1/hosts", "hosts", "name", FORGET_WAIT_S);
+    /* A later host of the same name must not start in maintenance mode. */
+    if (gone && (!r->votes || r->replaceable))
+        order(r, "restore", 0, &ignored);
+    if ((rc = forget_in_contexts(r, err)) < 0)
+        return rc;
+    printf("removed host %s%s\n", r->host,
+           gone ? "" : "; skein hosts lists it until the other hosts notice that it is gone");
+    return 0;
+}
+
+static int check_admin(const struct removal *r, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    int rc = sign_open(&r->cli, &r->sign, &signer, err);
+    if (rc < 0)
+        return rc;
+    const struct roster_person *p = roster_by_name(r->a.roster, sign_name(signer));
+    return p != NULL && (p->roles & ROLE_ADMIN) != 0
+               ? 0
+               : err_set(err, ERR_DENIED, "removing a host requires the admin role");
+}
+
+static int run(struct removal *r, struct err *err)
+{
+    const struct pki_keys keys = args_root_keys();
+    int rc;
+    if ((rc = name_check("host", r->host, err)) < 0 ||
+        (rc = authority_open(r->directory, r->dry_run ? NULL : &keys, args_now(), &r->a, err)) <
+            0 ||
+        (rc = cert_check_directory(&r->cli, &r->a, true, err)) < 0 ||
+        (rc = look_at_cluster(r, err)) < 0 || (rc = look_at_certificates(r, err)) < 0 ||
+        (rc = check(r, err)) < 0)
+        return rc;
+    show_steps(r);
+    if (r->dry_run)
+        return 0;
+    if ((rc = check_admin(r, err)) < 0 ||
+        (rc = host_agree(r->sign.yes ? HOST_YES : HOST_ASK, "Remove the host?", err)) < 0)
+        return rc;
+    return carry_out(r, err);
+}
+
+static int cmd_host_remove(int argc, char **argv)
+{
+    _cleanup_(removal_done) struct removal r = {.cli = {.command = "host remove", .help = help}};
+    const struct cli_option options[] = {{"yes", 'y', &r.sign.yes, NULL},
+                                         {"dry-run", '\0', &r.dry_run, NULL},
+                                         {"abandon-vms", '\0', &r.abandon, NULL},
+                                         {"force", '\0', &r.force, NULL},
+                                         {"directory", '\0', NULL, &r.directory},
+                                         {"key", '\0', NULL, &r.sign.key},
+                                         {"cert", '\0', NULL, &r.sign.certificate},
+                                         {"passphrase-file", '\0', NULL, &r.sign.passphrase_file},
+                                         {0}};
+    struct err err = {0};
+    int rc = cli_parse(&r.cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO || (rc = cli_identity_directory(&r.cli, &r.directory)) != 0 ||
+        (!r.dry_run && (rc = sign_check(&r.cli, &r.sign)) != 0))
+        return rc;
+    r.cli.avoid = r.host = r.cli.operands[0];
+    return run(&r, &err) < 0 ? cli_failed(&err) : 0;
+}
+
+int cmd_host(int argc, char **argv)
+{
+    static const struct command commands[] = {{"remove", NULL, cmd_host_remove}};
+    return commands_run("skein host", commands, ARRAY_SIZE(commands), help, argc, argv);
+}

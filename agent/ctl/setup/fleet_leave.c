@@ -1,0 +1,81 @@
+/* fleet_leave.c - the steps of skein host remove that use ssh and skein setup's host list. */
+#include <stdio.h>
+
+#include "agent/ctl/setup/fleet_priv.h"
+#include "proto/canon.h"
+#include "tls/authority/authority_users.h"
+
+#define SEPARATOR "%%\n"
+
+bool fleet_knows(const char *directory, const char *host)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    struct err err;
+    return fleet_read_notes(directory, &notes, &err) == 0 &&
+           json_object_get(json_object_get(notes, "ssh"), host) != NULL;
+}
+
+/* Runs a command on a host of the list. *ret_out may be NULL. */
+static int run_on(const json_t *notes, const char *host, const char *command, char **ret_out,
+                  struct err *err)
+{
+    _cleanup_(inventory_done) struct inventory one = {0};
+    _cleanup_(ssh_close) struct ssh ssh = {0};
+    int rc;
+    if ((rc = inventory_add(&one, host, err)) < 0 || (rc = ssh_open(&ssh, err)) < 0)
+        return rc;
+    fleet_recall_ways(notes, &one);
+    struct ssh_task task = {.host = &one.hosts[0]};
+    ssh_all(&ssh, command, &task, 1);
+    rc = fleet_failures(&task, 1, err);
+    if (rc == 0 && ret_out != NULL)
+        *ret_out = TAKE_PTR(task.out);
+    ssh_task_done(&task);
+    return rc;
+}
+
+int fleet_drop(const char *directory, const char *host, struct err *err)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    int rc = fleet_read_notes(directory, &notes, err);
+    if (rc < 0 || json_object_get(json_object_get(notes, "hosts"), host) == NULL)
+        return rc;
+    fleet_forget_host(notes, host);
+    return fleet_write_notes(notes, directory, err);
+}
+
+int fleet_stop(const char *directory, const char *host, struct err *err)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    int rc = fleet_read_notes(directory, &notes, err);
+    return rc < 0 ? rc
+                  : run_on(notes, host,
+                           "if [ -e " HOST_UNDO " ]; then skein setup --undo --yes; fi && "
+                           "systemctl disable --now skein-agent",
+                           NULL, err);
+}
+
+int fleet_collect_renewals(const struct authority *a, const char *issuer, const char *host,
+                           struct err *err)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    _cleanup_(freep) char *out = NULL;
+    /* The host's name has passed name_check, so it needs no quoting. */
+    _cleanup_(freep) char *command =
+        xasprintf("for f in /var/lib/skein/issued/%s.*.pem; do if [ -e $f ]; then cat $f; echo %s; "
+                  "fi; done",
+                  host, "%%");
+    int rc;
+    if ((rc = fleet_read_notes(a->directory, &notes, err)) < 0 ||
+        (rc = run_on(notes, issuer, command, &out, err)) < 0)
+        return rc;
+    for (char *pem = out, *end; (end = strstr(pem, SEPARATOR)) != NULL;
+         pem = end + strlen(SEPARATOR)) {
+        *end = '\0';
+        rc = authority_adopt(a, host, pem, err);
+        if (rc < 0 && rc != -ERR_DENIED) /* the pattern also matches the host HOST.example */
+            return rc;
+    }
+    *err = (struct err){0};
+    return 0;
+}

@@ -1,0 +1,164 @@
+#include "tls/authority/authority_users.h"
+
+#include <stdio.h>
+
+#include "proto/canon.h"
+#include "tls/authority/authority_priv.h"
+#include "tls/pki/file.h"
+#include "tls/pki/handles.h"
+
+#define CRL_MAX (4 << 20)
+
+void user_credentials_done(struct user_credentials *c)
+{
+    if (c->key != NULL)
+        explicit_bzero(c->key, strlen(c->key));
+    free(c->key);
+    free(c->certificate);
+    *c = (struct user_credentials){0};
+}
+
+/* Records the certificate, and returns it as PEM. */
+static int finish(const struct authority *a, gnutls_x509_crt_t crt, const char *name, roles set,
+                  struct user_credentials *ret, struct err *err)
+{
+    _cleanup_(freep) char *behind = NULL, *own = pki_crt_pem(crt);
+    int rc;
+    if ((rc = spki_digest(crt, ret->person.key, err)) < 0 ||
+        (rc = authority_behind(a->people.crt, a->people_document, &behind, err)) < 0 ||
+        (rc = authority_record(a->directory, crt, err)) < 0)
+        return rc;
+    snprintf(ret->person.name, sizeof ret->person.name, "%s", name);
+    ret->person.roles = set;
+    ret->certificate = xasprintf("%s%s", own, behind);
+    return 0;
+}
+
+int authority_certify_user(const struct authority *a, const struct person_request *request,
+                           msec now, struct user_credentials *ret, struct err *err)
+{
+    _cleanup_(pki_pair_done) struct pki_pair pair = {0};
+    int rc;
+    if ((rc = authority_make_person(a, request, now, &pair, err)) < 0 ||
+        (pair.key != NULL && (rc = pki_key_pem(pair.key, request->passphrase, &ret->key, err)) < 0))
+        return rc;
+    return finish(a, pair.crt, request->name, request->roles, ret, err);
+}
+
+/* ---- renewal ---- */
+
+struct key_search {
+    const struct authority *a;
+    const char *digest;
+    gnutls_pubkey_t key; /* owned; NULL: not found yet */
+    bool revoked;
+};
+
+static int look_for_key(void *arg, gnutls_x509_crt_t crt, struct err *err)
+{
+    struct key_search *s = arg;
+    char digest[HASH_HEX_SIZE];
+    int rc = spki_digest(crt, digest, err);
+    if (rc < 0 || strcmp(digest, s->digest) != 0)
+        return rc;
+    s->revoked = s->revoked || authority_has_revoked(s->a, crt);
+    if (s->key == NULL && ((rc = gnutls_pubkey_init(&s->key)) < 0 ||
+                           (rc = gnutls_pubkey_import_x509(s->key, crt, 0)) < 0))
+        return tls_error(err, rc, "cannot read the public key");
+    return 0;
+}
+
+int authority_renew_user(const struct authority *a, const char *name, int days, msec now,
+                         struct user_credentials *ret, struct err *err)
+{
+    const struct roster_person *person = roster_by_name(a->roster, name);
+    if (person == NULL)
+        return err_set(err, ERR_NOT_FOUND, "user %.64s is not in the roster", name);
+    struct key_search search = {.a = a, .digest = person->key};
+    int rc = authority_each_issued(a, look_for_key, &search, err);
+    _cleanup_(pubkey_freep) gnutls_pubkey_t key = search.key;
+    if (rc < 0)
+        return rc;
+    if (key == NULL)
+        return err_set(err, ERR_NOT_FOUND, "%s/issued contains no certificate for the key of %s",
+                       a->directory, name);
+    if (search.revoked)
+        return err_set(err, ERR_DENIED,
+                       "a certificate for the key of %s was revoked; remove the user, and add the "
+                       "user again with a new key",
+                       name);
+    const struct pki_request request = {.use = USE_PERSON, .name = name, .days = days};
+    _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
+    _cleanup_(freep) char *path = xasprintf("%s/people/%s.pem", a->directory, name);
+    if ((rc = pki_certify(&a->people, &a->cluster, &request, key, now, &crt, err)) < 0 ||
+        (rc = finish(a, crt, name, person->roles, ret, err)) < 0)
+        return rc;
+    return file_write(path, ret->certificate, strlen(ret->certificate), FILE_PUBLIC_MODE,
+                      FILE_ANY_GROUP, err);
+}
+
+/* ---- recovery ---- */
+
+int authority_recover_admin(struct authority *a, const struct roster_person *admin,
+                            const struct admin_request *by, msec now, struct err *err)
+{
+    _cleanup_(identity_freep) struct identity *signer = NULL;
+    _cleanup_(identity_freep) struct identity *root = NULL;
+    _cleanup_(freep) char *text = NULL, *both = NULL;
+    const struct roster_change change = {.person = admin};
+    int rc;
+    if ((rc = authority_roster_free(a, err)) < 0 ||
+        (rc = authority_open_admin(a, by, &signer, err)) < 0 ||
+        (rc = identity_from_pair(a->people.crt, a->people.key, &root, err)) < 0 ||
+        (rc = authority_next_roster(a, &change, signer, now, &text, err)) < 0 ||
+        (rc = roster_cosign(text, strlen(text), root, &both, err)) < 0)
+        return rc;
+    return authority_put_roster(a, both, now, err);
+}
+
+/* ---- revocation ---- */
+
+int authority_adopt(const struct authority *a, const char *host, const char *pem, struct err *err)
+{
+    _cleanup_(anchor_freep) struct anchor *machines = NULL;
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    struct subject claimed, checked;
+    int rc;
+    if ((rc = chain_read(pem, &chain, err)) < 0 ||
+        (rc = subject_read(chain.crts[0], a->cluster.name, &claimed, err)) < 0 ||
+        (rc = anchor_new(a->machines_document, NULL, &machines, err)) < 0)
+        return rc;
+    if (strcmp(claimed.name, host) != 0 ||
+        anchor_verify(machines, chain.crts, chain.n, a->cluster.name, claimed.use,
+                      claimed.not_after - 1000, &checked, err) < 0)
+        return err_set(err, ERR_DENIED, "this is not a certificate of host %s", host);
+    return authority_record(a->directory, chain.crts[0], err);
+}
+
+static bool member_is(const json_t *entry, const char *member, const char *value)
+{
+    return strcmp(json_string_value(json_object_get(entry, member)), value) == 0;
+}
+
+int authority_revoke_named(struct authority *a, const char *name, bool user, msec now,
+                           unsigned *ret_n, struct err *err)
+{
+    _cleanup_json_ json_t *list = NULL;
+    _cleanup_(freep) char *path = xasprintf("%s/crl.pem", a->directory);
+    int rc = authority_list(a, now, &list, err);
+    *ret_n = 0;
+    for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
+        const json_t *entry = json_array_get(list, i);
+        char *crl = NULL;
+        if (!member_is(entry, "name", name) || !member_is(entry, "status", "valid") ||
+            member_is(entry, "use", "root") || member_is(entry, "use", "person") != user)
+            continue;
+        rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
+        if (rc < 0 || (rc = file_read(path, CRL_MAX, &crl, NULL, err)) < 0)
+            break;
+        free(a->crl); /* the next list follows this one */
+        a->crl = crl;
+        ++*ret_n;
+    }
+    return rc;
+}
