@@ -37,6 +37,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
     node->holder = holder_new(conf, node->state);
     node->api = api_new();
     node->electorate = voter_discovery_new();
+    node->fence = fence_new();
     for (size_t i = 0; i < n_journal; i++) {
         exec_load(node->exec, journal[i]);
         reserve_load(node->reserve, journal[i]);
@@ -53,6 +54,7 @@ void node_free(struct node *node)
     if (node == NULL)
         return;
     voter_discovery_free(node->electorate);
+    fence_free(node->fence);
     api_free(node->api);
     reserve_free(node->reserve);
     manual_moves_free(node->handmade);
@@ -121,9 +123,18 @@ static struct api_context api_context(const struct node *node, struct step *s)
         .exec = node->exec,
         .reserve = node->reserve,
         .reporter = node->reporter,
+        .fence = node->fence,
         .leader = node->leader,
         .term = node->term,
     };
+}
+
+static struct fence_context fence_context(const struct node *node, struct step *s)
+{
+    const struct ha_consent *consent = step_votes(node->conf, node->conf->host)
+                                           ? ha_consent(state_ha(node->state))
+                                           : reporter_consent(node->reporter);
+    return (struct fence_context){s, node->view, node->state, consent, node->leader};
 }
 
 char *node_metrics(struct node *node, struct moment now)
@@ -166,6 +177,7 @@ static void set_leader(struct node *node, struct step *s, uint64_t term, const c
     reporter_leader(node->reporter, leader);
     exec_role(node->exec, leader, term);
     reserve_role(node->reserve, term);
+    fence_role(node->fence, fence_context(node, s));
     if (node->holder != NULL)
         holder_role(node->holder, term);
     node->detail_at = node->look_at = s->now.mono;
@@ -453,6 +465,9 @@ static void frame_received(struct node *node, struct step *s, const char *from,
                        exec_active(node->exec) + reserve_count(node->reserve), from,
                        frame->roll_ask);
         break;
+    case SKEIN__FRAME__KIND_FENCE:
+        fence_frame(node->fence, fence_context(node, s), from, &frame->fence);
+        break;
     case SKEIN__FRAME__KIND_ROLL_SAID:
         leader_roll_said(node->duty, s, node->state, from, frame->roll_said);
         break;
@@ -475,7 +490,7 @@ static bool is_busy(const struct node *node)
 {
     return leader_leads(node->duty) || exec_waits(node->exec) || reserve_waits(node->reserve) ||
            start_gate_waits(node->gate) || api_waits(node->api) ||
-           voter_discovery_waits(node->electorate, node->conf);
+           voter_discovery_waits(node->electorate, node->conf) || fence_waits(node->fence);
 }
 
 msec node_deadline(const struct node *node, msec now)
@@ -501,6 +516,7 @@ static void tick(struct node *node, struct step *s)
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
     node_observe_and_tell(node, s);
     node_manager_tick(node, s);
+    fence_tick(node->fence, fence_context(node, s));
     reporter_tick(node->reporter, s);
     start_gate_tick(node->gate, s);
     reserve_tick(node->reserve, s);
@@ -517,6 +533,7 @@ static void applied(struct node *node, struct step *s, const struct event *event
     if (state_apply(node->state, event->entry, event->index, event->term, &err) < 0)
         effect_trace(s, "entry %llu refused: %s", (unsigned long long)event->index, err.msg);
     leader_applied(node->duty, s, node->state, state_last(node->state));
+    fence_applied(node->fence, fence_context(node, s), state_last(node->state));
     reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));
     node->changed = true;
 }
@@ -545,6 +562,8 @@ static void hypervisor_answered(struct node *node, struct step *s, const struct 
         leader_hv(node->duty, s, result);
     else if (token_owner(result->job) == OWNER_MANAGER)
         node_manager_hv(node, s, result);
+    else if (token_owner(result->job) == OWNER_FENCE)
+        fence_hv(node->fence, fence_context(node, s), result);
     else if (token_owner(result->job) == OWNER_INVENTORY)
         reporter_hv(node->reporter, s, result);
     else if (token_owner(result->job) == OWNER_GATE)

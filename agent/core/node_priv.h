@@ -7,6 +7,7 @@
 #include "agent/core/base/tally.h"
 #include "agent/core/execution/manual_moves.h"
 #include "agent/core/execution/start_gate.h"
+#include "agent/core/fence/fence.h"
 #include "agent/core/fleet/news.h"
 #include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/sought.h"
@@ -32,6 +33,7 @@ struct node {
     struct holder *holder; /* NULL: this host does not hold its credentials */
     struct api *api;
     struct voter_discovery *electorate;
+    struct fence *fence;
     struct tally tally;
     uint64_t rng, next_token;
 

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/fence/cmd_fence.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -80,6 +81,7 @@ static const struct command commands[] = {
     {"vacate", "Drain the local host before it shuts down", cmd_vacate},
     {"drill", "Test that a host wakes from standby", cmd_drill},
     {"ha", "Restart the VMs of failed hosts (high availability)", cmd_ha},
+    {"fence", "Configure and test the devices that power off failed hosts", cmd_fence},
     {NULL, "Automate placement", NULL},
     {"policy", "Check, test and activate policies", cmd_policy},
     {"order", "Approve a policy's plans automatically (standing orders)", cmd_order},

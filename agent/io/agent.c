@@ -298,6 +298,7 @@ static int open_jobs(struct agent *a, struct err *err)
         .uri = config->hypervisor,
         .host = config->host,
         .hooks = config->gates_hooks,
+        .fence_directory = config->fence_directory,
         .state_dir = config->state_dir,
         .firewall_ports = strcmp(config->firewall, "nft") == 0 ? config->migration_ports : NULL,
     };

@@ -214,6 +214,7 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .mesh_address = config->mesh_listen,
         .source_addresses = source_addresses(config, address),
         .firewall = strcmp(config->firewall, "nft") == 0,
+        .fences = true,
         .seeds = (const char *const *)config->mesh_seeds,
         .n_seeds = config->n_mesh_seeds,
         .policies = (const char *const *)config->policies_active,

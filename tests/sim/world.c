@@ -653,6 +653,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_CLOSE:
     case HV_MANAGER: /* no other manager */
     case HV_DEFINITION:
+    case HV_FENCE:
     case HV_TELL:
     case HV_KINDS:
         break;

@@ -16,6 +16,7 @@ struct api; /* opaque: calls that wait for an answer */
 
 /* What answers are made from; borrowed for one call. */
 struct membership;
+struct fence;
 
 struct api_context {
     struct step *step;
@@ -26,6 +27,7 @@ struct api_context {
     const struct exec *exec;
     const struct reserve *reserve;
     const struct reporter *reporter; /* may be NULL */
+    const struct fence *fence;       /* NULL in tests */
     const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
 };

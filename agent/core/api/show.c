@@ -79,6 +79,8 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
                             json_integer(memory_capacity_mib(s, host->capability)));
     if (s != NULL && s->has_in_flight)
         json_object_set_new(o, "in_flight", json_integer(s->in_flight));
+    if (s != NULL && s->witness)
+        json_object_set_new(o, "witness", json_true());
     if (s != NULL && s->has_hypervisor_ok)
         json_object_set_new(o, "hypervisor_ok", json_boolean(s->hypervisor_ok));
     if (s != NULL && s->has_trust)

@@ -223,8 +223,9 @@ static void check_sensors(const struct api_context *c, json_t *health)
     for (size_t i = 0; i < view_count(c->view); i++) {
         const struct view_host *host = view_at(c->view, i);
         const Skein__HostSummary *s = host->summary;
-        if (s == NULL || s->has_cpu_millicelsius || !s->has_hypervisor_ok || !s->hypervisor_ok ||
-            host->gone || !view_fresh(host, c->step->now, c->step->conf->stale_after))
+        if (s == NULL || s->witness || s->has_cpu_millicelsius || !s->has_hypervisor_ok ||
+            !s->hypervisor_ok || host->gone ||
+            !view_fresh(host, c->step->now, c->step->conf->stale_after))
             continue;
         if (n++ < NAMED_HOSTS)
             buf_addf(&names, "%s%s", n > 1 ? ", " : "", host->name);
@@ -503,6 +504,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_orders(c, o, health);
     put_roll(c, o, health);
     api_check_guards(c, health);
+    api_check_fencing(c, health);
     api_check_automation(c, health);
     api_check_hosts_reports(c, health);
     if (api_leads(c)) {

@@ -26,6 +26,18 @@
       "as an admin, run: skein ha enable")                                                         \
     X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \
       "undefine unused VMs, or delete the VMs of scrapped hosts with skein ha forget")             \
+    X(NO_WITNESS, "info", "a two-host cluster has no witness",                                     \
+      "add a third machine with skein setup --witness")                                            \
+    X(FENCE_BLOCKED, "warning", "an unreachable host cannot be fenced",                            \
+      "restore the agent of @, or power the host off and then run: skein ha confirm @")            \
+    X(FENCE_DEVICE_FAILS, "warning", "a fence device does not work",                               \
+      "check the device and the network path to it, or correct its options: skein fence add @")    \
+    X(FENCE_DEVICE_WRONG, "error", "a fence device reports that a running host is off",            \
+      "correct the device's address with skein fence add, then run: skein fence drill @")          \
+    X(FENCE_UNVERIFIED, "warning", "a fence device has not passed a drill",                        \
+      "drain the host, then run: skein fence drill @")                                             \
+    X(NO_FENCER, "warning", "no fencer can fence a host",                                          \
+      "on at least two fencers (see skein fence list), run: skein fence add @")                    \
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/core/base/baseline.h"
+#include "agent/core/base/fence_call.h"
 #include "agent/core/base/manager_call.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/err.h"
@@ -110,6 +111,7 @@ enum hv_kind {
     HV_STANDBY, /* this host goes to sleep; refuses while a VM is active here. OK: it was ordered,
                  * or is over */
     HV_WAKE,    /* wakes move.to, whose card is mac, by this host's means; OK: it was ordered */
+    HV_FENCE,   /* fencer: query, switch or probe the host move.to -> fence */
     HV_ASK,     /* planner, source: may this move begin, by the hooks of the gate rules? OK: yes;
                  * ERR_DENIED: no; all else: not yet */
     HV_OPEN,    /* destination, with a firewall: what move.sources sends may come in for
@@ -249,6 +251,7 @@ struct hv_job {
     char *definition;           /* DESCRIBE, START: domain XML or NULL; owned by the job */
     char *questions;            /* ASK: as hook_questions makes them; owned by the job */
     struct manager_call *call;  /* MANAGER; likewise */
+    struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
 };
@@ -266,6 +269,7 @@ struct hv_result {
     struct hv_stats stats;           /* MIGRATE */
     struct hv_findings *findings;    /* EXAMINE; owned */
     struct hv_disk disk;             /* DISK_LOOK */
+    struct fence_result fence;       /* FENCE */
     struct baseline baseline;        /* PRECHECK, BASELINE; owned; empty: not known */
     Skein__ManagerFacts *facts;      /* MANAGER; owned */
     struct manager_progress carried; /* MANAGER */

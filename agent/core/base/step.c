@@ -5,6 +5,7 @@
 
 #include "agent/core/base/memory.h"
 #include "proto/codec.h"
+#include "proto/fence.pb-c.h"
 
 struct hv_job hv_job_take(struct hv_job *job)
 {
@@ -13,6 +14,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->definition = NULL;
     job->questions = NULL;
     job->call = NULL;
+    job->fence = NULL;
     job->facts = NULL;
     job->sought = NULL;
     return taken;
@@ -25,6 +27,7 @@ void hv_job_done(struct hv_job *job)
     free(TAKE_PTR(job->definition));
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
+    free(TAKE_PTR(job->fence));
     if (job->facts != NULL)
         skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
     if (job->sought != NULL)
@@ -38,6 +41,7 @@ void hv_result_done(struct hv_result *result)
     if (result->vm != NULL)
         skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
     free(TAKE_PTR(result->findings));
+    skein__fence_report__free_unpacked(TAKE_PTR(result->fence.devices), NULL);
     baseline_done(&result->baseline);
     skein__vm_definition__free_unpacked(TAKE_PTR(result->definition), NULL);
     if (result->facts != NULL)

@@ -81,6 +81,7 @@ struct node_conf {
     const char *migration_ports;  /* on which its QEMU receives: "49152-49215" */
     const char *source_addresses; /* from which this host's migrations leave, separated by blanks */
     bool firewall;                /* migrations come in only where a reservation opened the way */
+    bool fences;                  /* its hypervisor layer carries out HV_FENCE */
     const char *mesh_address;     /* where others dial this host */
     const char *const *seeds;     /* addresses by which to join */
     size_t n_seeds;

@@ -307,7 +307,8 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
     json_t *list = json_array();
     Skein__HostPower *const *powers;
     for (size_t i = 0; i < view_count(view); i++)
-        json_array_append_new(list, snapshot_host(view_at(view, i), state, s));
+        if (view_at(view, i)->summary == NULL || !view_at(view, i)->summary->witness)
+            json_array_append_new(list, snapshot_host(view_at(view, i), state, s));
     /* Those that sleep since before this agent knew anybody. */
     for (size_t i = state != NULL ? state_powers(state, &powers) : 0; i-- > 0;) {
         const struct view_host unseen = {.name = powers[i]->host};

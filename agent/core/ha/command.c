@@ -69,7 +69,8 @@ int ha_consent_read(const json_t *command, struct ha_consent *ret, struct err *e
 static int read_subjects(const json_t *command, struct ha_command *c, struct err *err)
 {
     int64_t loss = 0;
-    if (command_text(command, "host", c->verb == HA_CONFIRM, c->host, sizeof c->host, err) < 0 ||
+    if (command_text(command, "host", c->verb == HA_CONFIRM || c->verb == HA_DRILL, c->host,
+                     sizeof c->host, err) < 0 ||
         command_number(command, "loss", (int64_t)CANON_NUMBER_MAX, &loss, err) < 0 ||
         read_list(command, "uuids", c->uuids, UUID_SIZE, HA_COMMAND_VMS_MAX, &c->n_uuids, err) < 0)
         return -(int)err->code;

@@ -2,6 +2,7 @@
  *   {"type": "ha-enable", "until_revoked": true, "tags": ["KEY=VALUE" or "KEY"...],
  *    "fencers": [HOST...], "fence_timeout_s": N, "fences_per_hour": N, "power_on": BOOL}
  *   {"type": "ha-disable"}
+ *   {"type": "ha-drill", "host": HOST}
  *   {"type": "ha-confirm", "host": HOST, "loss": N}
  *   {"type": "ha-restart", "uuids": [UUID...]}
  *   {"type": "ha-acknowledge", "uuids": [UUID...]} or {"type": "ha-acknowledge", "host": HOST}
@@ -23,6 +24,7 @@
     X(ENABLE, "ha-enable", TRUST_ADMIN,                                                            \
       "until_revoked tags fencers fence_timeout_s fences_per_hour power_on")                       \
     X(DISABLE, "ha-disable", TRUST_ADMIN, "")                                                      \
+    X(DRILL, "ha-drill", TRUST_ADMIN, "host")                                                      \
     X(CONFIRM, "ha-confirm", TRUST_OPERATOR | TRUST_ADMIN, "host loss")                            \
     X(RESTART, "ha-restart", TRUST_OPERATOR | TRUST_ADMIN, "uuids")                                \
     X(ACKNOWLEDGE, "ha-acknowledge", TRUST_OPERATOR | TRUST_ADMIN, "uuids host")

@@ -128,7 +128,7 @@ void leader_inventory_audit(struct step *s, const struct state_change *change)
     static const char *const events[] = {
         [HA_ENABLE] = "ha.enabled",           [HA_DISABLE] = "ha.disabled",
         [HA_CONFIRM] = "ha.loss_confirmed",   [HA_RESTART] = "ha.restart_requested",
-        [HA_ACKNOWLEDGE] = "ha.acknowledged",
+        [HA_ACKNOWLEDGE] = "ha.acknowledged", [HA_DRILL] = "fence.drill_requested",
     };
 
     if (change->kind == STATE_HA)

@@ -61,6 +61,7 @@ Skein__StateImage *state_image(const struct state *st)
         m->heads[m->n_heads++] = (Skein__AuditHead *)codec_copy(&st->heads[i]->base);
     state_power_image(st, m);
     state_told_image(st, m);
+    state_fence_image(st, m);
     state_alerts_image(st, m);
     if (st->roll != NULL)
         m->roll = (Skein__Roll *)codec_copy(&st->roll->base);
@@ -166,6 +167,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         settings_restore(fresh->settings, image->settings, err) < 0 ||
         tokens_restore(fresh->tokens, image, err) < 0 ||
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
+        state_fence_restore(fresh, image, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     timeline_restore(fresh->timeline, image);

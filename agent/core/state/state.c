@@ -35,6 +35,7 @@ static void clear(struct state *st)
     state_drop_roots(st);
     state_power_clear(st);
     state_told_clear(st);
+    state_fence_clear(st);
     state_alerts_clear(st);
     state_roll_clear(st);
     free(st->plans);
@@ -262,6 +263,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_voters(st, entry->voters, err);
     case SKEIN__ENTRY__KIND_HEAD:
         return state_apply_head(st, entry->head, err);
+    case SKEIN__ENTRY__KIND_FENCE:
+        return state_apply_fence(st, entry->fence, err);
     case SKEIN__ENTRY__KIND_TOLD:
         return state_apply_told(st, entry->told, err);
     case SKEIN__ENTRY__KIND_ALERTS:

@@ -60,6 +60,7 @@ enum state_change_kind {
     STATE_INVENTORY, /* a host's statement was applied: about, the host */
     STATE_LOST,      /* losses were opened: about, the hosts */
     STATE_HA,        /* a signed command: ha, about, reason */
+    STATE_FENCE, /* stage: the audit event; who: the fencer; about; digest: the device; reason */
     STATE_REFUSED,
 };
 

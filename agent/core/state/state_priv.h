@@ -41,6 +41,7 @@ struct state {
     size_t n_alerts, cap_alerts;
     Skein__Roll *roll; /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
+    struct Skein__FenceState *fence; /* owned; NULL: empty */
     struct state_change last;
     struct voter_group next; /* number 0, or not the one after conf's: none is named */
 };
@@ -119,6 +120,15 @@ int state_trust(const struct state *st, const struct trust **ret, struct err *er
 
 int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err);
 int state_apply_report(struct state *st, const Skein__ActionReport *r, struct err *err);
+
+/* ---- state/fence.c ---- */
+
+int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *err);
+int state_begin_fence_drill(struct state *st, const struct ha_command *c,
+                            const ProtobufCBinaryData *envelope, struct err *err);
+void state_fence_clear(struct state *st);
+void state_fence_image(const struct state *st, Skein__StateImage *m);
+int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/power.c ---- */
 

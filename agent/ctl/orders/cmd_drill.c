@@ -15,7 +15,8 @@ static const char help[] =
     "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
     "with running VMs cannot be put into standby.\n\n"
     "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
-    "role.\n\n" SIGN_HELP "" WAIT_HELP
+    "role. To test a host's fence devices instead, use skein fence drill.\n\n" SIGN_HELP
+    "" WAIT_HELP
     "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
     "Examples:\n"
     "  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n";

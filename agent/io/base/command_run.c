@@ -21,7 +21,8 @@ extern char **environ;
 
 /* In a group of its own, to be killed with all that it started; one socket is all three of its
  * standard files. */
-static int spawn(const char *const *argv, int its, pid_t *ret, struct err *err)
+static int spawn(const char *const *argv, const char *variable, int its, pid_t *ret,
+                 struct err *err)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attr;
@@ -36,7 +37,13 @@ static int spawn(const char *const *argv, int its, pid_t *ret, struct err *err)
     posix_spawnattr_setsigdefault(&attr, &usual);
     posix_spawnattr_setpgroup(&attr, 0);
     posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
-    int rc = posix_spawnp(ret, argv[0], &files, &attr, (char *const *)(uintptr_t)argv, environ);
+    size_t n = 0, first = variable != NULL;
+    while (environ[n] != NULL)
+        n++;
+    _cleanup_(freep) char **env = xcalloc(n + 2, sizeof *env);
+    env[0] = (char *)(uintptr_t)variable;
+    memcpy(env + first, environ, n * sizeof *env);
+    int rc = posix_spawnp(ret, argv[0], &files, &attr, (char *const *)(uintptr_t)argv, env);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attr);
     if (rc == 0)
@@ -110,11 +117,17 @@ static bool attend(struct talk *t, pid_t pid, msec patience, int *ret_status)
 int command_run(const char *const *argv, const char *input, msec patience, char *said, size_t size,
                 int *ret_status, struct err *err)
 {
+    return command_run_with(argv, NULL, input, patience, said, size, ret_status, err);
+}
+
+int command_run_with(const char *const *argv, const char *variable, const char *input,
+                     msec patience, char *said, size_t size, int *ret_status, struct err *err)
+{
     int ends[2], status = 0;
     pid_t pid;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
         return err_set(err, ERR_IO, "%s: cannot create a socket: %m", argv[0]);
-    int rc = spawn(argv, ends[1], &pid, err);
+    int rc = spawn(argv, variable, ends[1], &pid, err);
     close(ends[1]);
     struct talk t = {.fd = ends[0],
                      .input = input,

@@ -14,6 +14,7 @@
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/publish.h"
 #include "agent/io/managers/drivers.h"
+#include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -51,6 +52,7 @@ static const struct key keys[] = {
     STRING("", "hypervisor", hypervisor, false, "libvirt:qemu:///system"),
     STRING("", "firewall", firewall, false, "off"),
     STRING("gates", "hooks", gates_hooks, false, HOOKS_DIRECTORY),
+    STRING("fence", "directory", fence_directory, false, FENCE_DIRECTORY),
     STRING("mesh", "listen", mesh_listen, true, NULL),
     STRINGS("mesh", "seeds", mesh_seeds, false),
     STRING("api", "listen", api_listen, false, ""),

@@ -49,6 +49,7 @@ struct config {
     char *sensors_bmc; /* "auto", "off", or ADDRESS[:PORT], which wants: */
     char *sensors_bmc_user, *sensors_bmc_password_file;
     char *gates_hooks;      /* folder of the gate rules' hooks */
+    char *fence_directory;  /* see agent/setup/fence_devices.h */
     char *firewall;         /* "off" or "nft" */
     char *manager_kind;     /* "nova" or "kubevirt"; "": none */
     char **manager_holders; /* hosts that read the credentials; this one where none is said */

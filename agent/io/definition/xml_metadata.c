@@ -63,6 +63,8 @@ static void metadata_answers(struct domain_xml *d, const char *text)
         warn(d, "answers", "addresses after the 8th are ignored");
     else
         strings_add(&d->answers, &d->n_answers, text);
+    if (d->n_answers > d->vm->n_answers)
+        strings_add(&d->vm->answers, &d->vm->n_answers, text);
 }
 
 static bool yes_or_no(const char *text, protobuf_c_boolean *ret)

@@ -10,6 +10,7 @@
 #define MIGRATE_THREADS 4
 #define MANAGER_THREADS 4 /* a look, which may be long, and the moves beside it */
 #define MANAGER_TIMEOUT (MANAGER_CALL_MS + 10000)
+#define FENCE_THREADS 16 /* an unreachable device occupies one for up to a minute */
 #define ABANDONED_MAX 8
 #define QUERY_TIMEOUT 10000
 #define ABORT_GRACE 30000
@@ -19,7 +20,7 @@
 #define CLOSE_PATIENCE 1000   /* what busy threads get at the end, before they are left behind */
 #define STACK_SIZE (2u << 20) /* libvirt's XDR and XML need far less; sanitizers do not */
 
-enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANES };
+enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANE_FENCE, LANES };
 
 /* A start waits for the start gate and for QEMU, and must not queue behind migrations. */
 #define START_THREADS 4
@@ -240,6 +241,7 @@ static const char *kind_name(enum hv_kind kind)
         [HV_DISK_TIDY] = "removing a disk file",
         [HV_STANDBY] = "entering standby",
         [HV_WAKE] = "waking the host",
+        [HV_FENCE] = "the call to the fence device",
         [HV_ASK] = "calling the approval rules' hooks",
         [HV_OPEN] = "opening the firewall",
         [HV_CLOSE] = "closing the firewall",
@@ -542,6 +544,7 @@ static struct pool *pool_new(struct hypervisor *hv, const struct jobs_conf *conf
     pool->lanes[LANE_MIGRATE].wanted = conf->migrate_threads;
     pool->lanes[LANE_START].wanted = START_THREADS;
     pool->lanes[LANE_MANAGER].wanted = hv->manager != NULL ? MANAGER_THREADS : 0;
+    pool->lanes[LANE_FENCE].wanted = FENCE_THREADS;
     for (int i = 0; i < LANES; i++)
         pthread_cond_init(&pool->lanes[i].work, NULL);
     return pool;
@@ -658,7 +661,9 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
                                                   : LANE_QUERY;
     if (t->job.kind == HV_START || t->job.kind == HV_FORGET)
         id = LANE_START;
-    if (id != LANE_MIGRATE)
+    if (t->job.kind == HV_FENCE && t->job.fence->op != FENCE_OP_LIST)
+        id = LANE_FENCE; /* the driver has its own timeouts */
+    else if (id != LANE_MIGRATE)
         t->deadline = loop_now(jobs) + timeout_of(jobs, id);
     pthread_mutex_lock(&pool->lock);
     if (t->job.kind == HV_ABORT && cancel_queued(pool, &t->job)) {

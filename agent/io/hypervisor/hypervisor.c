@@ -6,10 +6,15 @@
 #include "agent/io/base/module.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/hypervisor/fence_driver.h"
+#include "agent/io/hypervisor/none.h"
 #include "agent/io/hypervisor/sim.h"
 #include "agent/io/managers/drivers.h"
+#include "agent/setup/fence_devices.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
+
+#define LIBVIRT_TLS_PORT "16514"
 
 extern const struct hypervisor_ops hypervisor_kubevirt_ops;
 
@@ -32,6 +37,8 @@ static int call_open(const struct hypervisor_ops *ops, const struct hypervisor_c
 
 static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
 {
+    if (strcmp(conf->uri, HYPERVISOR_NONE) == 0)
+        return hypervisor_none_ops.open(conf, "", ret, err);
     for (size_t i = 0; i < ARRAY_SIZE(implementations); i++) {
         const char *scheme = implementations[i].scheme;
         size_t n = strlen(scheme);
@@ -45,7 +52,8 @@ static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **r
     struct buf known = {0};
     for (size_t i = 0; i < ARRAY_SIZE(implementations); i++)
         buf_addf(&known, "%s\"%s:...\"", i > 0 ? ", " : "", implementations[i].scheme);
-    err_set(err, ERR_INVALID, "hypervisor \"%s\": unknown scheme; known: %s", conf->uri,
+    err_set(err, ERR_INVALID,
+            "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", conf->uri,
             known.data);
     buf_done(&known);
     return -(int)ERR_INVALID;
@@ -72,6 +80,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
+    (*ret)->fence_directory =
+        xstrdup(conf->fence_directory != NULL ? conf->fence_directory : FENCE_DIRECTORY);
     return 0;
 }
 
@@ -82,6 +92,7 @@ void hypervisor_close(struct hypervisor *hv)
     struct power_driver *power = hv->power;
     struct firewall *firewall = hv->firewall;
     char *hooks = hv->hooks;
+    free(hv->fence_directory);
     if (hv->manager != NULL)
         hv->manager->ops->close(hv->manager);
     hv->ops->close(hv);
@@ -115,16 +126,32 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
     return rc < 0 ? rc : power_driver_standby(hv->power, hv->host, err);
 }
 
+static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
+{
+    struct hv_move move = job->move;
+    struct err unanswered;
+    if (job->fence->op != FENCE_OP_PROBE)
+        return fence_driver_call(hv->fence_directory, move.to, job->fence, &ret->fence, &ret->err);
+    if (hv->ops != &hypervisor_sim_ops)
+        return fence_probe(move.to, LIBVIRT_TLS_PORT, job->fence, &ret->fence, &ret->err);
+    snprintf(move.uuid, sizeof move.uuid, "00000000-0000-0000-0000-000000000000");
+    ret->fence.libvirt = hv->ops->look_remote(hv, &move, &ret->seen, &unanswered) == 0;
+    if (ret->fence.libvirt)
+        snprintf(ret->fence.alive, sizeof ret->fence.alive, "its hypervisor responds");
+    return 0;
+}
+
 static bool is_about_host(enum hv_kind kind)
 {
-    return kind == HV_OBSERVE || kind == HV_STANDBY || kind == HV_WAKE || kind == HV_ASK ||
-           kind == HV_MANAGER || kind == HV_TELL || kind == HV_GATE;
+    return kind == HV_OBSERVE || kind == HV_STANDBY || kind == HV_WAKE || kind == HV_FENCE ||
+           kind == HV_ASK || kind == HV_MANAGER || kind == HV_TELL || kind == HV_GATE;
 }
 
 /* Where only their manager knows the VMs, nothing can be done to them from here. */
 static bool is_beyond(const struct hypervisor *hv, enum hv_kind kind)
 {
-    return hv->ops->told != NULL && !is_about_host(kind) && kind != HV_LOOK && kind != HV_EXAMINE;
+    bool observes_only = hv->ops->told != NULL || hv->ops == &hypervisor_none_ops;
+    return observes_only && !is_about_host(kind) && kind != HV_LOOK && kind != HV_EXAMINE;
 }
 
 /* Only a hypervisor that lists this machine's files runs VMs with them. */
@@ -237,6 +264,8 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_STANDBY:
     case HV_WAKE:
         return call_power(hv, job, err);
+    case HV_FENCE:
+        return call_fence(hv, job, ret);
     case HV_ASK:
         return hooks_ask(hv->hooks, job->questions != NULL ? job->questions : "[]", err);
     case HV_OPEN:
@@ -266,9 +295,12 @@ void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_
         err_set(&ret->err, ERR_INVALID, "\"%s\" is not a valid VM UUID", uuid);
         return;
     }
-    int rc = is_beyond(hv, job->kind)
-                 ? err_set(&ret->err, ERR_UNSUPPORTED,
-                           "the VMs of this host can only be controlled through their manager")
-                 : call(hv, job, ret);
+    int rc =
+        is_beyond(hv, job->kind)
+            ? err_set(&ret->err, ERR_UNSUPPORTED,
+                      hv->ops == &hypervisor_none_ops
+                          ? "this host is a witness and runs no VMs"
+                          : "the VMs of this host can only be controlled through their manager")
+            : call(hv, job, ret);
     REQUIRE(rc == 0 || ret->err.code != ERR_OK);
 }

@@ -29,7 +29,8 @@ struct hypervisor_conf {
     /* Not NULL: uri leads to another host, which is only looked at, without any right to change
      * it: its table of mounts, "" where that is not known. Nothing of this machine is read. */
     const char *far_mounts;
-    const char *hooks;     /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
+    const char *hooks;           /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
+    const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
     const char *state_dir; /* for the records of unfinished transfers; NULL: none can be kept */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
@@ -112,6 +113,7 @@ struct hypervisor {
     struct manager_driver *manager; /* owned by hypervisor.c; NULL: none */
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */
     char *hooks;                    /* likewise: the folder of the gate rules' hooks; never NULL */
+    char *fence_directory;          /* likewise */
 };
 
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).

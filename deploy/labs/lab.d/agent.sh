@@ -25,7 +25,7 @@ failure_domain = "lab/r${host#hv}";
 mesh = { listen = "$(mesh_ip "$host"):7440"; seeds = [ $seeds ]; };
 api = { listen = "$(mesh_ip "$host"):7443"; socket = "/run/skein/agent.sock"; };
 tls = { directory = "/etc/pki/skein"; };
-hypervisor = "libvirt:qemu:///system";
+hypervisor = "$(if is_witness "$host"; then echo none; else echo libvirt:qemu:///system; fi)";
 $(grep -qs '^migration' "$STATE/agent.extra" || echo "migration = { address = \"$(migration_ip "$host")\"; };")
 sensors = { source = "hwmon"; };
 raft = { voters = [ $(agent_voters "$(host_count)") ]; election_timeout_ms = 500; };

@@ -78,6 +78,10 @@ need_host() {
     fi
 }
 
+is_witness() {
+    [ -e "$STATE/hosts/$1/witness" ]
+}
+
 host_init() {
     recorded "$STATE/hosts/$1/init"
 }

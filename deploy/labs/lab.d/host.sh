@@ -90,11 +90,26 @@ link set lan-$host master guests up
 END
 }
 
+# witness_wait HOST: until a host without libvirtd has booted.
+witness_wait() {
+    local i init
+    init=$(host_init "$1")
+    for ((i = 0; i < 750; i++)); do
+        [ "$(<"/proc/$init/comm")" != init ] || return 0
+        sleep 0.02
+    done
+    die "host $1 did not boot: $(tail -n 1 "$STATE/hosts/$1/boot.log")"
+}
+
 # host_wait HOST...: until libvirtd of each takes connections.
 host_wait() {
     local host
     for host in "$@"; do
         host_init "$host" >/dev/null || die "host $host exited: $(tail -n 1 "$STATE/hosts/$host/boot.log")"
+        if is_witness "$host"; then
+            witness_wait "$host"
+            continue
+        fi
         # shellcheck disable=SC2016 # for the shell inside
         in_host "$host" bash -c 'for ((i = 0; i < 750; i++)); do
             { : </dev/tcp/$1/16514; } 2>/dev/null && exit; sleep 0.02; done; exit 1' - "$(mesh_ip "$host")" ||

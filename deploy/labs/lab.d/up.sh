@@ -56,11 +56,16 @@ start_lab() {
 }
 
 cmd_up() {
-    local count="" agents="" build="" extra="" disk="" all host programs
+    local count="" agents="" witness="" build="" extra="" disk="" all host programs
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
             agents=1
+            shift
+            continue
+            ;;
+        --witness)
+            witness=1
             shift
             continue
             ;;
@@ -97,6 +102,7 @@ cmd_up() {
     each lab_pki "${all[@]}"
     lab_pki_names
     each host_files "${all[@]}"
+    [ -z "$witness" ] || touch "$STATE/hosts/${all[-1]}/witness"
     wait "$programs"
     start_lab
     for host in "${all[@]}"; do
@@ -120,6 +126,7 @@ up_failed() {
 # end_lab: every process of it ends with its first one; then its files go.
 end_lab() {
     local file pid below
+    bmc_stop_all
     for file in "$STATE/init" "$STATE/top"; do
         pid=$(recorded "$file") || continue
         below=$(cat "/proc/$pid/task/$pid/children" 2>/dev/null) || : # they end with it

@@ -1,0 +1,35 @@
+/* api/fence.c - fencing in the API and in the health findings. */
+#include "agent/core/api/api_priv.h"
+
+#include "agent/core/base/health.h"
+#include "agent/core/fence/fence.h"
+
+static struct fence_context fence_context_of(const struct api_context *c)
+{
+    return (struct fence_context){c->step, c->view, c->state, ha_consent(state_ha(c->state)),
+                                  c->leader};
+}
+
+int api_show_fence(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                   struct err *err)
+{
+    struct fence_context context = fence_context_of(c);
+    if (c->fence == NULL)
+        return err_set(err, ERR_UNSUPPORTED, "this agent does not fence");
+    *ret = fence_show(c->fence, &context);
+    return 0;
+}
+
+void api_check_fencing(const struct api_context *c, json_t *health)
+{
+    struct fence_context context = fence_context_of(c);
+    if (c->fence != NULL && api_leads(c))
+        fence_health(c->fence, &context, health);
+    if (view_count(c->view) == 2 && c->step->conf->n_voters < 3)
+        json_array_append_new(
+            health,
+            health_finding(CHECK_NO_WITNESS, "hosts",
+                           json_sprintf("%s and %s cannot tell a failed host from a failed link, "
+                                        "so high availability needs a witness as a third voter",
+                                        view_at(c->view, 0)->name, view_at(c->view, 1)->name)));
+}

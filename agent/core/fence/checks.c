@@ -1,0 +1,313 @@
+/* checks.c - a fencer's devices: it reads their files, queries their status regularly, and reports
+ * the results to the leader. A device that reports "off" for a running host belongs to another
+ * machine, so its drill is revoked. */
+#include "agent/core/fence/fence_priv.h"
+
+#define LIST_EVERY_MS 3000
+#define LIST_PER_DEVICE_MS 20
+#define CHECK_EVERY_MS (10 * 60000)
+#define RECHECK_MS 60000 /* after a failure */
+#define REPORT_EVERY_MS 30000
+#define REPORT_PACE_MS 1000
+#define CHECKS_AT_ONCE 2
+#define MESSAGES_MAX 200 /* further failures are reported without their details */
+
+struct check {
+    uint64_t job; /* 0: the slot is free, or waits for a pong */
+    char host[HV_NAME_MAX], id[FENCE_ID_SIZE];
+    uint64_t version;
+    bool was_reachable;
+    msec began_wall;
+    msec off_at; /* when the device reported "off" for a reachable host; 0: it did not */
+};
+
+struct fence_checks {
+    Skein__FenceReport *report; /* NULL: the files have not been read */
+    uint64_t list_job;
+    msec list_at, list_began, listed_at, report_at, reported_at;
+    struct check checks[CHECKS_AT_ONCE];
+};
+
+struct fence_checks *fence_checks_new(void)
+{
+    return xcalloc(1, sizeof(struct fence_checks));
+}
+
+void fence_checks_free(struct fence_checks *k)
+{
+    skein__fence_report__free_unpacked(k->report, NULL);
+    free(k);
+}
+
+const Skein__FenceReport *fence_checks_report(const struct fence_checks *k)
+{
+    return k->report;
+}
+
+msec fence_checks_listed_at(const struct fence_checks *k)
+{
+    return k->listed_at;
+}
+
+void fence_checks_list_soon(struct fence_checks *k)
+{
+    k->list_at = 0;
+}
+
+size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
+                            Skein__FenceDevice *const **ret)
+{
+    size_t low = 0, n = report != NULL ? report->n_devices : 0, high = n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(report->devices[middle]->host, host) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    while (high < n && strcmp(report->devices[high]->host, host) == 0)
+        high++;
+    *ret = high > low ? report->devices + low : NULL;
+    return high - low;
+}
+
+const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, const char *host,
+                                            const char *id)
+{
+    Skein__FenceDevice *const *devices;
+    size_t n = fence_report_devices(report, host, &devices);
+    for (size_t i = 0; id != NULL && i < n; i++)
+        if (devices[i]->id != NULL && strcmp(devices[i]->id, id) == 0)
+            return devices[i];
+    return NULL;
+}
+
+static Skein__FenceDevice *find(const struct fence_checks *k, const char *host, const char *id)
+{
+    return (Skein__FenceDevice *)fence_report_find(k->report, host, id);
+}
+
+/* ---- to the leader ---- */
+
+static void changed(struct fence_checks *k)
+{
+    k->report_at = MIN(k->report_at, k->reported_at + REPORT_PACE_MS);
+}
+
+static void send_report(struct fence_checks *k, const struct fence_context *c)
+{
+    if (k->report == NULL || c->leader[0] == '\0')
+        return;
+    k->reported_at = c->step->now.mono;
+    k->report_at = k->reported_at + REPORT_EVERY_MS;
+    Skein__FenceReport *copy = (Skein__FenceReport *)codec_copy(&k->report->base);
+    for (size_t i = 0, messages = 0; i < copy->n_devices; i++) {
+        Skein__FenceDevice *device = copy->devices[i];
+        device->has_version = 0;
+        if (device->message != NULL && ++messages > MESSAGES_MAX) {
+            free(device->message);
+            device->message = xstrdup("see the fencer's log");
+        }
+    }
+    FENCE_SEND(c->step, c->leader, REPORT, report, copy);
+    skein__fence_report__free_unpacked(copy, NULL);
+}
+
+static void send_revocation(const struct fence_context *c, const Skein__FenceDevice *device,
+                            bool removed)
+{
+    Skein__FenceCase about = SKEIN__FENCE_CASE__INIT;
+    Skein__FenceNote note = SKEIN__FENCE_NOTE__INIT;
+    about.host = device->host;
+    note.about = &about;
+    note.removed = removed ? device->id : NULL;
+    fence_note(c, &note, FENCE_VERB(REVOKE), device->id,
+               removed ? "the device was removed"
+                       : "the device reported \"off\" while the host was running");
+}
+
+void fence_checks_role(struct fence_checks *k, const struct fence_context *c)
+{
+    send_report(k, c);
+}
+
+void fence_checks_miswired(struct fence_checks *k, const struct fence_context *c, const char *host,
+                           const char *id)
+{
+    Skein__FenceDevice *device = find(k, host, id);
+    if (device == NULL)
+        return;
+    if (!device->miswired)
+        effect_notice(c->step, "fence device %s of %s reports \"off\" although the host is running",
+                      device->name, host);
+    device->has_miswired = device->miswired = 1;
+    send_revocation(c, device, false);
+    changed(k);
+}
+
+/* ---- results ---- */
+
+static void keep_result(Skein__FenceDevice *device, const Skein__FenceDevice *old)
+{
+    device->has_power = old->has_power;
+    device->power = old->power;
+    device->has_miswired = old->has_miswired;
+    device->miswired = old->miswired;
+    device->has_checked_ms = old->has_checked_ms;
+    device->checked_ms = old->checked_ms;
+    device->message = old->message != NULL ? xstrdup(old->message) : NULL;
+}
+
+static void cut_to_limit(Skein__FenceReport *report)
+{
+    if (report->n_devices <= FENCE_REPORT_DEVICES_MAX)
+        return;
+    while (report->n_devices > FENCE_REPORT_DEVICES_MAX + 1)
+        skein__fence_device__free_unpacked(report->devices[--report->n_devices], NULL);
+    Skein__FenceDevice *first_ignored = report->devices[FENCE_REPORT_DEVICES_MAX];
+    free(TAKE_PTR(first_ignored->id));
+    free(first_ignored->message);
+    first_ignored->message = xasprintf("a fencer uses at most %d devices, so it ignores this one "
+                                       "and those of all later hosts",
+                                       FENCE_REPORT_DEVICES_MAX);
+}
+
+static bool was_removed(const Skein__FenceReport *report, const Skein__FenceDevice *old)
+{
+    Skein__FenceDevice *const *devices;
+    size_t n = fence_report_devices(report, old->host, &devices);
+    bool unreadable = n > 0 && devices[n - 1]->id == NULL;
+    return old->id != NULL && !unreadable && fence_report_find(report, old->host, old->id) == NULL;
+}
+
+static void listed(struct fence_checks *k, const struct fence_context *c,
+                   const Skein__FenceReport *devices)
+{
+    Skein__FenceReport *old = k->report;
+    Skein__FenceReport *report = (Skein__FenceReport *)codec_copy(&devices->base);
+    cut_to_limit(report);
+    for (size_t i = 0; i < report->n_devices; i++) {
+        const Skein__FenceDevice *before =
+            find(k, report->devices[i]->host, report->devices[i]->id);
+        if (before != NULL && before->version == report->devices[i]->version)
+            keep_result(report->devices[i], before);
+    }
+    k->report = report;
+    k->listed_at = k->list_began;
+    if (old == NULL || !codec_equal(&old->base, &report->base))
+        send_report(k, c);
+    for (size_t i = 0; old != NULL && i < old->n_devices; i++)
+        if (was_removed(report, old->devices[i]))
+            send_revocation(c, old->devices[i], true);
+    skein__fence_report__free_unpacked(old, NULL);
+}
+
+static void checked(struct fence_checks *k, const struct fence_context *c, struct check *check,
+                    const struct hv_result *result)
+{
+    Skein__FenceDevice *device = find(k, check->host, check->id);
+    char message[FENCE_MESSAGE_SIZE];
+    bool failed = result->err.code != ERR_OK;
+    check->job = 0;
+    if (device == NULL || device->version != check->version)
+        return;
+    fence_text(message, "%s", result->err.msg);
+    if (failed && device->message == NULL)
+        effect_notice(c->step, "fence device %s of %s: %s", device->name, device->host, message);
+    free(device->message);
+    device->message = failed ? xstrdup(message) : NULL;
+    device->has_power = device->has_checked_ms = 1;
+    device->checked_ms = (uint64_t)c->step->now.wall;
+    device->power = FENCE_POWER(UNKNOWN);
+    if (!failed)
+        device->power = result->fence.on ? FENCE_POWER(ON) : FENCE_POWER(OFF);
+    if (device->power == FENCE_POWER(ON))
+        device->miswired = 0;
+    if (device->power == FENCE_POWER(OFF) && check->was_reachable) {
+        check->off_at = c->step->now.mono;
+        fence_ping(c->step, check->host);
+    }
+    changed(k);
+}
+
+void fence_checks_hv(struct fence_checks *k, const struct fence_context *c,
+                     const struct hv_result *result)
+{
+    if (result->job == k->list_job) {
+        k->list_job = 0;
+        if (result->fence.devices != NULL)
+            listed(k, c, result->fence.devices);
+    }
+    for (size_t i = 0; i < CHECKS_AT_ONCE; i++)
+        if (result->job == k->checks[i].job)
+            checked(k, c, &k->checks[i], result);
+}
+
+void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, const char *from,
+                       const Skein__FencePing *pong)
+{
+    for (size_t i = 0; i < CHECKS_AT_ONCE; i++) {
+        struct check *check = &k->checks[i];
+        if (check->off_at == 0 || strcmp(check->host, from) != 0 ||
+            (msec)pong->asked_at < check->off_at)
+            continue;
+        check->off_at = 0;
+        /* An agent that started after the query began may be on a host that really was off. */
+        if (pong->incarnation < (uint64_t)check->began_wall)
+            fence_checks_miswired(k, c, check->host, check->id);
+    }
+}
+
+/* ---- time ---- */
+
+static bool is_due(const struct fence_checks *k, const struct fence_context *c,
+                   const Skein__FenceDevice *device)
+{
+    msec age = c->step->now.wall - (msec)device->checked_ms;
+    for (size_t i = 0; i < CHECKS_AT_ONCE; i++)
+        if (k->checks[i].job != 0 && strcmp(k->checks[i].host, device->host) == 0)
+            return false;
+    return device->id != NULL &&
+           (age < 0 || age >= (device->power == FENCE_POWER(ON) ? CHECK_EVERY_MS : RECHECK_MS));
+}
+
+static void start_check(struct fence_checks *k, const struct fence_context *c, struct check *check)
+{
+    const Skein__FenceDevice *oldest = NULL;
+    for (size_t i = 0; i < k->report->n_devices; i++) {
+        const Skein__FenceDevice *device = k->report->devices[i];
+        if ((oldest == NULL || device->checked_ms < oldest->checked_ms) && is_due(k, c, device))
+            oldest = device;
+    }
+    if (oldest == NULL)
+        return;
+    *check = (struct check){.version = oldest->version,
+                            .was_reachable = fence_is_reachable(c, oldest->host),
+                            .began_wall = c->step->now.wall};
+    snprintf(check->host, sizeof check->host, "%s", oldest->host);
+    snprintf(check->id, sizeof check->id, "%s", oldest->id);
+    check->job = fence_device_job(c->step, check->host, FENCE_OP_STATUS, check->id);
+}
+
+void fence_checks_tick(struct fence_checks *k, const struct fence_context *c)
+{
+    const struct node_conf *conf = c->step->conf;
+    msec now = c->step->now.mono;
+    if (!conf->fences || !fence_is_fencer(c->consent, conf, conf->host))
+        return;
+    if (k->list_job == 0 && now >= k->list_at) {
+        size_t n = k->report != NULL ? k->report->n_devices : 0;
+        k->list_began = now;
+        k->list_at = now + MAX((msec)LIST_EVERY_MS, (msec)n * LIST_PER_DEVICE_MS);
+        k->list_job = fence_job(c->step, "", &(struct fence_call){.op = FENCE_OP_LIST});
+    }
+    if (k->report == NULL)
+        return;
+    for (size_t i = 0; i < CHECKS_AT_ONCE; i++) {
+        struct check *check = &k->checks[i];
+        if (check->job == 0 && (check->off_at == 0 || now - check->off_at > FENCE_FORGET_MS))
+            start_check(k, c, check);
+    }
+    if (now >= k->report_at)
+        send_report(k, c);
+}

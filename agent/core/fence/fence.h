@@ -1,0 +1,47 @@
+/* fence.h - proves that a lost host is off, with a standard fence agent. Pure; runs on every agent.
+ *
+ * An agent can have four roles:
+ * - The leader (dispatch.c) tells the fencers about open losses and drills, and proposes the
+ *   changes that they sign. It decides nothing.
+ * - A fencer holds the credentials of the fence devices. It handles losses (loss.c) and drills
+ *   (drill.c), and checks its devices regularly (checks.c).
+ * - A voter (voter.c) answers the fencer from its own state and its own attempts to reach the host.
+ * - Every host answers pings.
+ *
+ * No host ever acts against itself: there is no watchdog, and a loss of quorum stops nothing. */
+#ifndef SKEIN_AGENT_CORE_FENCE_FENCE_H
+#define SKEIN_AGENT_CORE_FENCE_FENCE_H
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/fence.h"
+
+struct fence; /* opaque */
+
+/* Borrowed for one call. */
+struct fence_context {
+    struct step *step;
+    const struct view *view;
+    const struct state *state;
+    const struct ha_consent *consent; /* as this agent has verified it; NULL: disabled */
+    const char *leader;               /* "": none is known */
+};
+
+struct fence *fence_new(void);
+void fence_free(struct fence *f);
+
+void fence_role(struct fence *f, struct fence_context c); /* c->leader has changed */
+void fence_frame(struct fence *f, struct fence_context c, const char *from,
+                 const ProtobufCBinaryData *bytes);
+void fence_hv(struct fence *f, struct fence_context c, const struct hv_result *result);
+void fence_applied(struct fence *f, struct fence_context c, const struct state_change *change);
+void fence_tick(struct fence *f, struct fence_context c);
+bool fence_waits(const struct fence *f); /* it needs a tick every 100 ms */
+
+/* ---- on the leader ---- */
+
+/* {"fencers", "devices", "losses", "drill"}: GET /v1/fence. A new reference. */
+json_t *fence_show(const struct fence *f, const struct fence_context *c);
+/* Appends findings to the array health. */
+void fence_health(const struct fence *f, const struct fence_context *c, json_t *health);
+
+#endif

@@ -1,0 +1,172 @@
+/* fence_priv.h - what the files of this directory share. */
+#ifndef SKEIN_AGENT_CORE_FENCE_FENCE_PRIV_H
+#define SKEIN_AGENT_CORE_FENCE_FENCE_PRIV_H
+
+#include <stdio.h>
+
+#include "agent/core/fence/fence.h"
+#include "proto/codec.h"
+
+#define FENCE_HOST_DEVICES_MAX 4
+#define FENCE_REPORT_DEVICES_MAX 5000 /* of one fencer: its report must fit into a frame */
+#define FENCE_MESSAGE_SIZE 512
+#define FENCE_ASK_EVERY_MS 250
+#define FENCE_NOTE_EVERY_MS 1000
+#define FENCE_FRESH_MS 1500  /* an answer counts for this long after the question was sent */
+#define FENCE_FORGET_MS 5000 /* a case of which nobody speaks for this long is dropped */
+
+/* ---- fence.c ---- */
+
+struct fence {
+    struct fence_voter *voter;
+    struct fence_checks *checks;
+    struct fence_dispatch *dispatch;
+    struct fence_loss **losses;
+    size_t n_losses, cap_losses;
+    struct fence_drill *drill; /* NULL: none */
+};
+
+#define FENCE_SEND(s, to, KIND, member, message)                                                   \
+    fence_send(s, to,                                                                              \
+               &(Skein__FenceFrame){PROTOBUF_C_MESSAGE_INIT(&skein__fence_frame__descriptor),      \
+                                    SKEIN__FENCE_FRAME__KIND_##KIND,                               \
+                                    {.member = (message)}})
+
+void fence_send(struct step *s, const char *to, const Skein__FenceFrame *frame);
+void fence_ping(struct step *s, const char *host);
+/* Starts HV_FENCE. A power-off that waits in the queue for too long is not started. */
+uint64_t fence_job(struct step *s, const char *host, const struct fence_call *call);
+uint64_t fence_device_job(struct step *s, const char *host, enum fence_op op, const char *id);
+void fence_text(char ret[FENCE_MESSAGE_SIZE], const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Sends a note to the leader. If verb is not 0, the note carries a signed change. */
+void fence_note(const struct fence_context *c, Skein__FenceNote *note, Skein__FenceVerb verb,
+                const char *device, const char *message);
+
+/* ---- poll.c: a fencer's question to the voters ---- */
+
+struct fence_poll {
+    Skein__FenceCase *about; /* owned */
+
+    struct fence_vote {
+        char voter[HV_NAME_MAX];
+        Skein__FenceAnswer *answer; /* owned */
+    } * votes;
+
+    size_t n, cap;
+    msec ask_at;
+};
+
+/* Tests one answer. */
+typedef bool fence_test(const Skein__FenceAnswer *answer, const void *arg);
+fence_test fence_is_open, fence_is_verified; /* arg: none; the device's ID */
+
+void fence_poll_init(struct fence_poll *p, const Skein__FenceCase *about);
+void fence_poll_done(struct fence_poll *p);
+void fence_poll_tick(struct fence_poll *p, struct step *s);
+void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *from,
+                       const Skein__FenceAnswer *answer);
+/* Only fresh answers count, and the host in question has no vote. */
+bool fence_poll_majority(const struct fence_poll *p, const struct step *s, fence_test *test,
+                         const void *arg);
+const struct fence_vote *fence_poll_find(const struct fence_poll *p, const struct step *s,
+                                         fence_test *test, const void *arg); /* or NULL */
+
+/* ---- voter.c ---- */
+
+struct fence_voter *fence_voter_new(void);
+void fence_voter_free(struct fence_voter *v);
+void fence_voter_role(struct fence_voter *v, const struct fence_context *c);
+void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, const char *from,
+                       const Skein__FenceAsk *ask);
+void fence_voter_pong(struct fence_voter *v, const struct step *s, const char *from);
+void fence_voter_tick(struct fence_voter *v, const struct step *s);
+
+/* ---- checks.c ---- */
+
+struct fence_checks *fence_checks_new(void);
+void fence_checks_free(struct fence_checks *k);
+/* The host's devices in this report, in order. report may be NULL. */
+size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
+                            Skein__FenceDevice *const **ret);
+const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, const char *host,
+                                            const char *id);
+const Skein__FenceReport *fence_checks_report(const struct fence_checks *k); /* NULL: not read */
+msec fence_checks_listed_at(const struct fence_checks *k); /* the start of the last reading */
+void fence_checks_list_soon(struct fence_checks *k);
+void fence_checks_role(struct fence_checks *k, const struct fence_context *c);
+void fence_checks_hv(struct fence_checks *k, const struct fence_context *c,
+                     const struct hv_result *result);
+void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, const char *from,
+                       const Skein__FencePing *pong);
+/* The device has reported "off" while its host was running. */
+void fence_checks_miswired(struct fence_checks *k, const struct fence_context *c, const char *host,
+                           const char *id);
+void fence_checks_tick(struct fence_checks *k, const struct fence_context *c);
+
+/* ---- loss.c and drill.c. A step function returns false when the object is to be freed. ---- */
+
+struct fence_loss *fence_loss_new(const struct step *s, const Skein__FenceCase *about);
+void fence_loss_free(struct fence_loss *l);
+struct fence_poll *fence_loss_poll(struct fence_loss *l);
+void fence_loss_ordered(struct fence_loss *l, const struct step *s, unsigned rank);
+void fence_loss_hv(struct fence_loss *l, const struct fence_context *c, struct fence_checks *k,
+                   const struct hv_result *result);
+bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
+                     const struct fence_checks *k);
+
+struct fence_drill *fence_drill_new(const struct fence_context *c, const Skein__FenceOrder *order);
+void fence_drill_free(struct fence_drill *d);
+struct fence_poll *fence_drill_poll(struct fence_drill *d);
+void fence_drill_ordered(struct fence_drill *d, const struct step *s);
+void fence_drill_hv(struct fence_drill *d, const struct fence_context *c,
+                    const struct hv_result *result);
+void fence_drill_pong(struct fence_drill *d, const char *from, const Skein__FencePing *pong);
+bool fence_drill_step(struct fence_drill *d, const struct fence_context *c,
+                      const struct fence_checks *k);
+
+/* ---- dispatch.c ---- */
+
+struct fence_dispatch {
+    struct fence_member {
+        char name[HV_NAME_MAX];
+        Skein__FenceReport *report; /* owned */
+    } * fencers;
+
+    size_t n_fencers, cap_fencers;
+
+    struct fence_news {
+        char fencer[HV_NAME_MAX];
+        Skein__FenceNote *note; /* owned */
+        msec at;
+    } * news;
+
+    size_t n_news, cap_news;
+    msec leads_since, order_at;
+    char driller[HV_NAME_MAX]; /* the fencer chosen for the drill with the number below */
+    uint64_t drill;
+};
+
+struct fence_dispatch *fence_dispatch_new(void);
+void fence_dispatch_free(struct fence_dispatch *d);
+void fence_dispatch_role(struct fence_dispatch *d, const struct fence_context *c);
+void fence_dispatch_report(struct fence_dispatch *d, const struct fence_context *c,
+                           const char *from, const Skein__FenceReport *report);
+void fence_dispatch_note(struct fence_dispatch *d, const struct fence_context *c, const char *from,
+                         const Skein__FenceNote *note);
+void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c);
+
+bool fence_leads(const struct fence_context *c);
+/* The fencers by the replicated consent; NULL beyond the last. */
+const char *fence_fencer_at(const struct fence_context *c, size_t i);
+bool fence_is_reachable(const struct fence_context *c, const char *host);
+const Skein__FenceReport *fence_dispatch_report_of(const struct fence_dispatch *d,
+                                                   const char *fencer); /* or NULL */
+/* A recent note about a loss or drill, preferably one that names an obstacle. */
+const struct fence_news *fence_dispatch_news(const struct fence_dispatch *d,
+                                             const Skein__FenceCase *about); /* or NULL */
+/* The number of the host's devices on this fencer that have passed a drill, or have not. */
+size_t fence_dispatch_count(const struct fence_dispatch *d, const struct fence_context *c,
+                            const char *fencer, const char *host, bool verified);
+
+#endif

@@ -1,0 +1,400 @@
+/* loss.c - a fencer's work on one loss.
+ *
+ * Nothing happens until a majority of the voters confirms the loss. The fencer then queries the
+ * host's verified devices, and probes the host for signs of life. The first row that matches
+ * decides the next step:
+ *
+ *   a voter reaches the host, or the probe finds life   wait
+ *   a device reports "off", and none contradicts it     sign the proof
+ *   no device reports "on"                              wait, and query again
+ *   a majority has not failed to reach the host for
+ *     the whole timeout, or has an objection            wait
+ *   the power-off is not committed                      request it, which uses the hourly limit
+ *   otherwise                                           run "off" on the first working device
+ *
+ * The result of "off" is never a proof. Only a separate "status" is. */
+#include "agent/core/fence/fence_priv.h"
+
+/* Gossip declares a host dead about this long after the host's last message. */
+#define DETECTION_MS 3000
+#define WATCH_MIN_MS 2000
+#define RANK_DELAY_MS 3000 /* a fencer leaves this much time to each fencer before it */
+/* The first probe runs beside the first status query, and must not delay its proof. */
+#define FIRST_PROBE_MS 400
+#define PROBE_MS 1500
+#define PROBE_EVERY_MS 500
+#define PROBE_ALIVE_EVERY_MS 3000 /* libvirt logs every probe */
+#define PROBE_FRESH_MS 4000
+#define STATUS_EVERY_MS 5000 /* grows to the maximum during a long loss */
+#define STATUS_EVERY_MAX_MS 60000
+#define OFF_RETRY_MS 15000 /* meanwhile the next device has its turn */
+
+struct device {
+    char id[FENCE_ID_SIZE], name[HV_NAME_MAX], agent[HV_NAME_MAX];
+    uint64_t job; /* 0: none is running */
+    enum fence_op op;
+    Skein__FencePower power;
+    msec status_at;  /* when the last status arrived */
+    msec query_at;   /* when the next one is due */
+    msec off_at;     /* when the last "off" ended; 0: never */
+    bool distrusted; /* it has reported "off" while libvirt responded */
+    char error[FENCE_MESSAGE_SIZE];
+};
+
+struct fence_loss {
+    struct fence_poll poll;
+    msec began, ordered_at;
+    unsigned rank;
+    struct device devices[FENCE_HOST_DEVICES_MAX];
+    size_t n_devices;
+
+    uint64_t probe_job;
+    msec probe_began, probe_at;     /* of the last probe; when the next one is due */
+    msec probed_at;                 /* when the last probe ended; 0: none has */
+    msec silent_since;              /* the start of the first probe without a sign of life */
+    char alive[FENCE_MESSAGE_SIZE]; /* the last probe's sign of life, or its error */
+
+    const struct device *proof; /* NULL: there is none yet */
+    char said[FENCE_MESSAGE_SIZE];
+    msec note_at;
+};
+
+struct fence_loss *fence_loss_new(const struct step *s, const Skein__FenceCase *about)
+{
+    struct fence_loss *l = xcalloc(1, sizeof *l);
+    fence_poll_init(&l->poll, about);
+    l->began = l->ordered_at = s->now.mono;
+    return l;
+}
+
+void fence_loss_free(struct fence_loss *l)
+{
+    fence_poll_done(&l->poll);
+    free(l);
+}
+
+struct fence_poll *fence_loss_poll(struct fence_loss *l)
+{
+    return &l->poll;
+}
+
+void fence_loss_ordered(struct fence_loss *l, const struct step *s, unsigned rank)
+{
+    l->ordered_at = s->now.mono;
+    l->rank = MIN(rank, (unsigned)HA_FENCERS_MAX);
+}
+
+/* ---- tests of the voters' answers ---- */
+
+static bool is_proven(const Skein__FenceAnswer *a, const void *arg _unused_)
+{
+    return a->proven;
+}
+
+static bool reaches(const Skein__FenceAnswer *a, const void *arg _unused_)
+{
+    return a->open && a->reachable;
+}
+
+static bool objects(const Skein__FenceAnswer *a, const void *arg _unused_)
+{
+    return a->open && a->reason != NULL;
+}
+
+static bool has_addresses(const Skein__FenceAnswer *a, const void *arg _unused_)
+{
+    return a->open && a->n_addresses > 0;
+}
+
+static bool agrees(const Skein__FenceAnswer *a, const void *wait)
+{
+    return a->open && a->reason == NULL && (msec)a->unreachable_ms >= *(const msec *)wait;
+}
+
+static bool grants(const Skein__FenceAnswer *a, const void *wait)
+{
+    return agrees(a, wait) && a->granted;
+}
+
+/* ---- jobs ---- */
+
+static void take_devices(struct fence_loss *l, const struct step *s, const struct fence_checks *k)
+{
+    Skein__FenceDevice *const *own;
+    size_t n = fence_report_devices(fence_checks_report(k), l->poll.about->host, &own);
+    for (size_t i = 0; i < n && l->n_devices < FENCE_HOST_DEVICES_MAX; i++) {
+        bool known = own[i]->id == NULL || own[i]->miswired;
+        for (size_t d = 0; d < l->n_devices && !known; d++)
+            known = strcmp(l->devices[d].id, own[i]->id) == 0;
+        if (known || !fence_poll_majority(&l->poll, s, fence_is_verified, own[i]->id))
+            continue;
+        struct device *d = &l->devices[l->n_devices++];
+        snprintf(d->id, sizeof d->id, "%s", own[i]->id);
+        snprintf(d->name, sizeof d->name, "%s", own[i]->name);
+        snprintf(d->agent, sizeof d->agent, "%s", own[i]->agent);
+    }
+}
+
+static void run(struct fence_loss *l, struct step *s, struct device *d, enum fence_op op)
+{
+    d->op = op;
+    d->job = fence_device_job(s, l->poll.about->host, op, d->id);
+}
+
+static void probe(struct fence_loss *l, struct step *s)
+{
+    const struct fence_vote *vote = fence_poll_find(&l->poll, s, has_addresses, NULL);
+    if (vote == NULL)
+        vote = fence_poll_find(&l->poll, s, fence_is_open, NULL);
+    const Skein__FenceAnswer *a = vote->answer;
+    struct fence_call call = {
+        .op = FENCE_OP_PROBE,
+        .timeout = l->probed_at == 0 ? FIRST_PROBE_MS : PROBE_MS,
+        .n_addresses = MIN(a->n_addresses, (size_t)FENCE_ADDRESSES_MAX),
+        .n_guests = MIN(a->n_guests, (size_t)FENCE_GUESTS_MAX),
+    };
+    for (size_t i = 0; i < call.n_addresses; i++)
+        snprintf(call.addresses[i], FENCE_ADDRESS_SIZE, "%s", a->addresses[i]);
+    for (size_t i = 0; i < call.n_guests; i++)
+        snprintf(call.guests[i], FENCE_ADDRESS_SIZE, "%s", a->guests[i]);
+    l->probe_began = s->now.mono;
+    l->probe_job = fence_job(s, l->poll.about->host, &call);
+}
+
+static void observe(struct fence_loss *l, struct step *s)
+{
+    if (l->probe_job == 0 && s->now.mono >= l->probe_at)
+        probe(l, s);
+    if (s->now.mono < l->began + (msec)l->rank * RANK_DELAY_MS)
+        return;
+    for (size_t i = 0; i < l->n_devices; i++) {
+        struct device *d = &l->devices[i];
+        if (d->job == 0 && !d->distrusted && s->now.mono >= d->query_at)
+            run(l, s, d, FENCE_OP_STATUS);
+    }
+}
+
+static void probed(struct fence_loss *l, const struct fence_context *c, struct fence_checks *k,
+                   const struct hv_result *result)
+{
+    msec now = c->step->now.mono;
+    bool was_alive = l->alive[0] != '\0';
+    fence_text(l->alive, "%s", result->err.code != ERR_OK ? result->err.msg : result->fence.alive);
+    bool alive = l->alive[0] != '\0';
+    l->probe_job = 0;
+    l->probed_at = now;
+    l->probe_at = now + (alive ? PROBE_ALIVE_EVERY_MS : PROBE_EVERY_MS);
+    if (alive || l->silent_since == 0)
+        l->silent_since = alive ? 0 : l->probe_began;
+    for (size_t i = 0; i < l->n_devices; i++) {
+        struct device *d = &l->devices[i];
+        if (result->fence.libvirt && d->power == FENCE_POWER(OFF) &&
+            d->status_at < l->probe_began) {
+            d->distrusted = true;
+            d->power = FENCE_POWER(UNKNOWN);
+            fence_text(d->error, "it reported \"off\" while the host was running");
+            fence_checks_miswired(k, c, l->poll.about->host, d->id);
+        } else if (was_alive && !alive) { /* the host may have lost power just now */
+            d->power = FENCE_POWER(UNKNOWN);
+            d->query_at = now;
+        }
+    }
+}
+
+static void device_answered(struct fence_loss *l, struct step *s, struct device *d,
+                            const struct hv_result *result)
+{
+    msec now = s->now.mono;
+    bool failed = result->err.code != ERR_OK;
+    d->job = 0;
+    d->power = FENCE_POWER(UNKNOWN);
+    if (failed)
+        fence_text(d->error, "%s", result->err.msg);
+    if (d->op == FENCE_OP_OFF) {
+        if (!failed)
+            fence_text(d->error, "it accepted the command, but still reports \"on\"");
+        d->off_at = d->query_at = now;
+        return;
+    }
+    if (!failed)
+        d->power = result->fence.on ? FENCE_POWER(ON) : FENCE_POWER(OFF);
+    if (!failed && d->off_at == 0)
+        d->error[0] = '\0';
+    d->status_at = now;
+    d->query_at = now + MIN(STATUS_EVERY_MS + (now - l->began) / 10, (msec)STATUS_EVERY_MAX_MS);
+}
+
+void fence_loss_hv(struct fence_loss *l, const struct fence_context *c, struct fence_checks *k,
+                   const struct hv_result *result)
+{
+    if (result->job == l->probe_job)
+        probed(l, c, k, result);
+    for (size_t i = 0; i < l->n_devices; i++)
+        if (result->job == l->devices[i].job)
+            device_answered(l, c->step, &l->devices[i], result);
+}
+
+/* ---- decisions ---- */
+
+struct news {
+    char text[FENCE_MESSAGE_SIZE];
+    bool blocked;
+    Skein__FenceVerb verb;
+    const struct device *device; /* of the verb */
+};
+
+static void tell(struct fence_loss *l, const struct fence_context *c, const struct news *news)
+{
+    Skein__FenceNote note = SKEIN__FENCE_NOTE__INIT;
+    bool changed = strcmp(news->text, l->said) != 0;
+    if (!changed && c->step->now.mono < l->note_at)
+        return;
+    if (changed)
+        effect_notice(c->step, "fencing of %s: %s", l->poll.about->host, news->text);
+    memcpy(l->said, news->text, sizeof l->said);
+    l->note_at = c->step->now.mono + FENCE_NOTE_EVERY_MS;
+    note.about = l->poll.about;
+    note.message = l->said;
+    note.has_blocked = 1;
+    note.blocked = news->blocked;
+    fence_note(c, &note, news->verb, news->device != NULL ? news->device->id : NULL, l->said);
+}
+
+static const struct device *find_proof(const struct fence_loss *l)
+{
+    const struct device *off = NULL;
+    bool on = false;
+    for (size_t i = 0; i < l->n_devices; i++) {
+        const struct device *d = &l->devices[i];
+        if (d->power == FENCE_POWER(OFF) && d->off_at != 0)
+            return d;
+        if (d->power == FENCE_POWER(OFF) && off == NULL)
+            off = d;
+        on = on || d->power == FENCE_POWER(ON);
+    }
+    return on ? NULL : off;
+}
+
+/* The first device that reports "on" and has not just failed. NULL also while a device is being
+ * switched off, and until the status that follows has arrived. */
+static struct device *find_switch(struct fence_loss *l, msec now, struct news *news)
+{
+    struct device *found = NULL;
+    fence_text(news->text, "querying the power status");
+    for (size_t i = l->n_devices; i-- > 0;) {
+        struct device *d = &l->devices[i];
+        if ((d->job != 0 && d->op == FENCE_OP_OFF) || d->off_at > d->status_at) {
+            fence_text(news->text, "powering the host off with device %s", d->name);
+            news->blocked = false;
+            return NULL;
+        }
+        if (d->power == FENCE_POWER(ON) && (d->off_at == 0 || now - d->off_at >= OFF_RETRY_MS)) {
+            if (found == NULL || d->off_at <= found->off_at)
+                found = d;
+        } else if (d->error[0] != '\0') {
+            fence_text(news->text, "device %s failed: %s", d->name, d->error);
+            news->blocked = true;
+        }
+    }
+    news->blocked = news->blocked && found == NULL;
+    return found;
+}
+
+static void consider_power_off(struct fence_loss *l, const struct fence_context *c,
+                               struct news *news)
+{
+    struct step *s = c->step;
+    msec wait = MAX(c->consent->fence_timeout - DETECTION_MS, (msec)WATCH_MIN_MS) +
+                (msec)l->rank * RANK_DELAY_MS;
+    struct device *d = find_switch(l, s->now.mono, news);
+    const struct fence_vote *objection = fence_poll_find(&l->poll, s, objects, NULL);
+    if (d == NULL)
+        return;
+    /* The probes start a moment after the voters' own attempts. */
+    bool silent = s->now.mono - l->silent_since >= wait - FENCE_FRESH_MS;
+    if (!silent || !fence_poll_majority(&l->poll, s, agrees, &wait)) {
+        news->blocked = objection != NULL;
+        if (objection != NULL)
+            fence_text(news->text, "the host is on, but is not powered off, because %s",
+                       objection->answer->reason);
+        else
+            fence_text(news->text, "the host is on; it is powered off after %lld s of silence",
+                       (long long)c->consent->fence_timeout / 1000);
+    } else if (!fence_poll_majority(&l->poll, s, grants, &wait)) {
+        fence_text(news->text, "requesting permission to power the host off");
+        news->verb = FENCE_VERB(GRANT);
+        news->device = d;
+    } else {
+        effect_audit(s, "fence.off", "{s:s, s:I, s:s, s:s}", "about", l->poll.about->host, "loss",
+                     (json_int_t)l->poll.about->loss, "device", d->name, "agent", d->agent);
+        run(l, s, d, FENCE_OP_OFF); /* the result of a status query in progress is dropped */
+        fence_text(news->text, "powering the host off with device %s", d->name);
+    }
+}
+
+static void decide(struct fence_loss *l, const struct fence_context *c, struct news *news)
+{
+    const struct fence_vote *witness = fence_poll_find(&l->poll, c->step, reaches, NULL);
+    if (witness != NULL || l->alive[0] != '\0') {
+        news->blocked = true;
+        if (witness != NULL)
+            fence_text(news->text, "the host is not fenced, because %s reaches it", witness->voter);
+        else
+            fence_text(news->text, "the host is not fenced: %s", l->alive);
+    } else if (l->probed_at == 0 || c->step->now.mono - l->probed_at > PROBE_FRESH_MS) {
+        fence_text(news->text, "querying the power status");
+    } else if ((l->proof = find_proof(l)) == NULL) {
+        consider_power_off(l, c, news);
+    }
+}
+
+static bool is_switching(const struct fence_loss *l)
+{
+    for (size_t i = 0; i < l->n_devices; i++)
+        if (l->devices[i].job != 0 && l->devices[i].op == FENCE_OP_OFF)
+            return true;
+    return false;
+}
+
+/* The start gate makes this safe: no later boot starts a protected VM without a claim. */
+static void power_on(const struct fence_loss *l, const struct fence_context *c)
+{
+    if (l->proof == NULL || l->proof->off_at == 0 || !c->consent->power_on)
+        return;
+    effect_audit(c->step, "fence.on", "{s:s, s:s}", "about", l->poll.about->host, "device",
+                 l->proof->name);
+    fence_device_job(c->step, l->poll.about->host, FENCE_OP_ON, l->proof->id);
+}
+
+bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
+                     const struct fence_checks *k)
+{
+    struct step *s = c->step;
+    struct news news = {0};
+    if (c->consent == NULL || !fence_is_fencer(c->consent, s->conf, s->conf->host))
+        return false;
+    if (!is_switching(l) && fence_poll_majority(&l->poll, s, is_proven, NULL)) {
+        power_on(l, c);
+        return false;
+    }
+    if (!is_switching(l) && s->now.mono - l->ordered_at > FENCE_FORGET_MS)
+        return false;
+    fence_poll_tick(&l->poll, s);
+    if (!fence_poll_majority(&l->poll, s, fence_is_open, NULL))
+        return true;
+    take_devices(l, s, k);
+    if (l->n_devices == 0)
+        return true;
+    if (l->proof == NULL)
+        decide(l, c, &news);
+    if (l->proof == NULL) {
+        observe(l, s);
+    } else {
+        news = (struct news){.verb = FENCE_VERB(PROVE), .device = l->proof};
+        fence_text(news.text, "device %s (%s) %s", l->proof->name, l->proof->agent,
+                   l->proof->off_at != 0 ? "has powered the host off"
+                                         : "reports that the host is off");
+    }
+    tell(l, c, &news);
+    return true;
+}

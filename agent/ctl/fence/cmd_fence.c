@@ -1,0 +1,247 @@
+/* skein fence list and skein fence drill. */
+#include "agent/ctl/fence/cmd_fence.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+#define POLL_US 250000
+#define AGENT_RETRIES 240 /* the drill may power off the leader, or this command's agent */
+
+/* ---- list ---- */
+
+static const char list_help[] =
+    "usage: skein fence list [-o json]\n\n"
+    "List the fence devices of every fencer, with the result of the last status check. Skein\n"
+    "uses only devices that have passed a drill. The list also shows what the fencers are doing\n"
+    "about unreachable hosts.\n\n"
+    "  -o json                 print the agent's response\n\n"
+    "Examples:\n"
+    "  skein fence list\n";
+
+static int compare_devices(const void *a, const void *b)
+{
+    const json_t *const *const *x = a, *const *const *y = b;
+    int order = strverscmp(text_or(**x, "host", ""), text_or(**y, "host", ""));
+    return order != 0 ? order : (*x > *y) - (*x < *y);
+}
+
+static void print_devices(const json_t *devices)
+{
+    static const struct table_column columns[] = {
+        {.name = "HOST"},   {.name = "DEVICE"}, {.name = "AGENT"},
+        {.name = "FENCER"}, {.name = "DRILL"},  {.name = "STATUS", .wrap = true},
+    };
+    size_t n = json_array_size(devices);
+    _cleanup_(freep) const json_t **items = xcalloc(n, sizeof(void *));
+    _cleanup_(freep) const json_t ***sorted = xcalloc(n, sizeof(void *)); /* a stable sort */
+    for (size_t i = 0; i < n; i++) {
+        items[i] = json_array_get(devices, i);
+        sorted[i] = &items[i];
+    }
+    qsort(sorted, n, sizeof(void *), compare_devices);
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    for (size_t i = 0; i < n; i++) {
+        const json_t *device = *sorted[i];
+        table_line(t);
+        table_set(t, 0, text_or(device, "host", "-"));
+        table_set(t, 1, text_or(device, "name", "-"));
+        table_set(t, 2, text_or(device, "agent", "-"));
+        table_set(t, 3, text_or(device, "fencer", "-"));
+        table_set(t, 4, json_is_true(json_at(device, "verified")) ? "passed" : "needed");
+        table_set(t, 5, text_or(device, "message", text_or(device, "status", "-")));
+    }
+    table_print(t, stdout);
+}
+
+static void print_list(const json_t *answer)
+{
+    const json_t *item, *drill = json_at(answer, "drill");
+    size_t i;
+    printf("Fencers:");
+    json_array_foreach(json_at(answer, "fencers"), i, item)
+    {
+        printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
+               json_is_true(json_at(item, "reachable")) ? "" : " (unreachable)");
+    }
+    printf("\n\n");
+    if (json_array_size(json_at(answer, "devices")) == 0)
+        printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
+    else
+        print_devices(json_at(answer, "devices"));
+    json_array_foreach(json_at(answer, "losses"), i, item)
+    {
+        printf("%s%s is unreachable: %s (fencer %s)\n", i == 0 ? "\n" : "",
+               text_or(item, "host", "?"), text_or(item, "message", "?"),
+               text_or(item, "fencer", "?"));
+    }
+    if (text_at(drill, "message") != NULL)
+        printf("\nDrill of %s (%s): %s\n", text_or(drill, "host", "?"),
+               text_or(drill, "state", "?"), text_at(drill, "message"));
+}
+
+static int cmd_fence_list(int argc, char **argv)
+{
+    const struct cli_option options[] = {{0}};
+    struct cli cli = {.command = "fence list", .help = list_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *answer = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
+    if (rc != CLI_GO)
+        return rc;
+    if (cli_get(&cli, "/v1/fence", &answer, &err) < 0)
+        return cli_failed(&err);
+    if (cli.format == CLI_JSON)
+        cli_print_json(answer);
+    else
+        print_list(answer);
+    return 0;
+}
+
+/* ---- drill ---- */
+
+static const char drill_help[] =
+    "usage: skein fence drill --key FILE [--cert FILE] [--yes] [-o json] HOST\n\n"
+    "Verify a host's fence devices. For each device, a fencer cuts the host's power, checks that\n"
+    "this host stops responding, powers it on, and waits for its agent. Skein uses a device only\n"
+    "after it has passed this drill.\n\n"
+    "The host must have no running VMs, so drain it first. Run this command on another host. The\n"
+    "drill continues if you interrupt the command. Requires the admin role.\n\n" SIGN_HELP
+    "  -o json                 print the finished drill\n\n"
+    "Examples:\n"
+    "  skein drain --key ada.key --wait hv3\n"
+    "  skein fence drill --key ada.key hv3\n"
+    "  skein restore --key ada.key hv3\n";
+
+static int check_fencers(const json_t *answer, const char *host, struct err *err)
+{
+    const json_t *fencer;
+    size_t i;
+    json_array_foreach(json_at(answer, "fencers"), i, fencer)
+    {
+        if (json_is_true(json_at(fencer, "reachable")) &&
+            strcmp(text_or(fencer, "host", ""), host) != 0)
+            return 0;
+    }
+    return err_set(err, ERR_UNAVAILABLE,
+                   "no fencer other than %s is reachable; try: skein fence list", host);
+}
+
+static int check_host(const struct cli *cli, const char *host, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = NULL;
+    const json_t *item;
+    size_t i;
+    if (cli_get(cli, "/v1/hosts", &hosts, err) < 0)
+        return -(int)err->code;
+    json_array_foreach(json_at(hosts, "hosts"), i, item)
+    {
+        if (strcmp(text_or(item, "name", ""), host) == 0)
+            return 0;
+    }
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
+}
+
+static int confirm(const char *host, struct err *err)
+{
+    char line[16];
+    if (!isatty(STDIN_FILENO))
+        return err_set(err, ERR_CANCELLED,
+                       "the drill cuts the power of %s without a shutdown; to confirm, add --yes",
+                       host);
+    fprintf(stderr,
+            "The drill cuts the power of %s without a shutdown. A device with a wrong address\n"
+            "powers off another machine instead. Continue? [y/N] ",
+            host);
+    if (fgets(line, sizeof line, stdin) == NULL || (line[0] != 'y' && line[0] != 'Y'))
+        return err_set(err, ERR_CANCELLED, "the drill was not started");
+    return 0;
+}
+
+/* Prints each step, and returns the finished drill. before: the number of the previous drill. */
+static int follow(const struct cli *cli, const char *host, int64_t before, json_t **ret,
+                  struct err *err)
+{
+    _cleanup_(freep) char *said = xstrdup("");
+    for (unsigned failures = 0;; usleep(POLL_US)) {
+        _cleanup_json_ json_t *answer = NULL;
+        if (cli_get(cli, "/v1/fence", &answer, err) < 0) {
+            if (++failures == AGENT_RETRIES)
+                return err_wrap(err, "the drill continues (see skein fence list)");
+            continue;
+        }
+        failures = 0;
+        json_t *drill = json_object_get(answer, "drill");
+        const char *message = text_or(drill, "message", "");
+        if (number_at(drill, "number") == before)
+            continue;
+        if (strcmp(text_or(drill, "host", ""), host) != 0)
+            return err_set(err, ERR_CONFLICT, "another drill has replaced the drill of %s", host);
+        if (strcmp(text_or(drill, "state", ""), "running") != 0) {
+            *ret = json_incref(drill);
+            return 0;
+        }
+        if (strcmp(message, said) == 0 || text_at(drill, "fencer") == NULL)
+            continue;
+        fprintf(stderr, "%s: %s (fencer %s)\n", host, message, text_at(drill, "fencer"));
+        free(said);
+        said = xstrdup(message);
+    }
+}
+
+static int drill(const struct cli *cli, const struct sign_args *sign, json_t **ret, struct err *err)
+{
+    const char *host = cli->operands[0];
+    _cleanup_json_ json_t *before = NULL, *answer = NULL;
+    if (check_host(cli, host, err) < 0 || cli_get(cli, "/v1/fence", &before, err) < 0 ||
+        check_fencers(before, host, err) < 0 || (!sign->yes && confirm(host, err) < 0) ||
+        sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
+                     &answer, err) < 0)
+        return -(int)err->code;
+    return follow(cli, host, number_at(before, "drill.number"), ret, err);
+}
+
+static int cmd_fence_drill(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
+    struct cli cli = {.command = "fence drill", .help = drill_help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *result = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
+    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if (drill(&cli, &sign, &result, &err) < 0)
+        return cli_failed(&err);
+    if (cli.format == CLI_JSON)
+        cli_print_json(result);
+    if (strcmp(text_or(result, "state", ""), "passed") != 0) {
+        err_set(&err, ERR_CONFLICT, "the drill of %s failed: %s", cli.operands[0],
+                text_or(result, "message", "no reason is known"));
+        return cli_failed(&err);
+    }
+    if (cli.format != CLI_JSON)
+        printf("The fence devices of %s have passed the drill.\n", cli.operands[0]);
+    return 0;
+}
+
+int cmd_fence(int argc, char **argv)
+{
+    static const struct command commands[] = {
+        {"add", "Add or replace a host's fence device", cmd_fence_add},
+        {"drill", "Verify a host's fence devices by powering the host off and on", cmd_fence_drill},
+        {"list", "List fence devices and their status", cmd_fence_list},
+        {"remove", "Remove a host's fence device", cmd_fence_remove},
+    };
+    return commands_run(
+        "skein fence", commands, ARRAY_SIZE(commands),
+        "Examples:\n  skein fence add hv3 fence_ipmilan ip=192.0.2.13 username=fencer lanplus=1\n"
+        "  skein fence drill --key ada.key hv3\n",
+        argc, argv);
+}

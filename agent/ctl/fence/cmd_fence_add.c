@@ -1,0 +1,391 @@
+/* skein fence add and skein fence remove: edit a fencer's device files, on this host or over SSH.
+ * Credentials never pass through the cluster. */
+#include "agent/ctl/fence/cmd_fence.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/run.h"
+#include "agent/ctl/common/ssh.h"
+#include "agent/ctl/show/text.h"
+#include "agent/setup/fence_devices.h"
+#include "proto/base/installed.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+#define PASSWORD_MAX 4096
+
+#define PLACE_HELP                                                                                 \
+    "  --on FENCER,...         make the change on these hosts over SSH, each given as\n"           \
+    "                          [USER@]HOST[:PORT] (default: on this host)\n"                       \
+    "  --directory DIR         the agent's fence.directory (default: " FENCE_DIRECTORY ")\n"       \
+    "  -o json                 print the result as JSON\n"
+
+static const char add_help[] =
+    "usage: skein fence add [--name NAME] [--password-file FILE] [--on FENCER,...]\n"
+    "                       HOST AGENT OPTION=VALUE...\n\n"
+    "Add a device that can power off HOST, such as its BMC or a PDU outlet. A device with the\n"
+    "same name is replaced. Skein tries a host's devices in the order in which you add them.\n\n"
+    "AGENT is a program from the package fence-agents, and its manual page lists the options\n"
+    "under STDIN PARAMETERS. The command queries the power status once, and saves the device\n"
+    "only if that works. Add every device on at least two fencers, which are the voters by\n"
+    "default, and then run skein fence drill. Requires root.\n\n"
+    "  --name NAME             the device's name (default: the agent's name without fence_)\n"
+    "  --password-file FILE    read the password from FILE, or with - from standard input\n"
+    "                          (default: prompt on a terminal)\n"
+    "  --options-file FILE     read more OPTION=VALUE lines from FILE, such as other secrets\n"
+    "  --no-check              save the device without querying it\n" PLACE_HELP "\n"
+    "Examples:\n"
+    "  skein fence add --on hv1,hv2 hv3 fence_ipmilan ip=192.0.2.13 username=fencer lanplus=1\n"
+    "  skein fence add --name pdu hv3 fence_apc ip=192.0.2.50 plug=7,8 username=apc ssh=1\n";
+
+static const char remove_help[] =
+    "usage: skein fence remove [--on FENCER,...] HOST [NAME]\n\n"
+    "Remove a fence device of HOST, or all of its devices. After the last fencer has removed a\n"
+    "device, the device needs a new drill to be used again. Requires root.\n\n" PLACE_HELP "\n"
+    "Examples:\n"
+    "  skein fence remove --on hv1,hv2 hv3 pdu\n";
+
+struct change {
+    const char *host, *name, *directory, *on;
+    struct fence_device *device; /* NULL: a removal */
+    bool no_check;
+};
+
+/* ---- on this host ---- */
+
+static int query_status(const struct fence_device *device, bool *ret_on, struct err *err)
+{
+    _cleanup_(freep) char *ipmitool = installed_path("lib/skein/fence-ipmitool");
+    _cleanup_(fence_command_done) struct fence_command command =
+        fence_command_make(device, "status", ipmitool);
+    _cleanup_(freep) char *out = NULL, *errors = NULL;
+    const char *const argv[] = {command.program, NULL};
+    struct run run;
+    if (access(command.program, X_OK) < 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "cannot run %s (%m); check the name, and install the package fence-agents",
+                       command.program);
+    if (command.password_variable != NULL)
+        putenv(command.password_variable);
+    int rc = run_start(argv, command.input, strlen(command.input), &run, err);
+    if (command.password_variable != NULL)
+        unsetenv("IPMI_PASSWORD");
+    if (rc < 0)
+        return rc;
+    int status = run_end(&run, &out, &errors);
+    _cleanup_(freep) char *output = xasprintf("%s\n%s", errors, out);
+    const char *unknown = strstr(output, "unknown option '");
+    if (unknown != NULL) {
+        unknown += strlen("unknown option '");
+        return err_set(err, ERR_INVALID, "%s has no option %.*s; see: man %s", device->agent,
+                       (int)strcspn(unknown, "='\n"), unknown, device->agent);
+    }
+    if (fence_command_result(device, status, output, ret_on, err) == 0)
+        return 0;
+    _cleanup_(freep) char *cause = xstrdup(err->msg);
+    return err_set(err, ERR_UNAVAILABLE,
+                   "%s; check the address, user name, password and options, or add --no-check",
+                   cause);
+}
+
+static int load(const char *path, struct fence_devices *ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    if (access(path, F_OK) < 0 && errno == ENOENT)
+        return 0;
+    if (file_read_text(path, FENCE_FILE_MAX, &text, NULL, err) < 0)
+        return -(int)err->code;
+    return fence_devices_parse(text, ret, err) < 0 ? err_wrap(err, "%s", path) : 0;
+}
+
+static int save(const char *directory, const char *path, const struct fence_devices *devices,
+                struct err *err)
+{
+    _cleanup_(freep) char *text = fence_devices_format(devices);
+    if (devices->n == 0)
+        return unlink(path) == 0 ? 0 : err_set(err, ERR_IO, "cannot remove %s: %m", path);
+    if (file_make_directory(directory, 0700, err) < 0)
+        return -(int)err->code;
+    return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
+static int put_device(struct fence_devices *devices, const struct fence_device *device,
+                      struct err *err)
+{
+    struct fence_device *copy;
+    int rc = fence_devices_put(devices, device->name, &copy, err);
+    if (rc == 0)
+        rc = fence_device_set(copy, "agent", device->agent, err);
+    for (size_t i = 0; rc == 0 && i < device->n_options; i++)
+        rc = fence_device_set(copy, device->options[i].key, device->options[i].value, err);
+    return rc;
+}
+
+/* *ret_power: "on", "off", or NULL if the device was not queried. */
+static int change_here(const struct change *c, const char **ret_power, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    _cleanup_(freep) char *path = xasprintf("%s/%s" FENCE_FILE_SUFFIX, c->directory, c->host);
+    bool on = false;
+    if (geteuid() != 0 && strcmp(c->directory, FENCE_DIRECTORY) == 0)
+        return err_set(err, ERR_DENIED, "only root can change %s; use sudo, or --on", c->directory);
+    if (c->device == NULL && c->name == NULL)
+        return file_exists(path) ? save(c->directory, path, &devices, err)
+                                 : err_set(err, ERR_NOT_FOUND, "%s has no fence devices", c->host);
+    if (load(path, &devices, err) < 0)
+        return -(int)err->code;
+    if (c->device == NULL && !fence_devices_remove(&devices, c->name))
+        return err_set(err, ERR_NOT_FOUND, "%s has no fence device %s; try: skein fence list",
+                       c->host, c->name);
+    if (c->device != NULL && put_device(&devices, c->device, err) < 0)
+        return -(int)err->code;
+    if (c->device != NULL && !c->no_check) {
+        if (query_status(c->device, &on, err) < 0)
+            return -(int)err->code;
+        *ret_power = on ? "on" : "off";
+    }
+    return save(c->directory, path, &devices, err);
+}
+
+/* ---- over SSH ---- */
+
+static void add_word(struct buf *command, const char *word)
+{
+    buf_adds(command, " '");
+    for (; *word != '\0'; word++)
+        if (*word == '\'')
+            buf_adds(command, "'\\''");
+        else
+            buf_add(command, word, 1);
+    buf_adds(command, "'");
+}
+
+/* The options travel on standard input. */
+static char *remote_command(const struct change *c)
+{
+    struct buf command = {0};
+    buf_addf(&command, "skein fence %s -o json --directory", c->device != NULL ? "add" : "remove");
+    add_word(&command, c->directory);
+    if (c->device != NULL) {
+        buf_addf(&command, "%s --options-file - --name", c->no_check ? " --no-check" : "");
+        add_word(&command, c->name);
+    }
+    add_word(&command, c->host);
+    if (c->device != NULL || c->name != NULL)
+        add_word(&command, c->device != NULL ? c->device->agent : c->name);
+    return buf_take(&command);
+}
+
+static json_t *result_of(const char *fencer, const char *power, const char *error)
+{
+    _cleanup_(freep) char *label = error != NULL ? text_label(error, ERR_MSG_MAX) : NULL;
+    return json_pack("{s:s?, s:s?, s:s?}", "fencer", fencer, "power", power, "error", label);
+}
+
+static json_t *remote_result(struct ssh_task *task)
+{
+    _cleanup_json_ json_t *answer = task->out != NULL ? json_loads(task->out, 0, NULL) : NULL;
+    const json_t *result = json_array_get(json_at(answer, "fencers"), 0);
+    const char *error = text_at(result, "error");
+    if (error == NULL && task->status != 0)
+        error = ssh_complaint(task);
+    return result_of(task->host->name, text_at(result, "power"), error);
+}
+
+static int change_remotely(const struct change *c, json_t *results, struct err *err)
+{
+    _cleanup_(inventory_done) struct inventory fencers = {0};
+    _cleanup_(ssh_close) struct ssh ssh = {0};
+    _cleanup_(buf_done) struct buf input = {0};
+    _cleanup_(freep) char *names = xstrdup(c->on), *command = remote_command(c);
+    for (char *rest = names, *word; (word = strsep(&rest, ", ")) != NULL;)
+        if (word[0] != '\0' && inventory_add(&fencers, word, err) < 0)
+            return err_wrap(err, "--on");
+    if (fencers.n == 0)
+        return err_set(err, ERR_INVALID, "--on names no host");
+    if (ssh_open(&ssh, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; c->device != NULL && i < c->device->n_options; i++)
+        buf_addf(&input, "%s=\"%s\"\n", c->device->options[i].key, c->device->options[i].value);
+    _cleanup_(freep) struct ssh_task *tasks = xcalloc(fencers.n, sizeof *tasks);
+    for (size_t i = 0; i < fencers.n; i++)
+        tasks[i] =
+            (struct ssh_task){.host = &fencers.hosts[i], .input = input.data, .len = input.len};
+    ssh_all(&ssh, command, tasks, fencers.n);
+    for (size_t i = 0; i < fencers.n; i++) {
+        json_array_append_new(results, remote_result(&tasks[i]));
+        ssh_task_done(&tasks[i]);
+    }
+    return 0;
+}
+
+/* ---- both commands ---- */
+
+static void print_result(const struct change *c, const json_t *result)
+{
+    const char *fencer = text_at(result, "fencer"), *power = text_at(result, "power");
+    const char *on = fencer != NULL ? " on " : "";
+    if (text_at(result, "error") != NULL) {
+        fprintf(stderr, "error%s%s: %s\n", on, text_or(result, "fencer", ""),
+                text_at(result, "error"));
+        return;
+    }
+    printf("%s fence device%s%s of %s%s%s.", c->device != NULL ? "Saved" : "Removed",
+           c->name != NULL ? " " : "s", c->name != NULL ? c->name : "", c->host, on,
+           text_or(result, "fencer", ""));
+    if (power != NULL)
+        printf(" The device reports that the power is %s.",
+               strcmp(power, "on") == 0 ? "on" : "off");
+    printf("\n");
+}
+
+static int make_change(const struct cli *cli, const struct change *c)
+{
+    _cleanup_json_ json_t *results = json_array();
+    const json_t *result;
+    const char *power = NULL;
+    struct err err = {0};
+    bool failed = false;
+    size_t i;
+    if (c->device != NULL && !c->no_check && cli->format != CLI_JSON && isatty(STDERR_FILENO))
+        fprintf(stderr, "Querying the device, which can take up to 30 s...\n");
+    if (c->on == NULL) {
+        int rc = change_here(c, &power, &err);
+        json_array_append_new(results, result_of(NULL, power, rc < 0 ? err.msg : NULL));
+    } else if (change_remotely(c, results, &err) < 0) {
+        return cli_failed(&err);
+    }
+    json_array_foreach(results, i, result)
+    {
+        failed = failed || text_at(result, "error") != NULL;
+        if (cli->format != CLI_JSON)
+            print_result(c, result);
+    }
+    if (cli->format == CLI_JSON) {
+        _cleanup_json_ json_t *doc =
+            json_pack("{s:s, s:s?, s:O}", "host", c->host, "name", c->name, "fencers", results);
+        cli_print_json(doc);
+    } else if (c->device != NULL && !failed) {
+        printf("Skein uses a new device only after a drill: skein fence drill %s\n", c->host);
+    }
+    return failed ? 1 : 0;
+}
+
+static int check_names(const struct cli *cli, const struct change *c)
+{
+    if (!fence_name_is_valid(c->host))
+        return cli_usage(cli, "the first argument must be a host's name, as in skein hosts");
+    if (c->name != NULL && !fence_name_is_valid(c->name))
+        return cli_usage(cli, "a device name may contain only letters, digits, '.', '_' and '-'");
+    return 0;
+}
+
+int cmd_fence_remove(int argc, char **argv)
+{
+    struct change c = {.directory = FENCE_DIRECTORY};
+    const struct cli_option options[] = {
+        {"on", '\0', NULL, &c.on}, {"directory", '\0', NULL, &c.directory}, {0}};
+    struct cli cli = {.command = "fence remove", .help = remove_help, .formats = CLI_JSON};
+    int rc = cli_parse(&cli, argc, argv, options, 1, 2);
+    if (rc != CLI_GO)
+        return rc;
+    c.host = cli.operands[0];
+    c.name = cli.n_operands > 1 ? cli.operands[1] : NULL;
+    return (rc = check_names(&cli, &c)) != 0 ? rc : make_change(&cli, &c);
+}
+
+static int set_argument(struct fence_device *device, const char *argument, struct err *err)
+{
+    _cleanup_(freep) char *key = xstrdup(argument);
+    char *value = strchr(key, '=');
+    if (value == NULL)
+        return err_set(err, ERR_INVALID, "expected OPTION=VALUE, such as ip=192.0.2.13");
+    *value++ = '\0';
+    if (fence_option_is_secret(key))
+        return err_set(err, ERR_INVALID,
+                       "other users can read a command line, so pass %s with --password-file or "
+                       "--options-file",
+                       key);
+    return fence_device_set(device, key, value, err);
+}
+
+static int read_password(struct fence_device *device, const char *file, bool may_prompt,
+                         struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    if (file != NULL) {
+        if (file_read_text(file, PASSWORD_MAX, &text, NULL, err) < 0)
+            return -(int)err->code;
+        text[strcspn(text, "\r\n")] = '\0';
+        return fence_device_set(device, "password", text, err);
+    }
+    for (size_t i = 0; i < device->n_options; i++)
+        may_prompt = may_prompt && strstr(device->options[i].key, "passw") == NULL;
+    const char *typed = may_prompt ? getpass("Password of the device (empty for none): ") : NULL;
+    return typed != NULL && typed[0] != '\0' ? fence_device_set(device, "password", typed, err) : 0;
+}
+
+/* Fills devices with the one device that the arguments describe. */
+static int read_device(const struct cli *cli, const char *name, const char *options_file,
+                       const char *password_file, struct fence_devices *devices, struct err *err)
+{
+    _cleanup_(freep) char *options = NULL;
+    if (strpbrk(cli->operands[1], "=\n") != NULL)
+        return err_set(err, ERR_INVALID, "expected an agent such as fence_ipmilan after the host");
+    if (options_file != NULL &&
+        file_read_text(options_file, FENCE_FILE_MAX, &options, NULL, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *text =
+        xasprintf("[%s]\n%s\nagent=%s\n", name, options != NULL ? options : "", cli->operands[1]);
+    if (fence_devices_parse(text, devices, err) < 0) {
+        const char *colon = strstr(err->msg, ": "); /* the line number is not the user's */
+        _cleanup_(freep) char *cause = xstrdup(colon != NULL ? colon + 2 : err->msg);
+        return err_set(err, ERR_INVALID, "%s", cause);
+    }
+    if (devices->n != 1)
+        return err_set(err, ERR_INVALID, "--options-file must contain only OPTION=VALUE lines");
+    for (int i = 2; i < cli->n_operands; i++)
+        if (set_argument(&devices->items[0], cli->operands[i], err) < 0)
+            return -(int)err->code;
+    return read_password(&devices->items[0], password_file,
+                         options_file == NULL && isatty(STDIN_FILENO), err);
+}
+
+static const char *default_name(const char *agent)
+{
+    const char *slash = strrchr(agent, '/'), *name = slash != NULL ? slash + 1 : agent;
+    if (strncmp(name, "fence_", strlen("fence_")) == 0)
+        name += strlen("fence_");
+    return fence_name_is_valid(name) ? name : "device";
+}
+
+int cmd_fence_add(int argc, char **argv)
+{
+    struct change c = {.directory = FENCE_DIRECTORY};
+    const char *options_file = NULL, *password_file = NULL;
+    const struct cli_option options[] = {{"name", '\0', NULL, &c.name},
+                                         {"password-file", '\0', NULL, &password_file},
+                                         {"options-file", '\0', NULL, &options_file},
+                                         {"no-check", '\0', &c.no_check, NULL},
+                                         {"on", '\0', NULL, &c.on},
+                                         {"directory", '\0', NULL, &c.directory},
+                                         {0}};
+    struct cli cli = {.command = "fence add", .help = add_help, .formats = CLI_JSON};
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 2, 2 + FENCE_OPTIONS_MAX);
+    if (rc != CLI_GO)
+        return rc;
+    c.host = cli.operands[0];
+    if (c.name == NULL)
+        c.name = default_name(cli.operands[1]);
+    if ((rc = check_names(&cli, &c)) != 0)
+        return rc;
+    if (read_device(&cli, c.name, options_file, password_file, &devices, &err) < 0)
+        return cli_failed(&err);
+    c.device = &devices.items[0];
+    return make_change(&cli, &c);
+}

@@ -1,0 +1,330 @@
+#include "agent/setup/fence_devices.h"
+
+#include <stdio.h>
+
+#include "proto/base/hash.h"
+#include "proto/base/tidy.h"
+#include "proto/base/util.h"
+
+#define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+#define NAME_LENGTH_MAX 200 /* with the suffix, it is a file name */
+#define AGENT_DIRECTORY "/usr/sbin"
+#define MESSAGE_MAX 200
+
+static bool contains_any(const char *text, const char *const *parts)
+{
+    for (; *parts != NULL; parts++)
+        if (strstr(text, *parts) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_any(const char *text, const char *const *words)
+{
+    for (; *words != NULL; words++)
+        if (strcmp(text, *words) == 0)
+            return true;
+    return false;
+}
+
+bool fence_option_is_secret(const char *key)
+{
+    static const char *const secrets[] = {"pass", "secret",    "token", "key",
+                                          "_kg",  "community", NULL};
+    static const char *const paths[] = {"script", "file", "path", NULL};
+    return contains_any(key, secrets) && !contains_any(key, paths);
+}
+
+bool fence_name_is_valid(const char *name)
+{
+    size_t len = strlen(name);
+    return len > 0 && len <= NAME_LENGTH_MAX && strchr(".-", name[0]) == NULL &&
+           strspn(name, WORD_CHARACTERS ".") == len;
+}
+
+/* ---- devices ---- */
+
+static void device_done(struct fence_device *device)
+{
+    for (size_t i = 0; i < device->n_options; i++) {
+        free(device->options[i].key);
+        free(device->options[i].value);
+    }
+    free(device->name);
+    free(device->agent);
+    *device = (struct fence_device){0};
+}
+
+void fence_devices_done(struct fence_devices *devices)
+{
+    for (size_t i = 0; i < devices->n; i++)
+        device_done(&devices->items[i]);
+    devices->n = 0;
+}
+
+static size_t position_of(const struct fence_devices *devices, const char *name)
+{
+    size_t i = 0;
+    while (i < devices->n && strcmp(devices->items[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
+                      struct err *err)
+{
+    size_t i = position_of(devices, name);
+    if (!fence_name_is_valid(name))
+        return err_set(err, ERR_INVALID,
+                       "a device name may contain only letters, digits, '.', '_' and '-'");
+    if (i == FENCE_DEVICES_MAX)
+        return err_set(err, ERR_LIMIT, "a host can have at most %d fence devices",
+                       FENCE_DEVICES_MAX);
+    if (i < devices->n)
+        device_done(&devices->items[i]);
+    else
+        devices->n++;
+    devices->items[i] = (struct fence_device){.name = xstrdup(name)};
+    *ret = &devices->items[i];
+    return 0;
+}
+
+bool fence_devices_remove(struct fence_devices *devices, const char *name)
+{
+    size_t i = position_of(devices, name);
+    if (i == devices->n)
+        return false;
+    device_done(&devices->items[i]);
+    devices->n--;
+    memmove(&devices->items[i], &devices->items[i + 1], (devices->n - i) * sizeof *devices->items);
+    return true;
+}
+
+const char *fence_device_get(const struct fence_device *device, const char *key)
+{
+    for (size_t i = 0; i < device->n_options; i++)
+        if (strcmp(device->options[i].key, key) == 0)
+            return device->options[i].value;
+    return NULL;
+}
+
+static int set_agent(struct fence_device *device, const char *agent, struct err *err)
+{
+    bool standard = strncmp(agent, "fence_", strlen("fence_")) == 0 && fence_name_is_valid(agent);
+    if (device->agent != NULL)
+        return err_set(err, ERR_INVALID, "the agent is set twice");
+    if (!standard && (agent[0] != '/' || strlen(agent) > NAME_LENGTH_MAX))
+        return err_set(err, ERR_INVALID,
+                       "the agent must be a name such as fence_ipmilan, or an absolute path");
+    device->agent = xstrdup(agent);
+    return 0;
+}
+
+int fence_device_set(struct fence_device *device, const char *key, const char *value,
+                     struct err *err)
+{
+    if (key[0] == '\0' || strspn(key, WORD_CHARACTERS) != strlen(key))
+        return err_set(err, ERR_INVALID, "expected OPTION=VALUE, such as ip=192.0.2.13");
+    _cleanup_(freep) char *name = xstrdup(key);
+    for (char *dash = name; (dash = strchr(dash, '-')) != NULL;)
+        *dash = '_';
+    if (strpbrk(value, "\r\n") != NULL)
+        return err_set(err, ERR_INVALID, "the value of %s contains a line break", name);
+    if (strcmp(name, "agent") == 0)
+        return set_agent(device, value, err);
+    if (strcmp(name, "action") == 0 || strcmp(name, "option") == 0)
+        return err_set(err, ERR_INVALID, "remove the option %s: Skein chooses the action", name);
+    if (strcmp(name, "missing_as_off") == 0)
+        return err_set(err, ERR_INVALID,
+                       "remove the option %s: a missing plug does not prove that a host is off",
+                       name);
+    if (fence_device_get(device, name) != NULL)
+        return err_set(err, ERR_INVALID, "the option %s is set twice", name);
+    if (device->n_options == FENCE_OPTIONS_MAX)
+        return err_set(err, ERR_LIMIT, "a device can have at most %d options", FENCE_OPTIONS_MAX);
+    device->options[device->n_options++] = (struct fence_option){TAKE_PTR(name), xstrdup(value)};
+    return 0;
+}
+
+/* ---- the file ---- */
+
+static char *unquote(char *value)
+{
+    size_t len = strlen(value);
+    if (len < 2 || value[0] != '"' || value[len - 1] != '"')
+        return value;
+    value[len - 1] = '\0';
+    return value + 1;
+}
+
+static int parse_line(char *line, struct fence_devices *devices, struct err *err)
+{
+    struct fence_device *device;
+    size_t len = strlen(line);
+    if (len == 0 || line[0] == '#')
+        return 0;
+    if (line[0] == '[' && line[len - 1] == ']') {
+        line[len - 1] = '\0';
+        const char *name = text_trim(line + 1);
+        if (position_of(devices, name) < devices->n)
+            return err_set(err, ERR_INVALID, "two devices have the name %s", name);
+        return fence_devices_put(devices, name, &device, err);
+    }
+    char *equals = strchr(line, '=');
+    if (equals == NULL || devices->n == 0)
+        return err_set(err, ERR_INVALID, "expected a device name such as [bmc]%s",
+                       devices->n > 0 ? ", or OPTION = VALUE" : "");
+    *equals = '\0';
+    return fence_device_set(&devices->items[devices->n - 1], text_trim(line),
+                            unquote(text_trim(equals + 1)), err);
+}
+
+int fence_devices_parse(const char *text, struct fence_devices *ret, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    _cleanup_(freep) char *copy = xstrdup(text);
+    unsigned number = 1;
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n")) != NULL; number++)
+        if (parse_line(text_trim(line), &devices, err) < 0)
+            return err_wrap(err, "line %u", number);
+    for (size_t i = 0; i < devices.n; i++)
+        if (devices.items[i].agent == NULL)
+            return err_set(err, ERR_INVALID,
+                           "device %s has no agent; add a line such as: agent = fence_ipmilan",
+                           devices.items[i].name);
+    *ret = devices;
+    devices.n = 0;
+    return 0;
+}
+
+/* The agents strip one pair of quotes, like fence_devices_parse(). */
+static void add_option(struct buf *to, const char *key, const char *separator, const char *value)
+{
+    _cleanup_(freep) char *copy = xstrdup(value);
+    const char *quote = value[0] == '"' || strcmp(text_trim(copy), value) != 0 ? "\"" : "";
+    buf_addf(to, "%s%s%s%s%s\n", key, separator, quote, value, quote);
+}
+
+char *fence_devices_format(const struct fence_devices *devices)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < devices->n; i++) {
+        const struct fence_device *device = &devices->items[i];
+        buf_addf(&text, "%s[%s]\nagent = %s\n", i > 0 ? "\n" : "", device->name, device->agent);
+        for (size_t k = 0; k < device->n_options; k++)
+            add_option(&text, device->options[k].key, " = ", device->options[k].value);
+    }
+    return buf_take(&text);
+}
+
+static int compare_options(const void *a, const void *b)
+{
+    return strcmp(((const struct fence_option *)a)->key, ((const struct fence_option *)b)->key);
+}
+
+void fence_device_id(const struct fence_device *device, char *ret, size_t size)
+{
+    static const char *const ignored[] = {"user",  "login", "pass",  "identity", "timeout", "wait",
+                                          "delay", "retry", "debug", "verbose",  NULL};
+    struct fence_option sorted[FENCE_OPTIONS_MAX];
+    _cleanup_(buf_done) struct buf text = {0};
+    uint8_t hash[HASH_SIZE];
+    char hex[HASH_HEX_SIZE];
+    memcpy(sorted, device->options, device->n_options * sizeof *sorted);
+    qsort(sorted, device->n_options, sizeof *sorted, compare_options);
+    buf_addf(&text, "%s\n", device->agent);
+    for (size_t i = 0; i < device->n_options; i++)
+        if (!fence_option_is_secret(sorted[i].key) && !contains_any(sorted[i].key, ignored))
+            buf_addf(&text, "%s=%s\n", sorted[i].key, sorted[i].value);
+    hash_domain("skein.fence-device/1", text.data, text.len, hash);
+    hash_hex(hash, hex);
+    snprintf(ret, size, "%s", hex);
+}
+
+/* ---- the agent ---- */
+
+static bool runs_ipmitool(const struct fence_device *device)
+{
+    static const char *const agents[] = {
+        "fence_ipmilan", "fence_ipmilanplus", "fence_idrac", "fence_ilo3",
+        "fence_ilo4",    "fence_ilo5",        "fence_imm",   NULL};
+    const char *slash = strrchr(device->agent, '/');
+    return is_any(slash != NULL ? slash + 1 : device->agent, agents);
+}
+
+struct fence_command fence_command_make(const struct fence_device *device, const char *action,
+                                        const char *ipmitool)
+{
+    static const char *const passwords[] = {"password", "passwd", NULL};
+    struct fence_command command = {
+        .program = device->agent[0] == '/' ? xstrdup(device->agent)
+                                           : xasprintf(AGENT_DIRECTORY "/%s", device->agent),
+    };
+    struct buf input = {0};
+    /* These agents would put the password on ipmitool's command line. */
+    bool wraps = ipmitool != NULL && runs_ipmitool(device) &&
+                 fence_device_get(device, "ipmitool_path") == NULL;
+    for (size_t i = 0; i < device->n_options; i++) {
+        const struct fence_option *option = &device->options[i];
+        if (wraps && command.password_variable == NULL && is_any(option->key, passwords)) {
+            command.password_variable = xasprintf("IPMI_PASSWORD=%s", option->value);
+            add_option(&input, "ipmitool_path", "=", ipmitool);
+        } else {
+            add_option(&input, option->key, "=", option->value);
+        }
+    }
+    /* The agents poll the status after a command, and so does the fencer. Their fixed wait of 2 to
+     * 4 s before the first poll would only delay the restart. */
+    if (runs_ipmitool(device) && fence_device_get(device, "power_wait") == NULL)
+        add_option(&input, "power_wait", "=", "0");
+    add_option(&input, "action", "=", action);
+    command.input = buf_take(&input);
+    return command;
+}
+
+void fence_command_done(struct fence_command *command)
+{
+    free(command->program);
+    free(command->input);
+    free(command->password_variable);
+    *command = (struct fence_command){0};
+}
+
+/* The last line that is not empty, with every secret masked. To be freed. */
+static char *last_line(const struct fence_device *device, const char *output)
+{
+    _cleanup_(freep) char *copy = xstrdup(output);
+    for (size_t i = 0; i < device->n_options; i++) {
+        const struct fence_option *option = &device->options[i];
+        size_t len = strlen(option->value);
+        if (len == 0 || !fence_option_is_secret(option->key))
+            continue;
+        for (char *at = copy; (at = strstr(at, option->value)) != NULL; at += len)
+            memset(at, '*', len);
+    }
+    char *text = text_trim(copy), *line = strrchr(text, '\n');
+    line = line != NULL ? line + 1 : text;
+    /* Usage errors end with a pointer to the agent's help, after the line that has the cause. */
+    char *cause = strstr(text, "ERROR: ");
+    if (cause != NULL) {
+        line = cause + strlen("ERROR: ");
+        line[strcspn(line, "\n")] = '\0';
+    }
+    return text_label(line, MESSAGE_MAX);
+}
+
+int fence_command_result(const struct fence_device *device, int status, const char *output,
+                         bool *ret_on, struct err *err)
+{
+    if (status == 0 && ret_on == NULL)
+        return 0;
+    /* Exit status 2 alone is no proof: interpreters and option parsers use it for errors. */
+    bool off = status == 2 && strcasestr(output, "Status: OFF") != NULL;
+    if (ret_on != NULL && (status == 0 || off)) {
+        *ret_on = !off;
+        return 0;
+    }
+    _cleanup_(freep) char *line = last_line(device, output);
+    return err_set(err, ERR_IO, "%s failed with exit status %d%s%s", device->agent, status,
+                   line[0] != '\0' ? ": " : "", line);
+}

@@ -1,0 +1,79 @@
+/* fence_devices.h - a host's fence devices, and the interface of the standard fence agents
+ * (https://github.com/ClusterLabs/fence-agents, doc/FenceAgentAPI.md). Pure.
+ *
+ * A fencer has one file for each host, DIRECTORY/HOST.conf. Each section is one device, and the
+ * devices are tried in the order of the file:
+ *
+ *     [bmc]
+ *     agent = fence_ipmilan
+ *     ip = 192.0.2.13
+ *
+ * All other options go to the agent's standard input, so that no secret is on a command line. */
+#ifndef SKEIN_AGENT_SETUP_FENCE_DEVICES_H
+#define SKEIN_AGENT_SETUP_FENCE_DEVICES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "proto/base/err.h"
+
+#define FENCE_DIRECTORY "/etc/skein/fence"
+#define FENCE_FILE_SUFFIX ".conf"
+#define FENCE_FILE_MAX (64u << 10)
+#define FENCE_DEVICES_MAX 4 /* of one host */
+#define FENCE_OPTIONS_MAX 32
+#define FENCE_AGENT_TIMEOUT_MS 60000 /* the agents give up after 20 to 30 s themselves */
+
+struct fence_option {
+    char *key, *value; /* owned */
+};
+
+struct fence_device {
+    char *name, *agent; /* owned */
+    struct fence_option options[FENCE_OPTIONS_MAX];
+    size_t n_options;
+};
+
+struct fence_devices {
+    struct fence_device items[FENCE_DEVICES_MAX];
+    size_t n;
+};
+
+/* Errors name the line, but never quote a value. */
+int fence_devices_parse(const char *text, struct fence_devices *ret, struct err *err);
+char *fence_devices_format(const struct fence_devices *devices); /* to be freed */
+void fence_devices_done(struct fence_devices *devices);
+/* The device with this name, emptied, or a new one at the end. */
+int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
+                      struct err *err);
+bool fence_devices_remove(struct fence_devices *devices, const char *name);
+
+/* Sets "agent" or an option. */
+int fence_device_set(struct fence_device *device, const char *key, const char *value,
+                     struct err *err);
+const char *fence_device_get(const struct fence_device *device, const char *key); /* or NULL */
+bool fence_option_is_secret(const char *key);
+bool fence_name_is_valid(const char *name); /* of a host or a device */
+
+/* Identifies the outlet that a device switches, in hexadecimal digits. A new password or timeout
+ * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */
+void fence_device_id(const struct fence_device *device, char *ret, size_t size);
+
+/* How to run the agent for one action. */
+struct fence_command {
+    char *program;
+    char *input;
+    char *password_variable; /* "NAME=VALUE" for its environment, or NULL */
+};
+
+/* action: "status", "off" or "on". ipmitool: the path of deploy/fence-ipmitool, or NULL. */
+struct fence_command fence_command_make(const struct fence_device *device, const char *action,
+                                        const char *ipmitool);
+void fence_command_done(struct fence_command *command);
+
+/* Interprets the agent's exit status and output. ret_on is set for "status", and is NULL for the
+ * other actions. The error message contains no secret. */
+int fence_command_result(const struct fence_device *device, int status, const char *output,
+                         bool *ret_on, struct err *err);
+
+#endif
