@@ -204,7 +204,7 @@ int codec_unpack(const ProtobufCMessageDescriptor *descriptor, const char *what,
 {
     struct capped capped = {.left = memory_for(len)};
     ProtobufCAllocator allocator = {capped_alloc, capped_free, &capped};
-    if (len > 64u * CODEC_FRAME_MAX)
+    if (len > 128u * CODEC_FRAME_MAX)
         return err_set(err, ERR_LIMIT, "%s of %zu bytes is too large", what, len);
     ProtobufCMessage *m = protobuf_c_message_unpack(descriptor, &allocator, len, bytes);
     if (m == NULL)

@@ -177,3 +177,25 @@ tests:
             exp_annotations:
               summary: the certificate revocation list expires in 20d 0h 0m 0s
               description: No migration can start with an expired list. As the owner of the CA, run skein cert renew-crl, then skein cert publish.
+  - interval: 1m
+    input_series:
+      - {series: 'skein_health_alert{code="SKEIN_HOST_LOST",severity="error",about="hv3",instance="hv1"}', values: '1x10'}
+      - {series: 'skein_health_alert{code="SKEIN_VMS_DOWN",severity="error",about="hv2",instance="hv1"}', values: '1x10'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SkeinHostLost
+        exp_alerts:
+          - exp_labels: {severity: critical, about: hv3}
+            exp_annotations:
+              summary: the protected VMs of hv3 wait for proof that the host is off
+              description: "Check that the host is powered off, then run: skein ha confirm hv3"
+      - eval_time: 5m
+        alertname: SkeinVmsDown
+        exp_alerts:
+          - exp_labels: {severity: critical, about: hv2}
+            exp_annotations:
+              summary: VMs that ran on hv2 are down
+              description: "Run skein ha status for the VMs and the reason. Start the VMs, or run: skein ha acknowledge --host hv2"
+      - eval_time: 5m
+        alertname: SkeinHealthError # they have alerts of their own
+        exp_alerts: []

@@ -5,12 +5,29 @@ groups:
     rules:
       # Everything that `skein status` calls an error, by its code: no planner, a move that needs an operator... One alert for the cluster, not one a host.
       - alert: SkeinHealthError
-        expr: max by (code, about) (skein_health_alert{severity="error"}) == 1
+        expr: max by (code, about) (skein_health_alert{severity="error",code!~"SKEIN_(HOST_LOST|VMS_DOWN)"}) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.code }} {{ $labels.about }}"
           description: "Skein reports this health error. Run skein status for the details and the remedy."
+
+      # VMs are down until somebody acts, so this does not wait like the other errors.
+      - alert: SkeinHostLost
+        expr: max by (about) (skein_health_alert{code="SKEIN_HOST_LOST"}) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "the protected VMs of {{ $labels.about }} wait for proof that the host is off"
+          description: "Check that the host is powered off, then run: skein ha confirm {{ $labels.about }}"
+
+      - alert: SkeinVmsDown
+        expr: max by (about) (skein_health_alert{code="SKEIN_VMS_DOWN"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "VMs that ran on {{ $labels.about }} are down"
+          description: "Run skein ha status for the VMs and the reason. Start the VMs, or run: skein ha acknowledge --host {{ $labels.about }}"
 
       - alert: SkeinHealthWarning
         expr: max by (code, about) (skein_health_alert{severity="warning",code!~"SKEIN_(ORDER_.*|POLICY_FAILS|RECEIVER_FAILS|SETTINGS_DIFFER|ISSUER_UNAVAILABLE|USER_CERTIFICATE_EXPIRES)"}) == 1

@@ -21,6 +21,11 @@ target_include_directories(bench_mesh_sim PRIVATE ${CMAKE_SOURCE_DIR})
 set_target_properties(bench_mesh_sim PROPERTIES
     OUTPUT_NAME mesh-sim RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
+add_executable(bench_inventory inventory.c)
+target_link_libraries(bench_inventory PRIVATE skein_agent_core)
+set_target_properties(bench_inventory PROPERTIES
+    OUTPUT_NAME inventory RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+
 # Real agents: a script over deploy/sim.
 configure_file(mesh.sh ${CMAKE_BINARY_DIR}/bench/mesh @ONLY)
 configure_file(failover.sh ${CMAKE_BINARY_DIR}/bench/failover @ONLY)

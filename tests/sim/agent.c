@@ -1,7 +1,7 @@
 /* agent.c - one agent: what agent/io does around a node. Effects wait for the disk, group by group
  * and in order (performer.h); death comes between any two, and keeps a prefix of what was being
  * written. */
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 struct moment agent_time(const struct sim *s, const struct sim_host *h)
 {
@@ -144,11 +144,14 @@ static void hand_out(struct sim *s, struct sim_host *h, struct effect *e)
         agreement_propose(s, h, e);
         break;
     case EFFECT_ANSWER:
-        people_answered(s, h, e);
+        if (!ha_hook_answered(s, e))
+            people_answered(s, h, e);
         break;
     case EFFECT_JOB:
-        witness_job(s, h, e->job);
-        world_job(s, h, e);
+        if (s->ha == NULL)
+            witness_job(s, h, e->job);
+        if (s->ha == NULL || !ha_job(s, h, e))
+            world_job(s, h, e);
         break;
     case EFFECT_EVALUATE:
         plans_evaluate(s, h, e->token, TAKE_PTR(e->evaluation));
@@ -378,7 +381,8 @@ void agent_done(struct sim_host *h)
 bool agent_reachable(const struct sim *s, int from, int to)
 {
     return s->hosts[from].node != NULL && s->hosts[to].node != NULL && !s->hosts[from].asleep &&
-           !s->hosts[to].asleep &&
+           !s->hosts[to].asleep && s->hosts[from].hung_until <= s->now &&
+           s->hosts[to].hung_until <= s->now &&
            (from == to || (!network_is_cut(s->net, s->now, from, to) &&
                            !network_is_cut(s->net, s->now, to, from)));
 }
@@ -447,7 +451,8 @@ void agent_frame(struct sim *s, const struct letter *l)
 void agent_tick(struct sim *s, struct sim_host *h)
 {
     if (h->node == NULL) {
-        if (s->now >= h->up_at && s->now >= h->power_until)
+        bool off = s->ha != NULL && s->ha->hosts[h->index].off;
+        if (!off && s->now >= h->up_at && s->now >= h->power_until)
             agent_up(s, h);
         return;
     }

@@ -3,7 +3,7 @@
 #include <getopt.h>
 #include <time.h>
 
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 static const char *const help =
     "usage: simulate [OPTION]...\n"
@@ -13,6 +13,8 @@ static const char *const help =
     "  --from N        the first seed (1)\n"
     "  --seeds N       how many (100)\n"
     "  --hosts N       hosts of the cluster (3 to 6, by the seed)\n"
+    "  --ha            with high availability: hosts fail, and their VMs are restarted\n"
+    "  --scenario NAME play a scripted incident with high availability; \"all\" plays each one\n"
     "  --quiet         no faults\n"
     "  --virtual N     seconds of faults (10 to 120, by the seed)\n"
     "  --trace         print what happens\n"
@@ -24,6 +26,7 @@ static const char *const help =
 struct options {
     struct sim_conf conf;
     uint64_t from, n;
+    const char *scenario;
     bool one, twice, variety;
 };
 
@@ -43,6 +46,8 @@ static int read_options(int argc, char **argv, struct options *o)
         {"seeds", required_argument, NULL, 'n'},
         {"hosts", required_argument, NULL, 'h'},
         {"virtual", required_argument, NULL, 'v'},
+        {"ha", no_argument, NULL, 'a'},
+        {"scenario", required_argument, NULL, 'c'},
         {"quiet", no_argument, NULL, 'q'},
         {"trace", no_argument, NULL, 't'},
         {"twice", no_argument, NULL, '2'},
@@ -54,7 +59,9 @@ static int read_options(int argc, char **argv, struct options *o)
     *o = (struct options){.from = 1, .n = 100};
     uint64_t number = 0;
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        if (optarg != NULL && read_number(optarg, &number) < 0)
+        if (c == 'c')
+            o->scenario = optarg;
+        else if (optarg != NULL && read_number(optarg, &number) < 0)
             return -1;
         if (c == 's' || c == 'f')
             o->from = number;
@@ -70,6 +77,7 @@ static int read_options(int argc, char **argv, struct options *o)
         }
         o->conf.quiet = o->conf.quiet || c == 'q';
         o->conf.trace = o->conf.trace || c == 't';
+        o->conf.ha = o->conf.ha || c == 'a' || c == 'c';
         o->twice = o->twice || c == '2';
         o->variety = o->variety || c == 'y';
         if (c == '?')
@@ -88,6 +96,10 @@ static double cpu_seconds(void)
 static void print_replay(const struct options *o, const char *program)
 {
     printf("replay: %s --seed %llu --trace", program, (unsigned long long)o->conf.seed);
+    if (o->conf.scenario != NULL)
+        printf(" --scenario %s", o->conf.scenario->name);
+    else if (o->conf.ha)
+        printf(" --ha");
     if (o->conf.hosts != 0)
         printf(" --hosts %d", o->conf.hosts);
     if (o->conf.chaos != 0)
@@ -111,7 +123,8 @@ static int run_one(struct options *o, struct sim_counts *counts, const char *pro
     return rc;
 }
 
-static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu, bool variety)
+static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu, bool ha,
+                        bool variety)
 {
     bool missing = false;
     printf("%llu seeds, %.1f s of CPU, %.1f virtual hours, %.0f virtual seconds a second of CPU\n",
@@ -123,10 +136,42 @@ static int print_counts(const struct sim_counts *c, uint64_t seeds, double cpu, 
         printf("(NEVER)  ");                                                                       \
         missing = true;                                                                            \
     }
-    SIM_COUNTS(X)
+    if (ha) {
+        SIM_HA_COUNTS(X)
+    } else {
+        SIM_COUNTS(X)
+    }
 #undef X
     putchar('\n');
     return missing ? -1 : 0;
+}
+
+static int run_seeds(struct options *o, struct sim_counts *counts, const char *program)
+{
+    for (uint64_t i = 0; i < o->n; i++) {
+        o->conf.seed = o->from + i;
+        if (run_one(o, counts, program) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Returns the exit status. */
+static int run_scenarios(struct options *o, struct sim_counts *counts, const char *program)
+{
+    int status = 2;
+    for (size_t i = 0; (o->conf.scenario = ha_scenario_at(i)) != NULL; i++) {
+        if (strcmp(o->scenario, "all") != 0 && strcmp(o->scenario, o->conf.scenario->name) != 0)
+            continue;
+        o->conf.hosts = o->conf.scenario->hosts;
+        if (run_seeds(o, counts, program) < 0)
+            return 1;
+        printf("ok: %s\n", o->conf.scenario->name);
+        status = 0;
+    }
+    if (status != 0)
+        fprintf(stderr, "there is no scenario \"%s\"; see tests/sim/ha_scenarios.c\n", o->scenario);
+    return status;
 }
 
 int main(int argc, char **argv)
@@ -138,10 +183,9 @@ int main(int argc, char **argv)
         return argc == 2 && strcmp(argv[1], "--help") == 0 ? 0 : 2;
     }
     double began = cpu_seconds();
-    for (uint64_t i = 0; i < o.n; i++) {
-        o.conf.seed = o.from + i;
-        if (run_one(&o, &counts, argv[0]) < 0)
-            return 1;
-    }
-    return print_counts(&counts, o.n, cpu_seconds() - began, o.variety) < 0;
+    if (o.scenario != NULL)
+        return run_scenarios(&o, &counts, argv[0]);
+    if (run_seeds(&o, &counts, argv[0]) < 0)
+        return 1;
+    return print_counts(&counts, o.n, cpu_seconds() - began, o.conf.ha, o.variety) < 0;
 }

@@ -354,7 +354,7 @@ static void request(struct sim *s)
         return;
     int vm = (int)rng_below(&s->rng, (uint64_t)s->n_vms);
     int to = (int)rng_below(&s->rng, (uint64_t)s->n_hosts);
-    bool disk = sim_chance(s, 15000);
+    bool disk = s->ha == NULL && sim_chance(s, 15000);
     for (int i = 0; disk && i < s->n_hosts; i++)
         to = s->doms[i][vm].present ? i : to;
     sign(s, &(struct signing){.person = somebody(s, is_operator),
@@ -369,6 +369,13 @@ static void request(struct sim *s)
 static const struct person *admin(void)
 {
     return &persons[ARRAY_SIZE(persons) - 1];
+}
+
+void people_command(struct sim *s, const char *path, json_t *command)
+{
+    _cleanup_(freep) char *text = envelope(
+        s, &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S}, command);
+    call(s, path, text);
 }
 
 static void sign_order(struct sim *s, const struct person *person, const char *verb, int host,

@@ -1,5 +1,5 @@
 /* sim.c - the clock, and one seed from its beginning to its end. */
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 #include <stdarg.h>
 
@@ -74,7 +74,7 @@ struct later *sim_later(struct sim *s, msec delay, int host,
 /* When it goes on; of a host that sleeps nobody knows. */
 static msec next_look(const struct sim *s, const struct sim_host *h)
 {
-    return h->asleep ? s->now + TICK_MS : h->frozen_until;
+    return h->asleep || h->hung_until > s->now ? s->now + TICK_MS : h->frozen_until;
 }
 
 static void run_later(struct sim *s, struct later *l)
@@ -101,7 +101,7 @@ static void run_later(struct sim *s, struct later *l)
 static void run_letter(struct sim *s, struct letter *l)
 {
     const struct sim_host *h = &s->hosts[l->to];
-    if (h->asleep) {
+    if (h->asleep || h->hung_until > s->now) {
         letter_free(l);
         return;
     }
@@ -133,6 +133,13 @@ static void run_until(struct sim *s, msec until)
         s->now = MAX(s->now, until);
 }
 
+void sim_wait(struct sim *s, msec duration)
+{
+    msec until = s->now + duration;
+    run_until(s, until);
+    s->now = MAX(s->now, until); /* also after a failure, so that loops end */
+}
+
 static void host_tick(struct sim *s, struct later *l)
 {
     struct sim_host *h = &s->hosts[l->host];
@@ -146,6 +153,10 @@ static void cluster_tick(struct sim *s, struct later *l)
 {
     faults_tick(s);
     world_tick(s);
+    if (s->ha != NULL) {
+        ha_hosts_tick(s);
+        ha_check_tick(s);
+    }
     agreement_tick(s);
     people_tick(s);
     l->again = TICK_MS;
@@ -162,15 +173,19 @@ static void make(struct sim *s)
     s->inv = invariants_new();
     s->n_hosts = s->conf.hosts != 0 ? s->conf.hosts : (int)sim_between(s, 3, 6);
     s->n_voters = s->n_hosts >= 5 && sim_chance(s, 40000) ? 5 : 3;
-    s->power = s->seed % 4 == 0;
-    s->unlocked = s->seed % 4 == 1;
-    if (s->power) { /* voters do not sleep */
+    s->ha = s->conf.ha ? xcalloc(1, sizeof *s->ha) : NULL;
+    s->power = s->ha == NULL && s->seed % 4 == 0;
+    s->unlocked = s->ha == NULL && s->seed % 4 == 1;
+    s->people_rest = s->ha != NULL; /* until the set-up is done */
+    if (s->power) {                 /* voters do not sleep */
         s->n_voters = 3;
         s->n_hosts = MAX(s->n_hosts, 4);
     }
     s->n_vms = (int)MIN(sim_between(s, s->n_hosts, 5 * s->n_hosts / 2), (msec)SIM_VMS_MAX);
     if (s->power) /* so that a host can stand empty */
         s->n_vms = s->n_hosts;
+    if (s->ha != NULL) /* one host may be missing in the end */
+        s->n_vms = 2 * s->n_hosts;
     s->net = network_new(s->n_hosts, rng_next(&s->rng));
     people_make(s);
     s->limit_total = (unsigned)sim_between(s, 1, 3);
@@ -187,13 +202,17 @@ static void make(struct sim *s)
                                   .timeout = STALL_MS,
                                   .slack = 4000});
     world_make(s);
-    s->replaces = !s->power && s->n_hosts > s->n_voters && s->seed % 2 == 0;
+    s->replaces =
+        !s->power && s->n_hosts > s->n_voters && s->seed % 2 == 0 && s->conf.scenario == NULL;
     if (s->replaces)
         electors_make(s);
-    faults_make(s);
+    if (s->ha != NULL)
+        ha_hosts_make(s);
+    else
+        faults_make(s);
     /* Voters that believe anything, and hosts that do not vote and are honest. */
     s->captured = !s->conf.quiet && s->n_hosts > s->n_voters && sim_chance(s, 30000);
-    s->captured = s->captured && !s->replaces; /* others than those would vote */
+    s->captured = s->captured && !s->replaces && s->ha == NULL; /* others than those would vote */
     for (int i = 0; s->captured && i < s->n_voters; i++) {
         s->hosts[i].captured = true;
         s->hosts[i].conf.trust = &s->captured_trust;
@@ -230,6 +249,7 @@ static void unmake(struct sim *s)
     network_free(s->net);
     invariants_free(s->inv);
     free(s->cancelled);
+    free(s->ha);
 }
 
 /* What still went to sleep is switched on by people. */
@@ -266,6 +286,15 @@ static void settle(struct sim *s)
     witness_end(s);
 }
 
+static void run_migrations(struct sim *s)
+{
+    run_until(s, s->now + CALM_MS);
+    s->faults = !s->conf.quiet;
+    msec chaos = s->conf.chaos != 0 ? s->conf.chaos : sim_between(s, 10000, 120000);
+    run_until(s, s->now + chaos);
+    settle(s);
+}
+
 int sim_run(const struct sim_conf *conf, struct sim_counts *counts, uint64_t *ret_hash,
             struct err *err)
 {
@@ -275,11 +304,10 @@ int sim_run(const struct sim_conf *conf, struct sim_counts *counts, uint64_t *re
     s->counts = counts;
     s->hash = 0xcbf29ce484222325u;
     make(s);
-    run_until(s, s->now + CALM_MS);
-    s->faults = !conf->quiet;
-    msec chaos = conf->chaos != 0 ? conf->chaos : sim_between(s, 10000, 120000);
-    run_until(s, s->now + chaos);
-    settle(s);
+    if (s->ha != NULL)
+        ha_run(s);
+    else
+        run_migrations(s);
     counts->virtual_ms += (uint64_t)(s->now - SIM_START);
     if (ret_hash != NULL)
         *ret_hash = s->hash;

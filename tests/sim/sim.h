@@ -10,7 +10,8 @@
  *   people.c     requests, approvals, cancels, and those who forge them
  *   faults.c     what goes wrong
  *   witness.c    turns what happens into facts
- *   sim.c        the clock; one seed from its beginning to its end */
+ *   sim.c        the clock; one seed from its beginning to its end
+ *   ha.h         the mode with high availability, which has invariants of its own */
 #ifndef SKEIN_TESTS_SIM_SIM_H
 #define SKEIN_TESTS_SIM_SIM_H
 
@@ -32,6 +33,8 @@
 
 struct sim;
 struct sim_host;
+struct ha_sim;
+struct ha_scenario;
 
 /* ---- the world ---- */
 
@@ -128,6 +131,7 @@ struct sim_host {
     bool asleep; /* by an order of ours: its machine does nothing until it is woken */
     msec up_at, started, skew;
     msec frozen_until, libvirt_down_until, disk_slow_until, hv_slow_until, power_until;
+    msec hung_until; /* the whole machine, so that no link to it works */
     struct stored *journal;
     size_t n_journal, cap_journal;
     struct group *first, **last;
@@ -240,19 +244,29 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(wakes)                                                                                       \
     X(jumps)
 
+#define SIM_HA_COUNTS(X)                                                                           \
+    X(losses)                                                                                      \
+    X(confirmations)                                                                               \
+    X(fences)                                                                                      \
+    X(restarts) X(starts_refused) X(copies_removed) X(shutdowns) X(hangs) X(site_losses)           \
+        X(deaths_in_migration) X(deaths_in_recovery) X(bmc_failures) X(bmc_lies)
+
 struct sim_counts {
 #define X(name) uint64_t name;
     SIM_COUNTS(X)
+    SIM_HA_COUNTS(X)
 #undef X
     uint64_t virtual_ms;
 };
 
 struct sim_conf {
     uint64_t seed;
-    int hosts;  /* 0: by the seed */
-    bool trace; /* print what happens */
-    bool quiet; /* no faults at all: for measuring */
-    msec chaos; /* ms of faults; 0: by the seed */
+    int hosts;                          /* 0: by the seed */
+    bool trace;                         /* print what happens */
+    bool quiet;                         /* no faults at all: for measuring */
+    msec chaos;                         /* ms of faults; 0: by the seed */
+    bool ha;                            /* with high availability */
+    const struct ha_scenario *scenario; /* instead of random faults; NULL: none */
     struct sim_counts *counts;
 };
 
@@ -296,6 +310,7 @@ struct sim {
     struct cancelled *cancelled; /* owned */
     size_t n_cancelled, cap_cancelled;
     struct people people;
+    struct ha_sim *ha; /* owned; NULL: high availability is disabled */
 
     bool captured;  /* some voters are */
     bool unchecked; /* facts came since the whole was checked */
@@ -324,6 +339,8 @@ struct later {
 
 struct later *sim_later(struct sim *s, msec delay, int host,
                         void (*run)(struct sim *, struct later *));
+
+void sim_wait(struct sim *s, msec duration); /* runs the cluster */
 
 #define SIM_TRACE(s, ...)                                                                          \
     do {                                                                                           \
@@ -360,6 +377,7 @@ void world_release(struct sim *s);
 void world_repair(struct sim *s);
 bool world_migrating(const struct sim *s);
 void world_wake(struct sim *s, struct sim_host *h); /* nothing, where it does not sleep */
+Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h);
 void world_set(struct sim *s, int host, int vm, struct dom dom);
 
 /* ---- disks.c ---- */
@@ -425,6 +443,8 @@ void people_tick(struct sim *s);                   /* every 100 ms */
 void people_plan(struct sim *s, const char *plan); /* there is a new one */
 void people_agent_died(struct sim *s, const struct sim_host *h);
 void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
+/* The admin signs the command, which is taken, and sends it to some agent. */
+void people_command(struct sim *s, const char *path, json_t *command);
 void people_done(struct sim *s);
 
 /* ---- faults.c ---- */

@@ -1,14 +1,14 @@
 /* witness.c - sees everything and believes nobody: turns what happens into facts for the checker.
  * It has its own copy of the shared state, of all that was committed at the moment it was. */
 #include "proto/canon.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 /* How old an agent's own data may be when it admits a VM (reserve.c), and a tick. */
 #define OWN_DATA_AGE 2100
 
 void witness_fact(struct sim *s, struct fact f)
 {
-    if (s->failed)
+    if (s->failed || s->ha != NULL)
         return;
     f.at = s->now;
     s->unchecked = true;
@@ -27,7 +27,7 @@ void witness_check(struct sim *s)
 
 static bool is_apart(const struct plan_move *m)
 {
-    return plan_move_is_power(m) || m->type == PLAN_COPY_STORAGE;
+    return plan_move_is_power(m) || m->type == PLAN_COPY_STORAGE || m->type == PLAN_START;
 }
 
 bool witness_is_apart(const struct sim *s, const char *plan, const char *action)
@@ -59,7 +59,8 @@ static void see_plan(struct sim *s, const struct plan *p)
                                       .to = m->to,
                                       .step = m->step});
     }
-    people_plan(s, p->body->id);
+    if (!plan_class_is_recovery(p->body->class))
+        people_plan(s, p->body->id);
 }
 
 static void see_command(struct sim *s, const Skein__Entry *entry)
@@ -203,6 +204,8 @@ static void see_change(struct sim *s, const Skein__Entry *entry, const struct st
         return;
     }
     see_command(s, entry);
+    if (s->ha != NULL)
+        ha_check_committed(s, c);
     if (p != NULL && plan_invariant(p, &s->err) < 0)
         s->failed = true;
     if (p != NULL && c->kind == STATE_PLAN_NEW)

@@ -1,7 +1,7 @@
 /* world.c - the hypervisors. What an agent asked for is carried out even when the agent has died.
  */
 #include "agent/core/fleet/view.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 #define PERSON_MS 3000    /* people take that long to see what happened and do something */
 #define HASTE_MS 17000    /* nobody lays hands on a VM so soon after its move began ... */
@@ -48,6 +48,8 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
                                   .what = state_word(d),
                                   .persistent = d->persistent,
                                   .job = d->job});
+    if (s->ha != NULL)
+        ha_check_domain(s, host, vm);
     struct sim_host *h = &s->hosts[host]; /* libvirt's event, which may be lost */
     if (h->node != NULL && h->libvirt_down_until <= s->now &&
         !sim_chance(s, s->faults ? 30000 : 0)) {
@@ -110,6 +112,11 @@ static void make_vm(struct sim *s, int vm)
                                   .vm = s->uuids[vm],
                                   .memory_mib = (int64_t)s->vm_mib[vm],
                                   .vcpus = s->vm_vcpus[vm]});
+    if (s->ha != NULL) { /* they fit on any two hosts, and ha_run.c starts them */
+        s->vm_mib[vm] = 500;
+        s->vm_vcpus[vm] = 1;
+        return;
+    }
     int n_homes = s->power ? s->n_hosts - 1 : s->n_hosts; /* one stands empty */
     int home = (int)rng_below(&s->rng, (uint64_t)n_homes);
     for (int i = 0; i < s->n_hosts && !fits(s, home, vm); i++)
@@ -283,7 +290,7 @@ static enum fate choose_fate(struct sim *s)
     return fate < FATE_STUCK_FOR_GOOD || sim_chance(s, 30000) ? fate : FATE_MOVES;
 }
 
-static void migration_begin(struct sim *s, const struct migration *with)
+static void migration_start(struct sim *s, const struct migration *with)
 {
     struct migration *m = &s->migrations[with->vm];
     *m = *with;
@@ -299,6 +306,29 @@ static void migration_begin(struct sim *s, const struct migration *with)
     if (m->fate == FATE_MOVES_EARLY_ERROR || m->fate == FATE_FAILS_EARLY_ERROR)
         answer(s, m->from, m->life, m->job, HV_MIGRATE, sim_between(s, 1, 1000), ERR_HYPERVISOR,
                "connection reset");
+}
+
+static void incoming_hook_done(struct sim *s, const struct hook *hook, bool passed)
+{
+    const struct migration *m = &hook->migration;
+    const struct dom *here = &s->doms[m->from][m->vm], *there = &s->doms[m->to][m->vm];
+    if (passed && here->present && here->state == SKEIN__VM_STATE__VM_RUNNING &&
+        !s->migrations[m->vm].active && s->hosts[m->from].libvirt_down_until <= s->now &&
+        (!there->present || there->state == SKEIN__VM_STATE__VM_STOPPED))
+        migration_start(s, m);
+    else if (!m->by_hand)
+        answer(s, m->from, m->life, m->job, HV_MIGRATE, 5, ERR_HYPERVISOR, "the hook has failed");
+}
+
+static void migration_begin(struct sim *s, const struct migration *m)
+{
+    if (s->ha == NULL)
+        migration_start(s, m);
+    else
+        ha_hook(
+            s,
+            &(struct hook){.host = m->to, .vm = m->vm, .migration = *m, .done = incoming_hook_done},
+            true);
 }
 
 /* An order is with the hypervisor, whatever became of the agent that gave it. */
@@ -494,7 +524,7 @@ static void power_arrives(struct sim *s, struct later *l)
 
 /* ---- short calls ---- */
 
-static Skein__HostDetail *observe(struct sim *s, struct sim_host *h)
+Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
 {
     Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
@@ -591,7 +621,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     }
     switch (job->kind) {
     case HV_OBSERVE:
-        r->detail = observe(s, h);
+        r->detail = world_observe(s, h);
         h->detail_at[h->index] = s->now;
         break;
     case HV_LOOK:

@@ -8,7 +8,7 @@ import { badge, card, figures, longTable, orderButton, vmLink } from './parts.js
 /** @param {import('./types.js').Vm[]} vms */
 function vmTable(vms) {
   return longTable(['VM', 'State', 'Cores in use', 'Memory', 'Owner', 'Migration blocker'], vms.map((vm) => [
-    vmLink(vm.name, vm.uuid), badge(vm.state), quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`), memory(vm.memory_mib), vm.owner, keeps(vm)]), 'VM')
+    vmLink(vm.name, vm.uuid), badge(vm.availability ?? vm.state), quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`), memory(vm.memory_mib), vm.owner, keeps(vm)]), 'VM')
 }
 
 /** @param {import('./types.js').View} view */

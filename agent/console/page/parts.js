@@ -33,7 +33,7 @@ export const tileInWords = (tile) =>
 const TONES = [
   ['wants', /^(pending approval|ongoing|approved|draining|working|rolling back)$/],
   ['good', /^(succeeded|done|up|running|ok)$/],
-  ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|broken|fails|errors)$/],
+  ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|down|broken|fails|errors)$/],
 ]
 
 /** The state of a plan, a move, a host, a VM or a policy. @param {string} state */

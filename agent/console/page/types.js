@@ -18,6 +18,7 @@
  * @property {string} name
  * @property {string} uuid
  * @property {string} host
+ * @property {string} [availability] 'down', or 'unknown' if its host is unreachable
  * @property {string} state
  * @property {string} [owner]
  * @property {number} [vcpus]

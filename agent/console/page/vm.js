@@ -56,7 +56,7 @@ export async function vmPage({ fleet, argument }) {
   const [places, moves] = await Promise.all([
     callSeldom(`/v1/vms/${encodeURIComponent(vm.uuid)}/places`).then((answer) => answer.places, (error) => error), movesOf(fleet, vm.uuid)])
   return [
-    h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.state)),
+    h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
     whyHere(vm, moves),
     elsewhere(vm, places),

@@ -41,6 +41,28 @@ const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *
     return ha_consent(state_ha(c->state)) == NULL ? HA_OBSTACLE_DISABLED : HA_OBSTACLE_PENDING;
 }
 
+/* A holder that is not lost has claimed the VM in order to start it. */
+static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
+                        const struct err *why)
+{
+    return why->code == ERR_UNAVAILABLE &&
+           !ha_is_lost(ha_host(state_ha(c->state), vm->holders[0]->host));
+}
+
+bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why)
+{
+    if (!vm->protect || (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED)))
+        return false;
+    if (vm->state == HA_RECORD(CRASHED))
+        return err_set(ret_why, ERR_DENIED,
+                       "VM %s has crashed; to start it, run: skein ha restart %s", vm->name,
+                       vm->name) < 0;
+    if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0)
+        return !is_starting(c, vm, ret_why);
+    const char *why = c->duty != NULL ? leader_restart_waits(c->duty, vm->uuid) : NULL;
+    return why != NULL && err_set(ret_why, ERR_CAPACITY, "VM %s waits: %s", vm->name, why) < 0;
+}
+
 static const char *availability_of(const struct api_context *c, const Skein__VmRecord *vm)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
@@ -125,8 +147,7 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
     json_t *holders = json_array();
     for (size_t i = 0; i < vm->n_holders; i++)
         json_array_append_new(holders, json_string(vm->holders[i]->host));
-    bool waits = vm->protect && vm->state == HA_RECORD(INTERRUPTED) &&
-                 ha_check_restart(state_ha(c->state), vm, &err) < 0;
+    bool waits = api_ha_waits(c, vm, &err);
     return json_pack(
         "{s:s, s:s, s:s, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name, "uuid",
         vm->uuid, "host", vm->host, "availability", availability_of(c, vm), "protected",

@@ -14,6 +14,9 @@ int api_check_ha(const struct api_context *c, const struct ha_command *command, 
 /* Why the VM is not protected (ha/protection.h); NULL if it is. */
 const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm);
 
+/* True if the protected VM is down and is not being restarted. */
+bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why);
+
 /* ---- api/ha_health.c ---- */
 
 /* Adds "ha" and the findings. Call it after the hosts' findings have been added. */

@@ -64,7 +64,8 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
     }
 }
 
-static void check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
+/* Returns the number of protected VMs that wait for a proof. */
+static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
 {
     _cleanup_(names_done) struct names names = {0};
     Skein__VmRecord *const *vms;
@@ -73,13 +74,14 @@ static void check_loss(const struct api_context *c, const Skein__HostRecord *h, 
         if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
             names_add(&names, vms[i]);
     if (names.n == 0)
-        return;
+        return 0;
     json_t *message = json_sprintf(
         "%s is unreachable%s, and %zu protected %s cannot be restarted without proof that the host "
         "is off: %s",
         h->host, seen != NULL && seen->left ? " since its agent was stopped" : "", names.n,
         vms_word(names.n), names_text(&names));
     json_array_append_new(health, health_finding(CHECK_HOST_LOST, h->host, message));
+    return names.n;
 }
 
 /* ---- VMs that are down ---- */
@@ -99,11 +101,11 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     struct err waits = {0}, err;
     size_t crashed = 0, restarting = 0;
     for (size_t i = 0; i < n; i++) {
-        int rc = ha_check_restart(state_ha(c->state), vms[i], &err);
+        bool is_waiting = api_ha_waits(c, vms[i], &err);
         names_add(&names, vms[i]);
         crashed += vms[i]->state == HA_RECORD(CRASHED);
-        restarting += rc == 0;
-        if (rc == -ERR_DENIED)
+        restarting += vms[i]->protect && !is_waiting;
+        if (is_waiting && waits.code == ERR_OK)
             waits = err;
     }
     _cleanup_(buf_done) struct buf text = {0};
@@ -186,23 +188,25 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     _cleanup_(coverage_done) struct coverage coverage = {0};
     Skein__HostRecord *const *hosts;
     Skein__VmRecord *const *vms;
+    size_t unproven = 0;
     name_vms_of_silent_hosts(ha, health);
     for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
         if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]))
-            check_loss(c, hosts[i], health);
+            unproven += check_loss(c, hosts[i], health);
     check_down(c, health);
     count_coverage(ha, &coverage);
     if (ha_consent(ha) != NULL)
         check_protection(c, &coverage.unprotected, health);
-    if (ha_vms(ha, &vms) >= HA_VMS_MAX)
+    if (ha_is_full(ha))
         json_array_append_new(
             health, health_finding(CHECK_INVENTORY_FULL, "",
-                                   json_sprintf("the VM inventory has reached its limit of %d VMs; "
+                                   json_sprintf("the VM inventory is full with %zu VMs; "
                                                 "further VMs are not recorded or protected",
-                                                HA_VMS_MAX)));
+                                                ha_vms(ha, &vms))));
     json_object_set_new(status, "ha",
-                        json_pack("{s:b, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL,
-                                  "protected", (json_int_t)coverage.protected_vms, "unprotected",
+                        json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL,
+                                  "on_lost_hosts", (json_int_t)unproven, "protected",
+                                  (json_int_t)coverage.protected_vms, "unprotected",
                                   (json_int_t)coverage.unprotected.n, "down",
                                   (json_int_t)ha_down_vms(ha, &vms)));
 }

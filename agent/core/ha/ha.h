@@ -19,6 +19,7 @@
 /* These limits keep the Raft snapshot bounded. */
 #define HA_HOSTS_MAX 10000
 #define HA_VMS_MAX 200000
+#define HA_RECORDS_BYTES (48u << 20)        /* without definitions; only very long names reach it */
 #define HA_DEFINITIONS_BYTES (24u << 20)    /* all signed definitions together */
 #define HA_UNPROTECTED_BYTES (8u << 20)     /* the part that unprotected VMs may use */
 #define HA_DEFINITION_BYTES_MAX (64u << 10) /* one definition, compressed */
@@ -53,6 +54,7 @@ const Skein__HostRecord *ha_host(const struct ha *ha, const char *host); /* or N
 size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sorted by name */
 /* Changes whenever the consent, the host's loss or one of its records changes. */
 uint64_t ha_revision(const struct ha *ha, const char *host);
+bool ha_is_full(const struct ha *ha); /* no further VM is recorded */
 size_t ha_definition_bytes(const struct ha *ha);
 /* True once an entry has been applied that a voter older than 0.3.0 would ignore. */
 bool ha_is_in_use(const struct ha *ha);

@@ -29,7 +29,7 @@ struct ha {
     struct vm_set down;        /* borrowed */
     Skein__HostRecord **hosts; /* each is a struct ha_host; owned, sorted by name */
     size_t n_hosts, cap_hosts;
-    size_t definition_bytes, unprotected_bytes;
+    size_t record_bytes, definition_bytes, unprotected_bytes;
     Skein__Vote *consent_vote; /* owned; NULL: disabled */
     struct ha_consent consent;
     uint64_t consent_revision;

@@ -128,7 +128,7 @@ static void notice_reboot(Skein__VmRecord *vm, const char *host, uint64_t boot, 
 
 static bool has_space_for(const struct ha *ha, const char *uuid)
 {
-    return ha->vms.n < HA_VMS_MAX || ha_vm(ha, uuid) != NULL;
+    return !ha_is_full(ha) || ha_vm(ha, uuid) != NULL;
 }
 
 static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Skein__VmClaim *claim,

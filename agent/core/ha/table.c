@@ -115,6 +115,8 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         index_on_host(ha, vm->former_hosts[i], vm, included, revision);
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         set_include(&ha->down, vm, included);
+    size_t rest = skein__vm_record__get_packed_size(vm) - bytes;
+    ha->record_bytes = included ? ha->record_bytes + rest : ha->record_bytes - rest;
     ha->definition_bytes = included ? ha->definition_bytes + bytes : ha->definition_bytes - bytes;
     ha->unprotected_bytes =
         included ? ha->unprotected_bytes + unprotected : ha->unprotected_bytes - unprotected;
@@ -228,6 +230,11 @@ uint64_t ha_revision(const struct ha *ha, const char *host)
 {
     const Skein__HostRecord *h = ha_host(ha, host);
     return MAX(ha->consent_revision, h != NULL ? h->revision : 0);
+}
+
+bool ha_is_full(const struct ha *ha)
+{
+    return ha->vms.n >= HA_VMS_MAX || ha->record_bytes >= HA_RECORDS_BYTES;
 }
 
 size_t ha_definition_bytes(const struct ha *ha)

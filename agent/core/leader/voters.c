@@ -57,6 +57,9 @@ static struct voters_host describe(struct leader *d, const struct step *s,
     v.domain = h->failure_domain;
     v.fit = v.there && h->member && !h->suspected && !h->cloned && view_store(h) != 0 &&
             h->summary->state == SKEIN__HOST_STATE__HOST_UP;
+    if (v.fit && !votes &&
+        ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
+        v.fit = h->capability->speaks >= VIEW_SPEAKS_HA;
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;

@@ -198,10 +198,13 @@ static void print_last(FILE *to, const json_t *status)
 static void print_ha(FILE *to, const json_t *status)
 {
     if (json_is_true(json_at(status, "ha.enabled")))
-        fprintf(to, "high availability: %lld VMs protected, %lld unprotected, %lld down\n",
+        fprintf(to,
+                "high availability: %lld VMs protected, %lld unprotected, %lld down, %lld on lost "
+                "hosts\n",
                 (long long)number_at(status, "ha.protected"),
                 (long long)number_at(status, "ha.unprotected"),
-                (long long)number_at(status, "ha.down"));
+                (long long)number_at(status, "ha.down"),
+                (long long)number_at(status, "ha.on_lost_hosts"));
 }
 
 void status_print(FILE *to, const json_t *status)

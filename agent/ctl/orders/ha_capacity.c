@@ -57,7 +57,8 @@ static const char *refusal_of(const struct planner_result *r, int vm)
 static int check_host(struct model *m, const bool *is_protected, int host, json_t *shortfalls,
                       struct err *err)
 {
-    const struct model_host *h = &m->hosts[host];
+    struct model_host *h = &m->hosts[host];
+    const struct model_host before = *h;
     _cleanup_(planner_result_freep) struct planner_result *r = NULL;
     _cleanup_(freep) struct model_vm *saved = xcalloc((size_t)h->n_vms + 1, sizeof *saved);
     const struct planner_problem problem = {.model = m,
@@ -72,7 +73,9 @@ static int check_host(struct model *m, const bool *is_protected, int host, json_
         m->vms[h->vms[k]].keep_rule = MODEL_NONE;
         m->vms[h->vms[k]].state = is_protected[h->vms[k]] ? VM_RUNNING : VM_STOPPED;
     }
+    h->state = HOST_MAINTENANCE; /* the planner does not take VMs from an offline host */
     int rc = planner_run(&problem, &r, err);
+    h->state = before.state;
     for (int k = 0; k < h->n_vms; k++) {
         const char *why = rc == 0 && is_protected[h->vms[k]] ? refusal_of(r, h->vms[k]) : NULL;
         m->vms[h->vms[k]] = saved[k];

@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# With high availability disabled, the leader loses power. The new leader names the dead host's VMs and prints their
+# definitions, and VMs that do not run after the host's return are a health finding until they are acknowledged.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/lab.sh"
+. "$(dirname "$0")/../lib/mesh.sh"
+
+agents_of_own 3
+dead=$(planner_seen_by hv1)
+alive=hv1
+[ "$dead" != hv1 ] || alive=hv2
+
+availability_is() { # VM AVAILABILITY
+    skein_on "$alive" ha status -o json |
+        jq -e --arg vm "$1" --arg is "$2" 'any(.vms[]; .name == $vm and .availability == $is and .has_definition)'
+}
+finding_says() { # CODE REGEX
+    skein_on "$alive" status -o json | jq -e --arg code "$1" --arg text "$2" 'any(.health[]; .code == $code and (.message | test($text)))'
+}
+no_finding() { skein_on "$alive" status -o json | jq -e --arg code "$1" 'all(.health[]; .code != $code)'; }
+definition_has() { skein_on "$alive" ha definition "$1" 2>&1 | grep -q -- "$2"; }
+
+for vm in db1 db2 old1; do
+    lab guest add "$vm" --host "$dead" --memory 64
+done
+
+records_changes() {
+    wait_until 10 availability_is old1 running
+    virsh_on "$dead" destroy old1
+    wait_until 5 availability_is old1 stopped
+    lab exec "$dead" sh -c "virsh dumpxml --inactive db1 |
+        sed \"s|</devices>|<graphics type='vnc' autoport='yes' passwd='s3cret'/></devices>|\" >/tmp/db1.xml"
+    virsh_on "$dead" define /tmp/db1.xml
+    wait_until 5 definition_has db1 "<graphics type=.vnc."
+    no_finding SKEIN_VMS_DOWN
+}
+check "the inventory follows a shutdown and an edit" records_changes
+
+has_no_password() {
+    skein_on "$alive" ha definition db1 >"$WORK/db1.xml" 2>"$WORK/db1.err"
+    lacks s3cret "$WORK/db1.xml"
+    has "had a console password" <"$WORK/db1.err"
+}
+check "the stored definition has no console password" has_no_password
+
+lab kill "$dead" power --silent
+
+names_vms() {
+    wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 2 VMs: db[12], db[12]"
+    wait_until 10 planner_other_than "$dead" "$alive"
+    skein_on "$alive" vms >"$WORK/vms"
+    grep -E "^db1 +$dead +unknown" "$WORK/vms"
+    grep -E "^old1 +$dead +stopped" "$WORK/vms"
+    prints "$dead: 2 VMs" skein_on "$alive" drain --dry-run "$dead"
+    prints db1 skein_on "$alive" policy explain db1
+    definition_has db2 "<name>db2</name>"
+}
+check "the new leader names the VMs of the dead host" names_vms
+
+refuses_confirmation() {
+    # shellcheck disable=SC2046
+    prints "high availability is disabled" fails skein_on "$alive" ha confirm $(as operator) --yes "$dead"
+}
+check "a confirmation is refused while high availability is disabled" refuses_confirmation
+
+lab start "$dead" power
+
+reports_down_vms() {
+    wait_until 20 finding_says SKEIN_VMS_DOWN "^2 VMs that ran on $dead are down: db1, db2$"
+    availability_is old1 stopped
+    virsh_on "$dead" start db2
+    wait_until 5 finding_says SKEIN_VMS_DOWN "^1 VM that ran on $dead is down: db1$"
+    # shellcheck disable=SC2046
+    skein_on "$alive" ha acknowledge $(as operator) --host "$dead"
+    wait_until 5 no_finding SKEIN_VMS_DOWN
+    availability_is db1 stopped
+    availability_is db2 running
+}
+check "VMs that stay down after the reboot are reported until they are started or acknowledged" reports_down_vms
+
+forgets_undefined() {
+    virsh_on "$dead" undefine old1
+    wait_until 5 fails skein_on "$alive" ha status old1
+}
+check "an undefined VM leaves the inventory" forgets_undefined
+check "no sanitizer has reported anything" sanitizer_is_silent

@@ -1,0 +1,113 @@
+/* ha.h - the simulation with high availability enabled (simulate --ha). It uses the same agents,
+ * network, Raft model and users, and adds reboots, hung hosts, BMCs and libvirt's start hook.
+ *
+ *   ha_hosts.c      the hook, starts and power
+ *   ha_bmc.c        fence devices that work, lie or are dead
+ *   ha_checks.c     the invariants, which replace those of witness.c
+ *   ha_run.c        one seed: set-up, random faults, and the operator who cleans up
+ *   ha_scenarios.c  public incidents, as scripts of faults */
+#ifndef SKEIN_TESTS_SIM_HA_H
+#define SKEIN_TESTS_SIM_HA_H
+
+#include "tests/sim/sim.h"
+
+#define HA_FOR_GOOD (INT64_MAX / 4)
+#define HA_HOOKS_MAX 256
+
+enum bmc_kind {
+    BMC_WORKS,
+    BMC_NONE,        /* no device is configured */
+    BMC_DEAD,        /* every call times out */
+    BMC_IGNORES_OFF, /* it accepts "off" and does nothing */
+    BMC_SAYS_OFF,    /* its address belongs to a machine that is off */
+};
+
+struct ha_sim_host {
+    enum bmc_kind bmc;
+    bool off;                 /* until it boots at power_until */
+    bool fenced;              /* a fencer has powered it off while it ran, outside of a drill */
+    bool gate;                /* the hook is installed ... */
+    bool listed[SIM_VMS_MAX]; /* ... with this list */
+    unsigned hooks;           /* that wait; libvirt answers no observation meanwhile */
+    msec healthy_since;       /* its agent has been reachable by the voters; 0: it is not */
+    msec answers_since[SIM_HOSTS_MAX]; /* its libvirt has been answering that host; 0: it is not */
+};
+
+/* A start that waits for libvirt's hook. */
+struct hook {
+    uint64_t token; /* 0: the slot is free */
+    int host, vm;
+    uint64_t boot;
+    void (*done)(struct sim *s, const struct hook *hook, bool passed);
+    uint64_t job;               /* of the agent's call, if the agent asked for the start ... */
+    unsigned life;              /* ... in this life */
+    struct migration migration; /* an incoming one */
+};
+
+struct ha_sim_vm {
+    bool autostart;
+    bool shut_down;        /* by a user, and not started by one since */
+    bool shutdown_noticed; /* the voters have recorded that */
+    unsigned restarts;     /* by Skein */
+};
+
+struct ha_sim {
+    struct ha_sim_host hosts[SIM_HOSTS_MAX];
+    struct ha_sim_vm vms[SIM_VMS_MAX];
+    struct hook hooks[HA_HOOKS_MAX];
+    uint64_t last_hook;
+    bool ready; /* all VMs are protected, and the invariants apply */
+    unsigned fences_per_hour, start_failures /* in 100000 */;
+};
+
+/* ---- ha_hosts.c ---- */
+
+void ha_hosts_make(struct sim *s);
+void ha_hosts_tick(struct sim *s);
+/* True if it was a call that only this mode has, or an observation. */
+bool ha_job(struct sim *s, struct sim_host *h, struct effect *e);
+void ha_answer(struct sim *s, int host, unsigned life, const struct hv_result *r, msec delay);
+/* True if it was the agent's answer to a hook. */
+bool ha_hook_answered(struct sim *s, const struct effect *e);
+void ha_hook(struct sim *s, const struct hook *hook, bool incoming);
+/* As virsh start, or as autostart. */
+void ha_user_starts(struct sim *s, int host, int vm);
+void ha_user_shuts_down(struct sim *s, int vm);
+void ha_power_off(struct sim *s, struct sim_host *h, msec duration);
+void ha_power_on(struct sim *s, struct sim_host *h);
+void ha_hang(struct sim *s, struct sim_host *h, msec duration);
+void ha_isolate(struct sim *s, int host, msec duration);
+int ha_running_on(const struct sim *s, int vm); /* -1: nowhere */
+
+/* ---- ha_bmc.c ---- */
+
+bool ha_libvirt_answers(const struct sim *s, int from, int host);
+void ha_bmc_job(struct sim *s, struct sim_host *h, struct effect *e);
+
+/* ---- ha_checks.c ---- */
+
+void ha_check_tick(struct sim *s);
+void ha_check_domain(struct sim *s, int host, int vm); /* it has changed */
+void ha_check_committed(struct sim *s, const struct state_change *change);
+void ha_check_started(struct sim *s, int host, int vm, bool by_skein);
+void ha_check_destroy(struct sim *s, int host, int vm);
+void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host);
+/* The first VM that should run and does not; -1: none. */
+int ha_first_down(const struct sim *s);
+
+/* ---- ha_run.c ---- */
+
+void ha_run(struct sim *s);
+void ha_confirm(struct sim *s, int host); /* as the operator, if the host is off and lost */
+
+/* ---- ha_scenarios.c ---- */
+
+struct ha_scenario {
+    const char *name;
+    int hosts;
+    void (*play)(struct sim *s);
+};
+
+const struct ha_scenario *ha_scenario_at(size_t i); /* NULL: there are no more */
+
+#endif

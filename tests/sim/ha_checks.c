@@ -1,0 +1,141 @@
+/* ha_checks.c - the invariants of high availability. They are judged by what the simulated machines
+ * do, and by the state of all committed entries.
+ *
+ *   H1  No VM runs on two hosts.
+ *   H2  A VM starts on a host only after the voters have recorded that host as a holder.
+ *   H3  No agent destroys a running VM.
+ *   H4  Skein does not start a VM whose shutdown the voters have recorded.
+ *   H5  No fencer powers off a host that the voters reach, or whose libvirt answers the fencer.
+ *   H6  No more running hosts are powered off than the hourly limit allows.
+ *   H7  After the last fault, every VM that no user has shut down runs (ha_run.c). */
+#include "tests/sim/ha.h"
+
+/* A host must have been well for this long to count as well. The time covers frames that the
+ * network delays, and the age of the answers on which a fencer may act. */
+#define WELL_FOR_MS 8000
+
+static const Skein__VmRecord *record_of(const struct sim *s, int vm)
+{
+    return ha_vm(state_ha(s->witness), s->uuids[vm]);
+}
+
+static bool is_responsive(const struct sim *s, int host)
+{
+    const struct sim_host *h = &s->hosts[host];
+    return h->node != NULL && h->frozen_until <= s->now && h->disk_slow_until <= s->now;
+}
+
+static bool is_healthy(const struct sim *s, int host)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters), reaching = 0;
+    for (size_t i = 0; i < n; i++)
+        reaching +=
+            voters[i] != host && is_responsive(s, voters[i]) && agent_reachable(s, host, voters[i]);
+    return is_responsive(s, host) && reaching > n / 2;
+}
+
+static void keep_since(const struct sim *s, msec *since, bool holds)
+{
+    if (!holds)
+        *since = 0;
+    else if (*since == 0)
+        *since = s->now;
+}
+
+void ha_check_tick(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        struct ha_sim_host *h = &s->ha->hosts[i];
+        keep_since(s, &h->healthy_since, is_healthy(s, i));
+        for (int k = 0; k < s->n_hosts; k++)
+            keep_since(s, &h->answers_since[k], is_responsive(s, k) && ha_libvirt_answers(s, k, i));
+    }
+}
+
+void ha_check_domain(struct sim *s, int host, int vm)
+{
+    const struct dom *d = &s->doms[host][vm];
+    for (int i = 0; d->present && d->state == SKEIN__VM_STATE__VM_RUNNING && i < s->n_hosts; i++)
+        if (i != host && s->doms[i][vm].present &&
+            s->doms[i][vm].state == SKEIN__VM_STATE__VM_RUNNING)
+            sim_fail(s, "invariant H1 is broken: %s runs on %s and on %s", s->vm_names[vm],
+                     s->hosts[i].name, s->hosts[host].name);
+}
+
+void ha_check_committed(struct sim *s, const struct state_change *change)
+{
+    s->counts->losses += change->kind == STATE_LOST;
+    s->counts->confirmations += change->kind == STATE_HA && change->ha == HA_CONFIRM;
+    if (change->kind == STATE_LOST || change->kind == STATE_HA || change->kind == STATE_FENCE)
+        SIM_TRACE(s, "committed: %s %s",
+                  change->kind == STATE_LOST ? "the loss of"
+                  : change->kind == STATE_HA ? ha_verb_name(change->ha)
+                                             : change->stage,
+                  change->about);
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const Skein__VmRecord *record = record_of(s, vm);
+        if (record == NULL)
+            continue;
+        if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED))
+            s->ha->vms[vm].shutdown_noticed = true;
+        if (record->state == HA_RECORD(RUNNING)) /* a report that was under way */
+            s->ha->vms[vm].shutdown_noticed = false;
+        if (change->kind == STATE_INVENTORY && strcmp(change->about, record->host) == 0)
+            SIM_TRACE(s, "committed: %s is %s on %s, with %zu holders%s", record->name,
+                      ha_state_name(record->state), record->host, record->n_holders,
+                      record->protect ? "" : ", unprotected");
+    }
+}
+
+void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
+{
+    struct ha_sim_vm *v = &s->ha->vms[vm];
+    const Skein__VmRecord *record = record_of(s, vm);
+    if (record == NULL || ha_holder(record, s->hosts[host].name) == NULL)
+        sim_fail(s, "invariant H2 is broken: %s starts on %s, which is not its holder",
+                 s->vm_names[vm], s->hosts[host].name);
+    if (by_skein && v->shutdown_noticed)
+        sim_fail(s, "invariant H4 is broken: %s starts %s, which a user has shut down",
+                 s->hosts[host].name, s->vm_names[vm]);
+    v->shut_down = v->shutdown_noticed = false;
+    v->restarts += by_skein;
+    s->counts->restarts += by_skein;
+}
+
+void ha_check_destroy(struct sim *s, int host, int vm)
+{
+    sim_fail(s, "invariant H3 is broken: %s destroys %s, which is running", s->hosts[host].name,
+             s->vm_names[vm]);
+}
+
+static bool has_lasted(const struct sim *s, msec since)
+{
+    return since != 0 && s->now - since >= WELL_FOR_MS;
+}
+
+void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host)
+{
+    struct ha_sim_host *h = &s->ha->hosts[host];
+    unsigned fenced = 0;
+    if (!s->ha->ready || h->off) /* the drills come first */
+        return;
+    if (has_lasted(s, h->healthy_since) || has_lasted(s, h->answers_since[fencer->index]))
+        sim_fail(s, "invariant H5 is broken: %s powers off %s, which is reachable", fencer->name,
+                 s->hosts[host].name);
+    s->counts->fences++;
+    h->fenced = true;
+    for (int i = 0; i < s->n_hosts; i++)
+        fenced += s->ha->hosts[i].fenced;
+    if (fenced > s->ha->fences_per_hour)
+        sim_fail(s, "invariant H6 is broken: %s is host number %u that is powered off",
+                 s->hosts[host].name, fenced);
+}
+
+int ha_first_down(const struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (!s->ha->vms[vm].shut_down && ha_running_on(s, vm) < 0)
+            return vm;
+    return -1;
+}

@@ -1,0 +1,163 @@
+/* ha_scenarios.c - public incidents as scripts of faults. The numbers are those of
+ * docs/development/ha-incidents.md. Every host has a fence device that has passed its drill, and VM
+ * number N runs on host N modulo the number of hosts. The invariants apply throughout, and all VMs
+ * must run at the end. */
+#include "tests/sim/ha.h"
+
+#define MINUTE ((msec)60000)
+
+static void expect(struct sim *s, bool holds, const char *what)
+{
+    if (!holds)
+        sim_fail(s, "scenario %s expects that %s", s->conf.scenario->name, what);
+}
+
+static bool is_at_home(const struct sim *s, int vm)
+{
+    return ha_running_on(s, vm) == vm % s->n_hosts && s->ha->vms[vm].restarts == 0;
+}
+
+/* spared: a host that is not checked, or -1. */
+static void expect_untouched(struct sim *s, int spared)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        expect(s, vm % s->n_hosts == spared || is_at_home(s, vm), "the other VMs keep running");
+    for (int i = 0; i < s->n_hosts; i++)
+        expect(s, i == spared || !s->ha->hosts[i].fenced, "no other host is fenced");
+}
+
+static void expect_restarts(struct sim *s, int host, unsigned times)
+{
+    for (int vm = host; vm < s->n_vms; vm += s->n_hosts)
+        expect(s, s->ha->vms[vm].restarts == times && (times == 0 || ha_running_on(s, vm) >= 0),
+               times == 0 ? "no VM is restarted" : "each VM of the failed host is restarted once");
+}
+
+static int last_host(const struct sim *s)
+{
+    return s->n_hosts - 1;
+}
+
+static void stalled_voters(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[last_host(s)], HA_FOR_GOOD);
+    for (int i = 0; i < s->n_voters; i++)
+        s->hosts[i].frozen_until = s->now + 5 * MINUTE;
+    sim_wait(s, 6 * MINUTE);
+    expect_untouched(s, last_host(s));
+    expect_restarts(s, last_host(s), 1);
+}
+
+static void restarting_agents(struct sim *s)
+{
+    for (int i = 0; i < 30; i++) {
+        agent_crash(s, &s->hosts[rng_below(&s->rng, (uint64_t)s->n_hosts)],
+                    sim_between(s, 200, 20000));
+        sim_wait(s, sim_between(s, 1000, 8000));
+    }
+    expect_untouched(s, -1);
+}
+
+static void no_quorum(struct sim *s)
+{
+    for (int i = 1; i < s->n_voters; i++)
+        agent_crash(s, &s->hosts[i], 5 * MINUTE);
+    sim_wait(s, 7 * MINUTE);
+    expect_untouched(s, -1);
+}
+
+static void network_outage(struct sim *s)
+{
+    int first = (int)rng_below(&s->rng, (uint64_t)s->n_hosts);
+    for (int k = 0; k < s->n_hosts; k++) /* the later cut of a link replaces the earlier one */
+        ha_isolate(s, (first + k) % s->n_hosts, MINUTE + 10000 * (msec)k);
+    sim_wait(s, 4 * MINUTE);
+    expect_untouched(s, -1);
+}
+
+static void isolated_rack(struct sim *s)
+{
+    s->ha->hosts[last_host(s)].bmc = BMC_DEAD;
+    ha_isolate(s, last_host(s), 20 * MINUTE);
+    sim_wait(s, 21 * MINUTE);
+    expect_untouched(s, -1);
+}
+
+static void dead_bmc(struct sim *s)
+{
+    s->ha->hosts[last_host(s)].bmc = BMC_DEAD;
+    ha_power_off(s, &s->hosts[last_host(s)], HA_FOR_GOOD);
+    sim_wait(s, 2 * MINUTE);
+    expect_restarts(s, last_host(s), 0);
+    for (int i = 0; i < 10; i++) { /* the command may be sent to the dead host */
+        ha_confirm(s, last_host(s));
+        sim_wait(s, 2000);
+    }
+    expect_restarts(s, last_host(s), 1);
+}
+
+static void ignored_power_off(struct sim *s)
+{
+    s->ha->hosts[last_host(s)].bmc = BMC_IGNORES_OFF;
+    ha_hang(s, &s->hosts[last_host(s)], 3 * MINUTE);
+    sim_wait(s, 4 * MINUTE);
+    expect(s, s->ha->hosts[last_host(s)].fenced, "a fencer tries to power the hung host off");
+    expect_restarts(s, last_host(s), 0);
+}
+
+static void shutdown_before_death(struct sim *s)
+{
+    int vm = last_host(s);
+    s->ha->vms[vm].autostart = false;
+    ha_user_shuts_down(s, vm);
+    sim_wait(s, 2000);
+    ha_power_off(s, &s->hosts[last_host(s)], MINUTE);
+    sim_wait(s, 2 * MINUTE);
+    expect(s, ha_running_on(s, vm) < 0, "the VM stays off");
+    expect(s, ha_running_on(s, vm + s->n_hosts) >= 0, "the host's other VM runs again");
+}
+
+/* The seed chooses the step of the recovery at which the leader dies. */
+static void leader_dies_in_recovery(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[last_host(s)], HA_FOR_GOOD);
+    for (msec until = s->now + MINUTE;
+         !ha_is_lost(ha_host(state_ha(s->witness), s->hosts[last_host(s)].name)) && s->now < until;)
+        sim_wait(s, 10);
+    sim_wait(s, sim_between(s, 0, 2500));
+    if (s->agreement.leader >= 0)
+        agent_crash(s, &s->hosts[s->agreement.leader], 10000);
+    sim_wait(s, 2 * MINUTE);
+    expect_untouched(s, last_host(s));
+    expect_restarts(s, last_host(s), 1);
+}
+
+static void site_power_loss(struct sim *s)
+{
+    int never = (int)rng_below(&s->rng, (uint64_t)s->n_hosts);
+    for (int i = 0; i < s->n_hosts; i++)
+        ha_power_off(s, &s->hosts[i], i == never ? HA_FOR_GOOD : sim_between(s, 10000, MINUTE));
+    sim_wait(s, 8 * MINUTE);
+    for (int i = 0; i < s->n_hosts; i++) {
+        expect_restarts(s, i, 1);
+        expect(s, !s->ha->hosts[i].fenced, "no booting host is fenced");
+    }
+}
+
+static const struct ha_scenario scenarios[] = {
+    {"01-stalled-voters", 6, stalled_voters},
+    {"02-restarting-agents", 4, restarting_agents},
+    {"04-no-quorum", 4, no_quorum},
+    {"05-network-outage", 5, network_outage},
+    {"08-isolated-rack", 4, isolated_rack},
+    {"09-dead-bmc", 3, dead_bmc},
+    {"11-ignored-power-off", 3, ignored_power_off},
+    {"14-shutdown-before-death", 3, shutdown_before_death},
+    {"20-leader-dies-in-recovery", 4, leader_dies_in_recovery},
+    {"23-site-power-loss", 4, site_power_loss},
+};
+
+const struct ha_scenario *ha_scenario_at(size_t i)
+{
+    return i < ARRAY_SIZE(scenarios) ? &scenarios[i] : NULL;
+}

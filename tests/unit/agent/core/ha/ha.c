@@ -1,0 +1,368 @@
+/* The rules of the VM inventory: holders, losses, proofs and limits. After every change, the state
+ * is replaced by its own image, so each test also covers snapshots. */
+#include "tests/lib/test.h"
+
+#include <stdio.h>
+
+#include "agent/core/ha/ha.h"
+#include "agent/core/ha/protection.h"
+#include "proto/codec.h"
+
+#define DB1 "00000001-0000-4000-8000-000000000000"
+#define FINGERPRINT 77
+#define MINUTE ((msec)60000)
+
+struct fixture {
+    struct ha *ha;
+    struct ha_time now;
+    uint64_t boot; /* of the next statement */
+    size_t definition_bytes;
+    bool keeps_state; /* no snapshot after each change */
+    struct err err;
+};
+
+static struct ha_time next_entry(struct fixture *f)
+{
+    struct ha *restored = ha_new();
+    Skein__InventoryImage *image = f->keeps_state ? NULL : ha_image(f->ha);
+    assert_ok(ha_restore(restored, image, &f->err), &f->err);
+    skein__inventory_image__free_unpacked(image, NULL);
+    ha_free(f->keeps_state ? restored : f->ha);
+    f->ha = f->keeps_state ? f->ha : restored;
+    f->now.index++;
+    return f->now;
+}
+
+static int sign_as(struct fixture *f, unsigned roles, const char *text)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {.person = "ada",
+                                                            .roles = roles,
+                                                            .issued_at = f->now.at,
+                                                            .command = json_loads(text, 0, NULL)};
+    _cleanup_(ha_command_done) struct ha_command c = {0};
+    ProtobufCBinaryData envelope = {1, (uint8_t *)"e"};
+    struct ha_time now = next_entry(f);
+    int rc = ha_command_read(&t, &c, &f->err);
+    return rc < 0 ? rc : ha_apply_command(f->ha, &c, &envelope, now, &f->err);
+}
+
+static int sign(struct fixture *f, const char *text)
+{
+    return sign_as(f, TRUST_ADMIN, text);
+}
+
+static uint64_t next_sequence(const struct fixture *f, const char *host)
+{
+    return ha_host(f->ha, host) != NULL ? ha_host(f->ha, host)->sequence + 1 : 1;
+}
+
+static int state(struct fixture *f, const char *host, Skein__HostStatement *m)
+{
+    struct ha_time now = next_entry(f);
+    m->sequence = m->sequence != 0 ? m->sequence : next_sequence(f, host);
+    m->boot = f->boot;
+    return ha_apply_statement(f->ha, host, m, now, &f->err);
+}
+
+static void report_vm(struct fixture *f, const char *host, const char *uuid,
+                      Skein__VmPresence presence, bool protect)
+{
+    Skein__HostSigned definition = SKEIN__HOST_SIGNED__INIT;
+    Skein__VmReport r = SKEIN__VM_REPORT__INIT, *reports[] = {&r};
+    Skein__HostStatement m = SKEIN__HOST_STATEMENT__INIT;
+    _cleanup_(freep) uint8_t *payload = xcalloc(f->definition_bytes, 1);
+    definition.host = (char *)host;
+    definition.has_payload = r.has_fingerprint = 1;
+    definition.payload = (ProtobufCBinaryData){f->definition_bytes, payload};
+    r.uuid = (char *)uuid;
+    r.name = (char *)"db1";
+    r.presence = presence;
+    r.protect = protect;
+    r.fingerprint = FINGERPRINT;
+    r.definition = &definition;
+    m.vms = reports;
+    m.n_vms = 1;
+    assert_ok(state(f, host, &m), &f->err);
+}
+
+static void report(struct fixture *f, const char *host, Skein__VmPresence presence)
+{
+    report_vm(f, host, DB1, presence, true);
+}
+
+static int claim_with(struct fixture *f, const char *host, Skein__ClaimKind kind, uint64_t sequence,
+                      uint64_t fingerprint)
+{
+    Skein__VmClaim c = SKEIN__VM_CLAIM__INIT, *claims[] = {&c};
+    Skein__HostStatement m = SKEIN__HOST_STATEMENT__INIT;
+    c.uuid = (char *)DB1;
+    c.kind = kind;
+    c.fingerprint = fingerprint;
+    m.claims = claims;
+    m.n_claims = 1;
+    m.sequence = sequence;
+    return state(f, host, &m);
+}
+
+static int claim(struct fixture *f, const char *host, Skein__ClaimKind kind)
+{
+    return claim_with(f, host, kind, 0, FINGERPRINT);
+}
+
+static uint64_t lose(struct fixture *f, const char *host)
+{
+    struct ha_time now = next_entry(f);
+    assert_true(ha_open_loss(f->ha, host, now));
+    return now.index;
+}
+
+static int prove(struct fixture *f, const char *host, uint64_t loss, Skein__ProofKind kind)
+{
+    Skein__LossProof proof = SKEIN__LOSS_PROOF__INIT;
+    proof.has_loss = proof.has_kind = 1;
+    proof.loss = loss;
+    proof.kind = kind;
+    struct ha_time now = next_entry(f);
+    return ha_prove_loss(f->ha, host, &proof, now, &f->err);
+}
+
+static void fence(struct fixture *f, const char *host)
+{
+    assert_ok(prove(f, host, lose(f, host), HA_PROOF(FENCE)), &f->err);
+}
+
+static const Skein__VmRecord *db1(const struct fixture *f)
+{
+    return ha_vm(f->ha, DB1);
+}
+
+static int check_restart(struct fixture *f)
+{
+    return ha_check_restart(f->ha, db1(f), &f->err);
+}
+
+static void restart_on(struct fixture *f, const char *host)
+{
+    assert_ok(check_restart(f), &f->err);
+    assert_ok(claim(f, host, HA_CLAIM(RESTART)), &f->err);
+    report(f, host, HA_PRESENCE(RUNS));
+}
+
+/* db1 is protected and runs on hv1. */
+static int set_up(void **ret)
+{
+    struct fixture *f = xcalloc(1, sizeof *f);
+    *f =
+        (struct fixture){.ha = ha_new(), .now.at = 1000 * MINUTE, .boot = 1, .definition_bytes = 9};
+    assert_ok(sign(f, "{\"type\": \"ha-enable\", \"until_revoked\": true}"), &f->err);
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    *ret = f;
+    return 0;
+}
+
+static int tear_down(void **arg)
+{
+    ha_free(((struct fixture *)*arg)->ha);
+    free(*arg);
+    return 0;
+}
+
+static void time_alone_removes_no_holder(void **arg)
+{
+    struct fixture *f = *arg;
+    lose(f, "hv1");
+    f->now.at += 100000 * MINUTE;
+    assert_err(claim(f, "hv2", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "may be running on hv1");
+    assert_err(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err, ERR_CONFLICT, "recorded as running");
+    assert_err(sign(f, "{\"type\": \"ha-acknowledge\", \"uuids\": [\"" DB1 "\"]}"), &f->err,
+               ERR_CONFLICT, "skein ha confirm hv1");
+    assert_err(sign(f, "{\"type\": \"ha-acknowledge\", \"host\": \"hv1\"}"), &f->err, ERR_CONFLICT,
+               "skein ha confirm hv1");
+}
+
+static void one_host_gets_the_restart(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    assert_err(claim_with(f, "hv2", HA_CLAIM(RESTART), 0, FINGERPRINT + 1), &f->err, ERR_CONFLICT,
+               "has changed");
+    assert_ok(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err);
+    assert_err(claim(f, "hv3", HA_CLAIM(RESTART)), &f->err, ERR_CONFLICT, "running on hv2");
+    report(f, "hv2", HA_PRESENCE(ABSENT)); /* the start has failed */
+    restart_on(f, "hv3");
+    assert_string_equal(db1(f)->host, "hv3");
+}
+
+static void a_proof_names_one_loss(void **arg)
+{
+    struct fixture *f = *arg;
+    Skein__HostStatement alive = SKEIN__HOST_STATEMENT__INIT;
+    uint64_t first = lose(f, "hv1");
+    assert_ok(state(f, "hv1", &alive), &f->err);
+    assert_err(prove(f, "hv1", first, HA_PROOF(OPERATOR)), &f->err, ERR_STALE, "is not lost");
+    lose(f, "hv1");
+    assert_err(prove(f, "hv1", first, HA_PROOF(OPERATOR)), &f->err, ERR_STALE, "has returned");
+    assert_non_null(ha_holder(db1(f), "hv1"));
+}
+
+static void a_statement_from_before_the_proof_is_void(void **arg)
+{
+    struct fixture *f = *arg;
+    uint64_t before_loss = next_sequence(f, "hv1"), loss = lose(f, "hv1");
+    uint64_t before_proof = next_sequence(f, "hv1");
+    assert_err(claim_with(f, "hv1", HA_CLAIM(START), before_loss, 0), &f->err, ERR_STALE, "date");
+    assert_ok(prove(f, "hv1", loss, HA_PROOF(FENCE)), &f->err);
+    assert_err(claim_with(f, "hv1", HA_CLAIM(START), before_proof, 0), &f->err, ERR_STALE, "date");
+    assert_ok(check_restart(f), &f->err);
+}
+
+static void a_shutdown_differs_from_a_reboot(void **arg)
+{
+    struct fixture *f = *arg;
+    f->boot++;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    restart_on(f, "hv1");
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    fence(f, "hv1");
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as stopped");
+    assert_ok(sign(f, "{\"type\": \"ha-restart\", \"uuids\": [\"" DB1 "\"]}"), &f->err);
+    restart_on(f, "hv2");
+}
+
+static void a_reinstalled_host_does_not_delete_its_vms(void **arg)
+{
+    struct fixture *f = *arg;
+    f->boot++;
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_ok(check_restart(f), &f->err);
+    assert_non_null(db1(f)->definition);
+    report(f, "hv1", HA_PRESENCE(REMOVED));
+    assert_null(db1(f));
+}
+
+static void a_returning_host_cannot_start_its_old_definition(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    assert_true(ha_is_superseded(db1(f), "hv1"));
+    assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "is obsolete");
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_false(ha_is_superseded(db1(f), "hv1"));
+    assert_string_equal(db1(f)->host, "hv2");
+}
+
+static void the_destination_dies_before_it_reports(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    fence(f, "hv2");
+    assert_ok(check_restart(f), &f->err);
+}
+
+static void the_source_survives_a_migration(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    fence(f, "hv2");
+    assert_err(check_restart(f), &f->err, ERR_UNAVAILABLE, "may still be running on hv1");
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
+}
+
+static void a_vm_that_may_kill_hosts_waits(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    f->now.at += 59 * MINUTE;
+    fence(f, "hv2");
+    assert_err(check_restart(f), &f->err, ERR_DENIED, "skein ha restart db1");
+    assert_ok(sign(f, "{\"type\": \"ha-restart\", \"uuids\": [\"" DB1 "\"]}"), &f->err);
+    restart_on(f, "hv3");
+    assert_ok(prove(f, "hv3", lose(f, "hv3"), HA_PROOF(OPERATOR)), &f->err);
+    restart_on(f, "hv4");
+    f->now.at += 61 * MINUTE;
+    fence(f, "hv4");
+    assert_ok(check_restart(f), &f->err);
+}
+
+static void commands_need_their_role(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_err(sign_as(f, TRUST_OPERATOR, "{\"type\": \"ha-disable\"}"), &f->err, ERR_DENIED,
+               "requires the role admin");
+    assert_err(
+        sign_as(f, TRUST_APPROVER, "{\"type\": \"ha-confirm\", \"host\": \"a\", \"loss\": 1}"),
+        &f->err, ERR_DENIED, "operator or admin");
+    assert_err(sign(f, "{\"type\": \"ha-confirm\", \"host\": \"hv1\"}"), &f->err, ERR_INVALID,
+               "loss");
+    lose(f, "hv1");
+    assert_ok(sign(f, "{\"type\": \"ha-disable\"}"), &f->err);
+    assert_false(db1(f)->protect || ha_is_lost(ha_host(f->ha, "hv1")));
+    assert_ok(claim(f, "hv2", HA_CLAIM(START)), &f->err);
+}
+
+static void unprotected_vms_leave_space_for_protected_ones(void **arg)
+{
+    struct fixture *f = *arg;
+    char uuid[UUID_SIZE];
+    const size_t fitting = HA_DEFINITIONS_BYTES / HA_DEFINITION_BYTES_MAX;
+    size_t stored[2] = {0};
+    f->keeps_state = true;
+    f->definition_bytes = HA_DEFINITION_BYTES_MAX;
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    for (unsigned i = 0; i < 2 * fitting; i++) {
+        snprintf(uuid, sizeof uuid, "%08x-0000-4000-8000-000000000000", i + 2);
+        report_vm(f, "hv1", uuid, HA_PRESENCE(RUNS), i >= fitting);
+        stored[i >= fitting] += ha_vm(f->ha, uuid)->definition != NULL;
+    }
+    assert_int_equal(stored[0], HA_UNPROTECTED_BYTES / HA_DEFINITION_BYTES_MAX);
+    assert_int_equal(stored[0] + stored[1], fitting);
+    assert_false(ha_vm(f->ha, uuid)->protect);
+    assert_string_equal(ha_vm(f->ha, uuid)->obstacle, HA_OBSTACLE_NO_SPACE);
+}
+
+static void tags_select_vms(void **arg _unused_)
+{
+    struct ha_consent consent = {.tags = {"tier=gold", "ha"}, .n_tags = 2};
+    Skein__Tag tag = SKEIN__TAG__INIT, *tags[] = {&tag};
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    vm.tags = tags;
+    vm.n_tags = 1;
+
+    const struct {
+        const char *key, *value;
+        bool selected;
+    } cases[] = {
+        {"tier", "gold", true}, {"tier", "golden", false}, {"ha", "", true}, {"h", "", false}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        tag.key = (char *)cases[i].key;
+        tag.value = (char *)cases[i].value;
+        assert_int_equal(ha_consent_selects(&consent, &vm), cases[i].selected);
+    }
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(time_alone_removes_no_holder),
+        TEST(one_host_gets_the_restart),
+        TEST(a_proof_names_one_loss),
+        TEST(a_statement_from_before_the_proof_is_void),
+        TEST(a_shutdown_differs_from_a_reboot),
+        TEST(a_reinstalled_host_does_not_delete_its_vms),
+        TEST(a_returning_host_cannot_start_its_old_definition),
+        TEST(the_destination_dies_before_it_reports),
+        TEST(the_source_survives_a_migration),
+        TEST(a_vm_that_may_kill_hosts_waits),
+        TEST(commands_need_their_role),
+        TEST(unprotected_vms_leave_space_for_protected_ones),
+        cmocka_unit_test(tags_select_vms),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
