@@ -403,6 +403,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
     case OWNER_INVENTORY:
         reporter_reply(node->reporter, s, from, reply);
         start_gate_tick(node->gate, s);
+        exec_tick(node->exec, s); /* a restart may wait for this reply */
         break;
     case OWNER_FENCE:
     case OWNER_GATE:
@@ -550,6 +551,8 @@ static void proposed(struct node *node, struct step *s, const struct event *even
         leader_proposed(node->duty, s, node->state, event->token, err);
     else if (token_owner(event->token) == OWNER_API)
         api_proposed(node->api, &context, event->token, err);
+    if (err->code == ERR_OK && leader_is_recovering(node->duty, s, node->state))
+        leader_tick(node->duty, s, node->view, node->state);
 }
 
 static void hypervisor_answered(struct node *node, struct step *s, const struct hv_result *result)

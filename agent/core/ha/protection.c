@@ -42,7 +42,7 @@ const struct ha_obstacle *ha_obstacle_describe(const char *code)
     return &unknown;
 }
 
-static bool accepts_fresh_nvram(const Skein__VmDetail *vm)
+bool ha_accepts_fresh_nvram(const Skein__VmDetail *vm)
 {
     for (size_t i = 0; i < vm->n_tags; i++) {
         const Skein__Tag *tag = vm->tags[i];
@@ -60,7 +60,7 @@ const char *ha_obstacle_of(const Skein__VmDetail *vm)
         return HA_OBSTACLE_TRANSIENT;
     if (vm->local_disk_mib > 0)
         return HA_OBSTACLE_LOCAL_DISK;
-    if (vm->nvram_path != NULL && !accepts_fresh_nvram(vm))
+    if (vm->nvram_path != NULL && !ha_accepts_fresh_nvram(vm))
         return HA_OBSTACLE_LOCAL_NVRAM;
     return NULL;
 }

@@ -2,6 +2,8 @@
 #ifndef SKEIN_AGENT_CORE_HA_PROTECTION_H
 #define SKEIN_AGENT_CORE_HA_PROTECTION_H
 
+#include <stdbool.h>
+
 #include "proto/skein.pb-c.h"
 
 /* The codes are stored in the records and appear in the API: never rename one. */
@@ -21,6 +23,7 @@
 
 /* The VM tag that allows a restart with the default UEFI variables. */
 #define HA_TAG_FRESH_NVRAM "ha.fresh-nvram"
+bool ha_accepts_fresh_nvram(const Skein__VmDetail *vm);
 
 struct ha_obstacle {
     const char *code, *reason, *remedy;

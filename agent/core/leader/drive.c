@@ -197,7 +197,8 @@ static int in_place_agreement(const struct drive *v)
     const struct side *at = &v->run->from;
     if (!at->known || (!at->present && v->i->move->type != PLAN_START) || at->job)
         return UNDECIDED;
-    if (v->i->move->type == PLAN_START ? at->running : !at->running && plan_move_stops(v->i->move))
+    if (v->i->move->type == PLAN_START ? at->present && at->running
+                                       : !at->running && plan_move_stops(v->i->move))
         return (int)SUCCEEDED;
     return !source_silent(v) && permit_expired(v) ? (int)FAILED : UNDECIDED;
 }
@@ -343,6 +344,8 @@ static bool restart_has_failed(const struct drive *v)
         return false;
     if (to != NULL && to->gone)
         err_set(&why, ERR_UNAVAILABLE, "%s became unreachable during the start", m->to);
+    else if (v->run->lost)
+        err_set(&why, ERR_UNKNOWN, "%s has no record of the start", m->to);
     else if (plan_item_state(v->i) != PERMITTED || (why.code != ERR_STALE && !v->run->stop))
         return false;
     leader_found_cause(v, FAILED, why.code, why.cause, why.msg, "");

@@ -182,9 +182,11 @@ struct leader_roll {
 
 /* Of the VMs that are to be restarted. */
 struct leader_recovery {
-    msec next;       /* mono: when the waiting VMs are planned again */
-    uint64_t index;  /* of the state, at the last look */
-    json_t *waiting; /* {UUID: why no host can take the VM}; owned, or NULL */
+    msec next;        /* mono: when the waiting VMs are planned again */
+    uint64_t index;   /* of the state, at the last look */
+    msec hurried_at;  /* mono: since then, the leader has made ... */
+    unsigned hurried; /* ... this many extra ticks */
+    json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
 };
 
 struct leader {

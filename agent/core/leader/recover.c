@@ -19,6 +19,7 @@
 #define UNWAKEABLE_MS 600000
 #define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
 #define PRIORITY_DEFAULT 50 /* as in the planner's model */
+#define EXTRA_TICKS 8       /* per second */
 #define STARTS_MAX 500      /* in one plan */
 
 /* An action of a recovery plan. */
@@ -399,6 +400,21 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         make_plan(&r, &err);
     }
     note_waiting(&r, &err);
+}
+
+/* The entries that lead from a proof to the first permits follow each other at once. After that,
+ * the regular ticks keep up, and cost less in a large recovery. */
+bool leader_is_recovering(struct leader *d, const struct step *s, const struct state *state)
+{
+    Skein__VmRecord *const *down;
+    if (!d->leads || ha_consent(state_ha(state)) == NULL ||
+        ha_down_vms(state_ha(state), &down) == 0)
+        return false;
+    if (s->now.mono >= d->recovery.hurried_at + REPLAN_MS) {
+        d->recovery.hurried_at = s->now.mono;
+        d->recovery.hurried = 0;
+    }
+    return d->recovery.hurried++ < EXTRA_TICKS;
 }
 
 const char *leader_restart_waits(const struct leader *d, const char *uuid)

@@ -224,10 +224,11 @@ enum confirm_outcome confirm_tick(struct confirm *c, struct step *s, const struc
     for (size_t i = 0; i < c->n; i++) {
         struct voter *v = &c->voters[i];
         bool decided = v->said == SAID_YES || v->said == SAID_NO;
-        if (!decided && s->now.mono - v->asked_mono >= CONFIRM_AGAIN)
+        bool is_self = strcmp(v->host, s->conf->host) == 0; /* asking costs no message */
+        if (!decided && (is_self || s->now.mono - v->asked_mono >= CONFIRM_AGAIN))
             ask(c, v, s, state, term);
     }
-    return CONFIRM_ASKING;
+    return count(c, SAID_YES) >= majority ? CONFIRM_VALID : CONFIRM_ASKING;
 }
 
 int confirm_why(const struct confirm *c, enum confirm_outcome outcome, struct err *err)

@@ -180,7 +180,7 @@ static void tell(const struct run *r, const char *digest, enum likeness likeness
 {
     const json_t *body = json_object_get(r->plan, "body");
     if (digest == NULL)
-        printf("plan %s was requested by a user, so there is no policy to replay\n",
+        printf("plan %s was not made by a policy, so there is no policy to replay\n",
                text_or(r->plan, "id", "?"));
     else if (likeness == IDENTICAL)
         printf("plan %s comes out the same, byte for byte (policy %s %.12s, seed %lld, %lld "

@@ -66,7 +66,8 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
         json_array_foreach(json_object_get(step, "actions"), k, action)
         {
             const char *uuid = text_or(action, "uuid", ""), *from = text_or(action, "from", "");
-            if (!has_succeeded(doc, text_or(action, "id", "")) || is_listed(moves, uuid))
+            if (!text_is_move(action) || !has_succeeded(doc, text_or(action, "id", "")) ||
+                is_listed(moves, uuid))
                 continue;
             json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
             fprintf(to, "  %s  back to %s\n", text_or(action, "vm", "?"), from);

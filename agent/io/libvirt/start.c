@@ -26,14 +26,6 @@ static int check_shared_disk(const struct host_pools *pools, const struct domain
         d->vm->name);
 }
 
-static bool accepts_fresh_nvram(const Skein__VmDetail *vm)
-{
-    for (size_t i = 0; i < vm->n_tags; i++)
-        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, HA_TAG_FRESH_NVRAM) == 0)
-            return true;
-    return false;
-}
-
 /* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared
  * disk holds other data. */
 static int check_restart(virConnectPtr conn, const char *text, struct domain_xml *d,
@@ -41,7 +33,7 @@ static int check_restart(virConnectPtr conn, const char *text, struct domain_xml
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     _cleanup_(freep) char *nvram = state_nvram_path(text);
-    const char *const files[] = {d->tpm, accepts_fresh_nvram(d->vm) ? NULL : nvram};
+    const char *const files[] = {d->tpm, ha_accepts_fresh_nvram(d->vm) ? NULL : nvram};
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         if (files[i] != NULL && access(files[i], F_OK) != 0)
             return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
