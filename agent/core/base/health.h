@@ -50,8 +50,7 @@
       "on @, run skein cert rotate (without an issuer: skein cert issue; for a root CA: skein "    \
       "cert rotate-root)")                                                                         \
     X(ADMIN_CERTIFICATE_EXPIRES, "warning", "an admin's certificate expires soon or has expired",  \
-      "renew the certificate with skein cert issue --person @ --public-key, then run skein "       \
-      "roster set --resign and skein cert publish")                                                \
+      "renew the certificate with: skein user renew @")                                            \
     X(USER_CERTIFICATE_EXPIRES, "warning", "a user's certificate expires soon or has expired",     \
       "as an admin, run skein user renew @, then use the new certificate; or run: skein user "     \
       "remove @")                                                                                  \

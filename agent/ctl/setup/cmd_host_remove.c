@@ -84,7 +84,8 @@ static int look_at_vms(struct removal *r, struct err *err)
     r->active.len = r->shut_off.len = 0;
     for (size_t i = 0; i < json_array_size(vms); i++) {
         const json_t *vm = json_array_get(vms, i);
-        bool active = is_named(vm, "state", "running") || is_named(vm, "state", "paused");
+        bool active = is_named(vm, "state", "running") || is_named(vm, "state", "paused") ||
+                      is_named(vm, "state", "unknown");
         struct buf *to = active ? &r->active : &r->shut_off;
         if (is_named(vm, "host", r->host))
             buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
@@ -161,7 +162,8 @@ static int check_vms(const struct removal *r, struct err *err)
                    NAMES_MAX / 2, r->active.len > 0 ? r->active.data : "",
                    r->active.len > 0 && r->shut_off.len > 0 ? ", " : "", NAMES_MAX / 2,
                    r->shut_off.len > 0 ? r->shut_off.data : "",
-                   r->alive ? "migrate them" : "start them on other hosts first");
+                   r->alive ? "migrate them"
+                            : "start them on other hosts first (see skein ha --help)");
 }
 
 static int check(const struct removal *r, struct err *err)
@@ -249,6 +251,19 @@ static int drain(struct removal *r, struct err *err)
     return -(int)err->code;
 }
 
+/* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
+static int unset_issuer_setting(const struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    struct err ignored;
+    if (cli_call(&r->cli, "/v1/config", NULL, &doc, &ignored) < 0 ||
+        !is_named(find(doc, "settings", "key", "issuer.from"), "source", "cluster"))
+        return 0;
+    puts("removing the cluster setting issuer.from, so that the hosts use the new issuer");
+    json_t *command = json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", "issuer.from");
+    return sign_command(&r->cli, &r->sign, command, "/v1/config", &answer, err);
+}
+
 static int hand_over_issuer(const struct removal *r, struct err *err)
 {
     _cleanup_(inventory_done) struct inventory none = {0};
@@ -258,7 +273,8 @@ static int hand_over_issuer(const struct removal *r, struct err *err)
                                           .staying = r->force ? NULL : json_at(r->hosts, "hosts")};
     puts("handing over the issuer role");
     fflush(stdout);
-    return fleet_setup(&none, &options, err);
+    int rc = fleet_setup(&none, &options, err);
+    return rc < 0 ? rc : unset_issuer_setting(r, err);
 }
 
 /* Repeats the order while the cluster has no leader. */

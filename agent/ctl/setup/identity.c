@@ -1,9 +1,11 @@
 #include "agent/ctl/setup/identity.h"
 
+#include <glob.h>
 #include <grp.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/services.h"
 #include "agent/setup/virconf.h"
@@ -13,6 +15,7 @@
 #include "tls/pki/layout.h"
 
 #define FILE_MAX (4u << 20)
+#define REPLACED_KEYS "/var/lib/skein/replaced-keys"
 
 const char *const identity_files[] = {"skein/cluster.json",
                                       "skein/machines.pem",
@@ -257,6 +260,26 @@ static int mirror_own(struct err *err)
     return believe(authorities, &changed, err);
 }
 
+/* Keys that file_write_key has kept leave /etc/pki, which an undo must be able to restore. */
+static int move_replaced_keys(struct err *err)
+{
+    glob_t found = {0};
+    int rc = 0;
+    glob(HOST_PKI "/{skein,qemu,libvirt-migrate,libvirt/private}/*.replaced-[0-9]*", GLOB_BRACE,
+         NULL, &found);
+    for (size_t i = 0; rc == 0 && i < found.gl_pathc; i++) {
+        const char *from = found.gl_pathv[i];
+        _cleanup_(freep) char *to = xasprintf(REPLACED_KEYS "/%s", strrchr(from, '/') + 1);
+        _cleanup_(args_wipep) char *key = NULL;
+        if ((rc = file_read(from, FILE_MAX, &key, NULL, err)) == 0 &&
+            (rc = file_make_directory(REPLACED_KEYS, 0700, err)) == 0 &&
+            (rc = file_write_key(to, key, FILE_KEY_MODE, FILE_ANY_GROUP, err)) == 0)
+            unlink(from);
+    }
+    globfree(&found);
+    return rc;
+}
+
 static int take_notes(struct undo *undo, struct err *err)
 {
     for (size_t i = 0; identity_files[i] != NULL; i++) {
@@ -281,5 +304,7 @@ int identity_install(const json_t *files, const char *authorities, struct undo *
     int rc = take_notes(undo, err);
     if (rc == 0 && files != NULL && (rc = mirror_own(err)) == 0)
         rc = put_files(files, err);
+    if (rc == 0 && files != NULL)
+        rc = move_replaced_keys(err);
     return rc < 0 ? rc : believe(authorities, ret_changed, err);
 }

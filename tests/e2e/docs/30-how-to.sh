@@ -2,6 +2,7 @@
 # The how-to guides on simulated hosts: every block that names this test is run as written, and its effect is checked.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
+SKEIN_SIM=dc1
 . "$E2E/lib/sim.sh"
 . "$E2E/lib/guide.sh"
 
@@ -16,7 +17,7 @@ jq -n '{schema: "skein.snapshot/1", cluster: "dc1", taken_at: "2026-11-22T12:00:
         state: "running", persistent: true, vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2, memory_used_mib: 300,
         dirty_mib_s: 2, wset_mib: 50, storage: ["ceph"], networks: ["br0"], machine: "pc-q35-7.2"})}' >"$SIM_FOLDER/fleet.json"
 chmod 644 "$SIM_FOLDER/fleet.json"
-check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --policies thermal_relief --evaluate 1
+check "a cluster starts" sim_of_own --https --snapshot "$SIM_FOLDER/fleet.json" --policies thermal_relief --evaluate 1
 check "and knows its VMs" wait_until 30 guests_known 3
 echo hv1 >"$WORK/eye"
 
@@ -24,11 +25,13 @@ echo hv1 >"$WORK/eye"
 cluster=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}
 ln -s "$cluster/pki" "$SIM_FOLDER/skein-identity"
 terminal() {
-    (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_KEY="$PEOPLE/admin.key" \
-        SKEIN_SOCKET="$cluster/hosts/hv1/agent.sock" bash -c "$1")
+    (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_CONFIG="$SIM_FOLDER/config" \
+        SKEIN_CONTEXT=dc1 SKEIN_SOCKET="$cluster/hosts/hv1/agent.sock" bash -c "$1")
 }
-check "self-approval is allowed" terminal \
-    'skein roster set --directory skein-identity --one-person yes && skein cert publish --directory skein-identity'
+check "the admin has a context" terminal "unset SKEIN_CONTEXT
+    skein user renew --directory skein-identity --out admin admin &&
+    skein context import --directory skein-identity --tls-key '$PEOPLE/admin.key' admin"
+check "self-approval is allowed" terminal 'skein roster set --one-person yes'
 
 # follow PAGE [CHECK...]: runs the page's blocks. CHECK must hold after the last one.
 followed=()
@@ -72,13 +75,14 @@ follow notifications listed order alert_relief
 follow monitoring in_roster prometheus
 follow approval-rules fails in_roster databases
 follow audit test -s "$SIM_FOLDER/hv1.audit"
+follow contexts
 follow manage-users fails in_roster bob
 
-check "a user is added" terminal 'skein cert issue --directory skein-identity --person eve --roles viewer --out people &&
-    skein cert publish --directory skein-identity'
-SERIAL=$(serial_of "$SIM_FOLDER/people/eve.pem")
+check "a user is added" terminal 'skein user add eve'
 follow stolen-key fails in_roster eve
 sim agent stop hv4
+unreachable() { skein hosts -o json | jq -e '.hosts[] | select(.name == "hv4") | .alive | not'; }
+check "a host dies" wait_until 30 unreachable
 SERIAL=$(serial_of "$cluster/hosts/hv4/pki/skein/host.pem")
 follow add-remove-hosts eval 'openssl crl -noout -text -in "$cluster/hosts/hv2/pki/skein/crl.pem" | has "$SERIAL"'
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # `skein setup` on machines as people have them (deploy/machines): from a workstation, one command makes a cluster of three hosts,
 # of which two serve other TLS clients and one has no Skein yet; the second time nothing changes; a further host, installed from
-# sources under a prefix of its own, is one command; and every file can be put back.
+# sources under a prefix of its own, is one command; the tutorial's commands lead to an automatic migration and a chat message; the
+# first host is removed with its roles; and every file can be put back.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
@@ -9,8 +10,9 @@ set -eu
 
 HOSTS="hv1 hv2 hv3"
 desk() { on desk bash -c "cd /root; $1"; }
-terminal() { desk "$1"; }
-open_pages install/13-setup.sh tutorials/three-host-cluster.md
+# The reader's webhook is a receiver on the workstation.
+terminal() { desk "${1//https:\/\/hooks.slack.com/http://192.0.2.101:8080}"; }
+open_pages install/13-setup.sh tutorials/three-host-cluster.md how-to/add-remove-hosts.md
 
 check "packages are made" packages_of bookworm
 # shellcheck disable=SC2086 # words
@@ -70,9 +72,8 @@ check "and what others would change" prints '+lock_manager' desk "skein setup hv
 on hv2 systemd-run --quiet --unit nova-compute sleep 60
 check "a host of Nova's is refused" prints "agent-only" desk "! skein setup hv1 hv2 --yes 2>&1"
 on hv2 systemctl stop nova-compute
-check "the tutorial's preview" prints "installed on: hv3" step --dry-run
 check "without consent nothing is done" fails desk "$setup"
-check "no identity is left" desk '[ ! -e skein-identity ]'
+check "no identity is left" desk '[ ! -e skein-identity ] && [ ! -e .config/skein ]'
 check "no file has changed" together "$HOSTS" unchanged
 check "one command makes a cluster of three" prints "hosts    3 up" step "skein setup"
 check "it is healthy" wait_until 20 healthy hv3
@@ -82,6 +83,34 @@ check "the second time nothing changes" prints "nothing to change" desk 'skein s
 check "other clients are served" served
 check "own settings stay" on hv1 grep -q '^max_clients = 4000 # ours' /etc/libvirt/libvirtd.conf
 check "the guest runs on" runs hv1 web1
+
+# ---- the rest of the tutorial: three more commands, no variable and no edited file
+
+on desk systemd-run --quiet --unit chat python3 -c '
+import http.server
+class Chat(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        with open("/root/chat", "ab") as log:
+            log.write(self.rfile.read(int(self.headers["Content-Length"])) + b"\n")
+        self.send_response(200)
+        self.end_headers()
+http.server.HTTPServer(("192.0.2.101", 8080), Chat).serve_forever()'
+check "the everyday key is not in the identity directory" desk '[ -f .config/skein/contexts/dc1/admin.key ] &&
+    [ -z "$(find skein-identity/people -type f -name "*.key*")" ]'
+desk 'mv skein-identity offline'
+check "the chat receiver is added" wait_until 5 step "skein config set"
+check "thermal relief becomes automatic" step "thermal_relief"
+check "night consolidation too" step "night_consolidation"
+check "status says that one person suffices" prints "approve their own plans" step "skein status"
+check "the policy has the local time zone" desk 'skein policy list | grep "^night_consolidation.* zone=Europe/Berlin"'
+check "the tutorial's migration runs" wait_until 20 step "skein migrate"
+check "the guest runs on hv2" runs hv2 web1
+check "another guest starts on hv1" machines guest hv1 web2 # web1 is held after its manual migration
+machines heat hv1 96
+check "the guest leaves a hot host by itself" wait_until 60 fails runs hv1 web2
+check "and the chat is told" wait_until 20 desk 'grep thermal chat | grep -q web2'
+machines heat hv1 45
+desk 'mv offline skein-identity'
 
 # ---- a further host, from sources
 
@@ -93,29 +122,33 @@ from_sources() {
         systemctl enable skein-agent
         ln -s /opt/skein/bin/skein /usr/local/bin/'
 }
+consenting() { # the reader answers "y"
+    terminal() { desk "$1 --yes"; }
+    "$@"
+}
 check "hv4 has Skein below /opt" from_sources
-check "and joins by one command" prints "hosts    4 up" desk 'skein setup hv4 --yes'
+check "and joins by one command" prints "hosts    4 up" consenting step "skein setup hv4"
 check "the doctor finds nothing there" clean hv4
 
-# ---- one person asks, and approves
+# ---- the first host leaves: it is the issuer and a voter, and has a running and a shut-off VM
 
-admin() {
-    desk "export SKEIN_URL=https://192.0.2.1:7443 SKEIN_TLS_CA=skein-identity/machines.pem
-        export SKEIN_KEY=skein-identity/people/admin.key SKEIN_TLS_CERT=skein-identity/people/admin.pem; $1"
-}
-waiting() { admin 'skein plan list' | awk '$2 == "PENDING_APPROVAL" { id = $1 } END { print id; exit id == "" }'; }
-moves() { # TO
-    wait_until 20 admin "skein migrate web1 $1"
-    wait_until 20 waiting
-    admin "skein plan approve $(waiting) --yes --wait=90"
-    runs "$1" web1
-}
-check "status says that one person suffices" prints "approve their own plans" step "skein status"
-check "the tutorial's migration is requested" wait_until 20 step "skein migrate"
-check "and approved" step "skein plan approve"
-check "the guest runs on hv2" runs hv2 web1
-check "the whole tutorial was run" all_steps_run
-for host in hv4 hv1; do check "the guest moves to $host by that person's word" moves $host; done
+moves() { wait_until 20 desk "skein migrate --yes --wait=90 web1 $1" && runs "$1" web1; }
+for host in hv4 hv1; do check "the guest moves to $host by one command" moves $host; done
+check "a second guest is shut off on hv1" eval 'machines guest hv1 off1 && on hv1 virsh destroy off1'
+renews() { on "$1" sh -c "skein cert rotate --from $2:7444 && systemctl reload skein-agent"; } # HOST ISSUER
+check "hv3 and hv4 have certificates from that issuer" eval 'renews hv3 192.0.2.1 && renews hv4 192.0.2.1'
+check "the cluster knows the shut-off guest" wait_until 20 desk 'skein vms | grep -q off1'
+check "one command removes hv1" prints "removed host hv1" step "skein host remove"
+check "all documented commands were run" all_steps_run
+check "no guest stayed behind" eval '[ -z "$(on hv1 virsh list --all --name)" ]'
+check "the others are healthy" wait_until 30 healthy hv3
+check "the context and the host list have forgotten hv1" desk '! skein context list | grep hv1 &&
+    skein setup --dry-run hv2 | grep "nothing to change"'
+check "another host renews certificates" renews hv3 192.0.2.2
+check "and is the configured issuer" on hv4 grep 'from = . "192.0.2.2:7444"' /etc/skein/agent.conf
+check "a host can join after a founding voter was revoked" prints "hosts    4 up" desk 'skein setup --yes hv1'
+check "it knows the leader" wait_until 20 healthy hv1
+check "and takes the guest" moves hv1
 
 # ---- undone
 
