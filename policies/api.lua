@@ -334,8 +334,9 @@ function settled(host, what, high, low, time) end
 local Vm = {}
 
 ---Return the hosts that can run this VM if no other VM moves. The policy's `filter` is not applied.
+---@param options? { n_plus?: boolean } `n_plus = false` skips the check of the N+k reserve, which is slow in a large cluster
 ---@return skein.Hosts
-function Vm:destinations() end
+function Vm:destinations(options) end
 
 ---Return the predicted duration of a migration to this host, without concurrent migrations and without copying disks.
 ---@param host skein.Host

@@ -64,7 +64,7 @@ local function can_relieve(c, hosts, what)
     local function can_leave(vm)
         if not vm.movable or not vm.cpu.used or what ~= "mem" and vm.cpu.used == 0 then return false end
         pairs_left = pairs_left - #c.hosts
-        return pairs_left < 0 or vm:destinations():any(function(host)
+        return pairs_left < 0 or vm:destinations{ n_plus = false }:any(function(host)
             if host == vm.host or excluded(p, host) then return false end
             local after = host:after(vm)
             return (after.cpu.util or math.huge) <= p.cpu_limit and memory_use(after) <= memory_limit(p, what)
@@ -117,6 +117,13 @@ function P.trigger(c)
 end
 
 function P.sources() return task and task.hosts end
+
+-- A nearly idle VM does not relieve a busy host, so its move would not pay.
+function P.select(c, host)
+    if not task or task.relieve == "mem" or host.cpu.util <= c.params.cpu_limit then return host.vms end
+    local least = math.min(host.cpu.cores / 100, host.cpu.used / #host.vms / 4)
+    return host.vms:where(function(vm) return (vm.cpu.used or least) >= least end)
+end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
 

@@ -14,6 +14,8 @@ local function uneven(changes)
     return changes and world:with(changes) or world
 end
 
+local cheap_vm1 = { vms = { vm1 = { memory_mib = 3584 } } } -- otherwise several VMs are equally good
+
 test("an even fleet is left alone", function()
     given("four-hosts"):run()
     expect.no_moves()
@@ -21,7 +23,7 @@ test("an even fleet is left alone", function()
 end)
 
 test("VMs leave the busiest host", function()
-    uneven():run()
+    uneven(cheap_vm1):run()
     expect.reason("the hosts' CPU use differs by")
     expect.moves(1)
     expect.move("vm1"):from("h1") -- one core is enough to bring h1 below 60 %
@@ -65,6 +67,13 @@ test("a large fleet is evened out plan by plan", function()
     expect.healthy()
 end)
 
+test("nearly idle VMs do not leave a full host whose busy VM cannot move", function()
+    local vms = { vm1 = { vcpus = 16, cpu_used_cores = 15.8, blockers = { "host device" } }, vm2 = { cpu_used_cores = 0.02 } }
+    given("three-hosts"):with{ hosts = { h1 = { cpu = { used_cores = 15.82 } } }, vms = vms }:run()
+    expect.reason("short of CPU: h1")
+    expect.stays("vm2")
+end)
+
 test("a small difference is not worth a move", function()
     uneven():params{ threshold = 40 }:run()
     expect.no_moves()
@@ -80,10 +89,10 @@ end
 
 test("a host under pressure takes nothing", function()
     uneven{ hosts = { h2 = { pressure = { cpu = 30 } }, h3 = { pressure = { memory = 30 } } },
-            history = sudden("mem.psi") }:run()
+            history = sudden("mem.psi") }:with(cheap_vm1):run()
     expect.rejected("vm11", "h2", "PRESSURE")
     expect.rejected("vm11", "h3", "PRESSURE")
-    expect.move("vm11"):to("h4")
+    expect.move("vm1"):to("h4")
 end)
 
 local function waiting(history)
@@ -174,7 +183,8 @@ test("a plan that mends too little is not accepted", function()
 end)
 
 test("no VM is sent where it is hot", function()
-    uneven{ hosts = { h2 = { temperature = { cpu_celsius = 74 } }, h3 = { temperature = { cpu_max_celsius = 60 } } } }:run()
+    uneven{ hosts = { h2 = { temperature = { cpu_celsius = 74 } }, h3 = { temperature = { cpu_max_celsius = 60 } } } }
+        :with(cheap_vm1):run()
     expect.rejected("vm11", "h2", "NO_HEADROOM")
     expect.rejected("vm11", "h3", "NO_HEADROOM")
     expect.move("vm1"):to("h4")

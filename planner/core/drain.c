@@ -151,18 +151,50 @@ static bool keeps_n_plus(struct survive *survive)
     return survive == NULL || survive_step(survive);
 }
 
-/* Spreading fills the gaps that the VMs of a failed host would need. Packing tightly may not. */
+/* The open host with the most free memory, or MODEL_NONE. */
+static int roomiest_host(const struct solve *x)
+{
+    const struct instance *in = x->s->in;
+    int best = MODEL_NONE;
+    int64_t most = 0;
+    for (int h = 0; h < in->n_hosts; h++) {
+        size_t at = (size_t)h * (size_t)in->n_resources + LOWER_MEMORY;
+        if (!in->closed[h] && in->capacity[at] - x->s->use[at] > most) {
+            most = in->capacity[at] - x->s->use[at];
+            best = h;
+        }
+    }
+    return best;
+}
+
+/* Pack tightly from the start, and leave the `spared` largest gaps untouched. */
+static int place_around_gaps(struct solve *x, const struct waiting *list, int n, int64_t spared)
+{
+    bool *closed = x->l->in.closed;
+    size_t size = (size_t)x->s->in->n_hosts * sizeof *closed;
+    _cleanup_(freep) bool *before = xmemdup(closed, size);
+    state_assign(x->s, x->s->in->initial);
+    for (int h; spared > 0 && (h = roomiest_host(x)) != MODEL_NONE; spared--)
+        closed[h] = true;
+    int left = place_all(x, list, n, true);
+    memcpy(closed, before, size);
+    return left;
+}
+
+/* Spreading fills the gaps that the VMs of a failed host would need. Packing tightly may not.
+ * If a large VM still takes such a gap, room is made for that VM elsewhere. */
 static void place_within_n_plus(struct solve *x, const struct waiting *list, int n)
 {
     struct survive *survive =
         x->n_plus > 0 && n > 0 ? survive_new(x->l, x->s, (int)x->n_plus) : NULL;
     int left = place_all(x, list, n, false);
-    if (!keeps_n_plus(survive)) {
-        _cleanup_(freep) int *spread = xmemdup(x->s->at, (size_t)x->s->in->n_vms * sizeof *spread);
-        state_assign(x->s, x->s->in->initial);
-        if (place_all(x, list, n, true) > left || !keeps_n_plus(survive))
-            state_assign(x->s, spread);
-    }
+    bool kept = keeps_n_plus(survive);
+    _cleanup_(freep) int *spread =
+        kept ? NULL : xmemdup(x->s->at, (size_t)x->s->in->n_vms * sizeof *spread);
+    for (int64_t spared = 0; !kept && spared <= x->n_plus; spared++)
+        kept = place_around_gaps(x, list, n, spared) <= left && keeps_n_plus(survive);
+    if (!kept)
+        state_assign(x->s, spread);
     survive_free(survive);
 }
 

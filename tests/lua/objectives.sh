@@ -133,6 +133,16 @@ END
 run pairs 2 '.vms[0, 1].tags.pod = "a" | .vms[2, 3].tags.pod = "b" | .vms[4, 5].tags.pod = "c"'
 is pairs "$moved" "vm1 vm2"
 
+# vm6 on h3 would leave no room for vm1 after a host failure. The check of that reserve is optional.
+write reserve drain <<'END'
+function P.select(c)
+    c:note("hosts", c:vm("vm6"):destinations():names() .. " / " .. c:vm("vm6"):destinations{ n_plus = false }:names())
+    return {}
+end
+END
+run reserve 3 '.limits.n_plus = 1 | .vms |= [(.[0] | .memory_mib = 61440), (.[4, 5] | .host = "h2")]'
+is reserve .notes.hosts " / h3"
+
 # A VM that is larger than a host is not advised to wait for free memory there.
 write large drain </dev/null
 run large 2 '.vms |= .[:1] | .vms[0].memory_mib = 70000 | .hosts[0].memory.total_mib = 131072'

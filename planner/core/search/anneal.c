@@ -12,6 +12,7 @@
 #define HOT_HOSTS 32      /* the most expensive hosts, from which most steps take a VM */
 #define REFRESH_EVERY 256 /* steps between updates of these hosts and of the temperature */
 #define CHANGES_MAX 4
+#define DRAWS_MAX 8 /* random draws for a large VM, or for a host that has room */
 
 struct change {
     int vm, from;
@@ -96,14 +97,42 @@ static int pick_vm(struct annealer *x, int host)
     return may_move(x->in, vm) ? vm : -1;
 }
 
+/* Of a few random VMs of the host, the one that needs most of the resource; or -1. Most VMs are
+ * small, and moving them changes little. */
+static int pick_large_vm(struct annealer *x, int host, int resource)
+{
+    const int64_t *demand = x->in->demand + resource;
+    size_t stride = (size_t)x->in->n_resources;
+    int best = -1;
+    for (int n = 1 + pick(x, DRAWS_MAX); n > 0; n--) {
+        int vm = pick_vm(x, host);
+        if (vm >= 0 && (best < 0 || demand[(size_t)vm * stride] > demand[(size_t)best * stride]))
+            best = vm;
+    }
+    return best;
+}
+
 /* The cheaper of two random hosts, preferring one that has room; never the VM's present host. */
 static int pick_destination(struct annealer *x, int vm)
 {
     int a = x->open[pick(x, x->n_open)], b = x->open[pick(x, x->n_open)];
     bool fits_a = state_has_room(x->s, vm, a, NULL), fits_b = state_has_room(x->s, vm, b, NULL);
+    for (int n = pick(x, DRAWS_MAX); n > 0 && !fits_a && !fits_b; n--) {
+        a = x->open[pick(x, x->n_open)];
+        fits_a = state_has_room(x->s, vm, a, NULL);
+    }
     bool first = fits_a != fits_b ? fits_a : x->s->host_cost[a] <= x->s->host_cost[b];
     int host = first || pick(x, 4) == 0 ? a : b;
     return host != x->s->at[vm] ? host : -1;
+}
+
+/* The VM that makes room on a host: often one that the plan has put there, else a large one. */
+static int pick_displaced(struct annealer *x, int host, int lacking)
+{
+    for (int i = 0, n = pick(x, 2) * x->n_moved; i < n; i++)
+        if (x->s->at[x->moved[i]] == host)
+            return x->moved[i];
+    return pick_large_vm(x, host, lacking);
 }
 
 static int pick_mover(struct annealer *x)
@@ -113,7 +142,8 @@ static int pick_mover(struct annealer *x)
         return x->moved[pick(x, x->n_moved)];
     if (kind < 3)
         return pick_vm(x, x->sources[pick(x, x->n_sources)]);
-    return pick_vm(x, x->hot[pick(x, 1 + pick(x, x->n_hot))]);
+    return pick_large_vm(x, x->hot[pick(x, 1 + pick(x, x->n_hot))],
+                         x->in->curves[pick(x, x->in->n_curves)].resource);
 }
 
 /* Take back a move other than the step's own, often one that left the same host. */
@@ -141,9 +171,10 @@ static bool propose(struct annealer *x)
     int vm = pick_mover(x), to = vm >= 0 ? pick_destination(x, vm) : -1;
     if (to < 0)
         return false;
-    int from = x->s->at[vm];
-    if (!state_has_room(x->s, vm, to, NULL) || pick(x, 4) == 0) {
-        int other = pick_vm(x, to);
+    int from = x->s->at[vm], lacking;
+    bool fits = state_has_room(x->s, vm, to, &lacking);
+    if (!fits || pick(x, 4) == 0) {
+        int other = fits ? pick_vm(x, to) : pick_displaced(x, to, lacking);
         int aside = other < 0 ? -1 : pick(x, 2) == 0 ? from : pick_destination(x, other);
         if (aside < 0)
             return false;

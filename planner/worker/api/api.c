@@ -245,7 +245,8 @@ void policy_api_free(struct api *a)
     json_decref(a->decisions);
     json_decref(a->history);
     free(a->week);
-    places_free(a->places);
+    places_free(a->places[0]);
+    places_free(a->places[1]);
     free(a);
 }
 

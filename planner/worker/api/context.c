@@ -120,25 +120,29 @@ static int l_survives(lua_State *L)
 }
 
 /* vm:destinations(): the hosts to which the planner would let it go in the snapshot, were it the
- * only one to move. The policy's own filter is not asked. */
+ * only one to move. The policy's own filter is not asked. { n_plus = false } skips the check of
+ * the N+k reserve, which takes about a millisecond for each host of a tight fleet. */
 int l_destinations(lua_State *L)
 {
     struct api *a = api_of(L);
     struct object o = object_of(sandbox_identity(L, 1));
     if (o.kind != KIND_VM)
         return luaL_error(L, "destinations must be called on a VM, as in vm:destinations()");
-    if (a->places == NULL)
-        a->places = places_new(
+    bool reserve =
+        !lua_istable(L, 2) || lua_getfield(L, 2, "n_plus") != LUA_TBOOLEAN || lua_toboolean(L, -1);
+    struct places **places = &a->places[reserve];
+    if (*places == NULL)
+        *places = places_new(
             &(struct planner_problem){.model = a->model,
                                       .mode = PLANNER_MOVES,
                                       .now = a->now,
                                       .cooldown_ms = a->cooldown_ms,
                                       .override_holds = policy_overrides_holds(a->policy),
-                                      .n_plus = QUANTITY_UNKNOWN});
+                                      .n_plus = reserve ? QUANTITY_UNKNOWN : 0});
     lua_Integer n = 0;
     lua_newtable(L);
     for (int h = 0; a->movable[o.index] && h < a->model->n_hosts; h++) {
-        if (h == a->model->vms[o.index].host || places_ask(a->places, o.index, h, NULL) != FIT_OK)
+        if (h == a->model->vms[o.index].host || places_ask(*places, o.index, h, NULL) != FIT_OK)
             continue;
         l_push_host(a, o.view, h);
         lua_rawseti(L, -2, ++n);
