@@ -208,6 +208,9 @@ char *settings_agent(const struct settings_agent *a)
     buf_adds(&text, "; };\n\n# Initial policies of a new cluster. To change them later, use skein "
                     "policy promote.\n"
                     "policies = { active = [ \"enforce_rules\", \"thermal_relief\" ]; };\n");
+    if (a->witness)
+        buf_adds(&text, "\n# This host is a witness: it votes and fences, but runs no "
+                        "VMs.\nhypervisor = \"none\";\n");
     if (a->issues || a->issuer != NULL)
         buf_adds(&text, "\n# Automatic certificate renewal.\nissuer = {");
     if (a->issues)

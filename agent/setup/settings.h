@@ -38,6 +38,7 @@ struct settings_agent {
     const char *const *seeds, *const *voters;
     size_t n_seeds, n_voters;
     bool issues;        /* it is to issue certificates to hosts that join */
+    bool witness;       /* it runs no VMs */
     const char *issuer; /* HOST:PORT, from which it renews its own; NULL: from nowhere */
     const char *qemu; /* where QEMU's certificates for migrations are; NULL: in the usual folder */
 };

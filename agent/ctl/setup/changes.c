@@ -10,6 +10,7 @@
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/issuer_setting.h"
+#include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -211,6 +212,7 @@ static void find_agent(const json_t *order, struct changes *c)
     struct settings_agent a = {.cluster = text_of(order, "cluster"),
                                .host = text_of(order, "host"),
                                .address = text_of(order, "address"),
+                               .witness = witness_is_ordered(order),
                                .issues = json_is_true(json_object_get(order, "issues")),
                                .issuer = json_string_value(json_object_get(order, "issuer"))};
     _cleanup_(freep) const char **seeds = texts_of(order, "seeds", &a.n_seeds);
@@ -228,8 +230,10 @@ static void find_agent(const json_t *order, struct changes *c)
 int changes_find(const json_t *order, enum libvirt_kind kind, struct changes *ret, struct err *err)
 {
     struct changes c = {0};
-    if (find_libvirt(order, kind, &c, err) < 0 || find_listen(kind, &c, err) < 0 ||
-        find_authorities(order, &c, err) < 0 || find_names(order, &c, err) < 0) {
+    if ((!witness_is_ordered(order) &&
+         (find_libvirt(order, kind, &c, err) < 0 || find_listen(kind, &c, err) < 0 ||
+          find_authorities(order, &c, err) < 0)) ||
+        find_names(order, &c, err) < 0) {
         changes_done(&c);
         return -(int)err->code;
     }

@@ -30,7 +30,9 @@ static const char help[] =
     "command again changes nothing. To add a host later, run the command with that host.\n\n"
     "  --yes                 do not ask for confirmation\n"
     "  --dry-run             show the changes without making them\n"
-    "  --undo                restore every file to its state before the setup\n\n"
+    "  --undo                restore every file to its state before the setup\n"
+    "  --witness HOST        also set up HOST as a witness, which votes but runs no VMs and\n"
+    "                        needs no libvirt; two hosts need one for high availability\n\n"
     "Options for a workstation:\n"
     "  --hosts FILE          read the hosts from FILE, one or more per line: [user@]host[:port]\n"
     "  --inventory FILE      read the hosts from an Ansible inventory (INI or YAML)\n"
@@ -58,12 +60,13 @@ static const char help[] =
     "needs passwordless sudo.\n\n"
     "Examples:\n"
     "  skein setup hv1 hv2 hv3\n"
+    "  skein setup --witness w1 hv1 hv2\n"
     "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
     "  skein setup --undo hv3\n";
 
 struct setup_args {
     const char *hosts, *inventory, *limit, *directory, *cluster, *admin, *passphrase_file,
-        *packages, *network, *certificates, *peers, *voters, *address, *order;
+        *packages, *network, *certificates, *peers, *voters, *address, *order, *witness;
     bool yes, dry_run, undo, facts;
 };
 
@@ -153,6 +156,11 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
                   a->voters != NULL ? args_list(a->voters) : first_voters(hosts), "hosts", hosts);
     if (files != NULL)
         json_object_set(*ret, "files", files);
+    if (a->witness != NULL && json_object_get(hosts, a->witness) == NULL)
+        return err_set(err, ERR_INVALID, "--witness %s: this is neither this host nor a peer",
+                       a->witness);
+    if (a->witness != NULL && strcmp(a->witness, host) == 0)
+        json_object_set_new(*ret, "witness", json_true());
     return 0;
 }
 
@@ -223,6 +231,10 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
     for (int i = 0; i < cli->n_operands; i++)
         if (inventory_add(&hosts, cli->operands[i], err) < 0)
             return -(int)err->code;
+    _cleanup_(inventory_done) struct inventory witness = {0};
+    if (a->witness != NULL && (inventory_add(&witness, a->witness, err) < 0 ||
+                               inventory_add(&hosts, a->witness, err) < 0))
+        return -(int)err->code;
     if (a->undo)
         return fleet_undo(&hosts, directory, consent_of(a), err);
     const struct fleet_options o = {.directory = directory,
@@ -231,6 +243,7 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
                                     .passphrase_file = a->passphrase_file,
                                     .packages = a->packages,
                                     .network = a->network,
+                                    .witness = witness.n > 0 ? witness.hosts[0].name : NULL,
                                     .consent = consent_of(a)};
     return fleet_setup(&hosts, &o, err);
 }
@@ -252,6 +265,7 @@ int cmd_setup(int argc, char **argv)
                                          {"passphrase-file", '\0', NULL, &a.passphrase_file},
                                          {"packages", '\0', NULL, &a.packages},
                                          {"network", '\0', NULL, &a.network},
+                                         {"witness", '\0', NULL, &a.witness},
                                          {"certificates", '\0', NULL, &a.certificates},
                                          {"peers", '\0', NULL, &a.peers},
                                          {"voters", '\0', NULL, &a.voters},
@@ -262,7 +276,8 @@ int cmd_setup(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, HOSTS_MAX);
     if (rc != CLI_GO)
         return rc;
-    bool many = cli.n_operands > 0 || a.hosts != NULL || a.inventory != NULL;
+    bool many = cli.n_operands > 0 || a.hosts != NULL || a.inventory != NULL ||
+                (a.witness != NULL && a.certificates == NULL && a.peers == NULL);
     if (many &&
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
         return cli_usage(&cli, "--certificates, --peers, --voters and --address can only be used "

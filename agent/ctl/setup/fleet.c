@@ -7,6 +7,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet_priv.h"
+#include "agent/ctl/setup/witness.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -218,6 +219,7 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         (rc = tell_all(ssh, f, tasks, false, &changes, err)) < 0)
         return MIN(rc, 0);
     fleet_remember(f);
+    fleet_warn_without_witness(f);
     if (changes == 0) {
         fputs(HOST_NOTHING, stdout);
         if (f->is_new || o->consent == HOST_DRY_RUN)

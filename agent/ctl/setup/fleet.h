@@ -14,6 +14,7 @@ struct fleet_options {
     const char *passphrase_file; /* of a new admin's key; NULL: not encrypted */
     const char *packages;        /* a folder with *.deb; NULL: hosts have them, or apt does */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
+    const char *witness; /* the name of one of the hosts; may be NULL */
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
     const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/ctl/setup/witness.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -169,11 +170,11 @@ int fleet_meet(struct fleet *f, struct err *err)
 {
     for (size_t i = 0; i < f->n; i++) {
         struct fleet_host *h = &f->hosts[i];
-        if (!json_is_true(json_object_get(h->facts, "libvirt")))
-            return err_set(
-                err, ERR_UNSUPPORTED,
-                "libvirt is not installed on %s; install it, or exclude the host with --limit",
-                h->to->name);
+        if (!json_is_true(json_object_get(h->facts, "libvirt")) && !fleet_is_witness(f, h))
+            return err_set(err, ERR_UNSUPPORTED,
+                           "libvirt is not installed on %s; install it, exclude the host with "
+                           "--limit, or name it with --witness",
+                           h->to->name);
         if (name_of(f, h, err) < 0 || address_of(f, h, err) < 0 || check_twice(f, i, err) < 0)
             return -(int)err->code;
     }
@@ -270,6 +271,8 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                   "seeds", seeds, "voters", json_object_get(f->notes, "voters"), "hosts", hosts,
                   "issues", (int)issues(f, h), "issuer", door);
     add_others(f, order);
+    if (fleet_is_witness(f, h))
+        json_object_set_new(order, "witness", json_true());
     if (json_object_get(f->notes, "retired_issuers") != NULL)
         json_object_set(order, "retired_issuers", json_object_get(f->notes, "retired_issuers"));
     if (!h->member && !certificates)

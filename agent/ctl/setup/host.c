@@ -14,6 +14,7 @@
 #include "agent/ctl/setup/changes.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/services.h"
+#include "agent/ctl/setup/witness.h"
 #include "agent/setup/virconf.h"
 #include "proto/canon.h"
 #include "tls/pki/beside.h"
@@ -38,11 +39,11 @@ int host_agree(enum host_consent consent, const char *question, struct err *err)
     return yes ? 0 : err_set(err, ERR_CANCELLED, "nothing was changed");
 }
 
-static int check_host(struct err *err)
+static int check_host(bool witness, struct err *err)
 {
     if (geteuid() != 0)
         return err_set(err, ERR_DENIED, "setting up a host requires root; run: sudo skein setup");
-    if (!file_exists("/etc/libvirt"))
+    if (!witness && !file_exists("/etc/libvirt"))
         return err_set(err, ERR_UNSUPPORTED, "libvirt is not installed on this host");
     if (!file_exists("/run/systemd/system"))
         return err_set(err, ERR_UNSUPPORTED,
@@ -137,9 +138,11 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
 {
     _cleanup_(changes_done) struct changes c = {0};
     _cleanup_(undo_done) struct undo undo = {0};
-    if (check_host(err) < 0 || undo_open(HOST_UNDO, &undo, err) < 0)
+    bool witness = witness_is_ordered(order);
+    if (check_host(witness, err) < 0 || witness_check(order, err) < 0 ||
+        undo_open(HOST_UNDO, &undo, err) < 0)
         return -(int)err->code;
-    struct services s = {.kind = services_kind()};
+    struct services s = {.kind = services_kind(), .witness = witness};
     if (changes_find(order, s.kind, &c, err) < 0)
         return -(int)err->code;
     bool believes = identity_believes(text_at(order, "authorities"));
@@ -328,6 +331,7 @@ json_t *host_facts(void)
         membership(), "libvirt", (int)file_exists("/etc/libvirt"), "agent",
         (int)run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}));
     json_object_set_new(facts, "voters", voters());
+    json_object_set_new(facts, "witness", json_boolean(witness_is_configured()));
     json_object_set_new(facts, "issues", json_boolean(file_exists(HOST_PKI "/skein/issuer.key")));
     add_certificates(facts);
     add_others(facts);

@@ -2,7 +2,7 @@
  * a document that the workstation made, or the command line:
  *   {"schema": "skein.setup/1", "cluster": NAME, "host": NAME, "address": IP,
  *    "seeds": [IP:PORT...], "voters": [NAME...], "hosts": {NAME: IP...},
- *    "issues": BOOL, "issuer": IP:PORT or null,
+ *    "witness": BOOL, "issues": BOOL, "issuer": IP:PORT or null,
  *    "retired_issuers": [HOST:PORT...]   an existing agent.conf gets "issuer" in their place
  *    "files": {NAME: TEXT...}   certificates and keys, as skein cert issue writes them; absent: it
  *                               has its own

@@ -53,7 +53,9 @@ const char *services_manager(void)
 void services_look(struct services *s)
 {
     const char *socket = libvirt_daemons(s->kind)->socket;
-    s->listen = socket != NULL && !is_active(socket);
+    s->listen = !s->witness && socket != NULL && !is_active(socket);
+    s->serve = s->serve && !s->witness;
+    s->qemu = s->qemu && !s->witness;
     s->agent = s->agent || !is_active(AGENT);
 }
 
@@ -91,11 +93,12 @@ static int open_socket(const struct libvirt_daemons *d, struct err *err)
 int services_start(const struct services *s, struct undo *undo, struct err *err)
 {
     const struct libvirt_daemons *d = libvirt_daemons(s->kind);
-    int rc;
-    if ((d->socket != NULL && (rc = undo_unit(undo, d->socket, err)) < 0) ||
-        (rc = undo_unit(undo, LOCKS, err)) < 0 || (rc = undo_unit(undo, AGENT, err)) < 0 ||
-        (!is_active(LOCKS) && ((rc = systemctl("enable", LOCKS, NULL, err)) < 0 ||
-                               (rc = systemctl("start", LOCKS, NULL, err)) < 0)))
+    int rc = undo_unit(undo, AGENT, err);
+    if (rc < 0 ||
+        (!s->witness && ((d->socket != NULL && (rc = undo_unit(undo, d->socket, err)) < 0) ||
+                         (rc = undo_unit(undo, LOCKS, err)) < 0 ||
+                         (!is_active(LOCKS) && ((rc = systemctl("enable", LOCKS, NULL, err)) < 0 ||
+                                                (rc = systemctl("start", LOCKS, NULL, err)) < 0)))))
         return rc;
     if (s->listen)
         rc = open_socket(d, err);
@@ -142,6 +145,9 @@ int services_restore(const struct undo *undo, struct err *err)
         if (rc == 0 && strcmp(unit, AGENT) == 0 && was(state, "runs"))
             rc = systemctl("start", unit, NULL, err);
     }
+    const json_t *units = json_object_get(undo->doc, "units");
+    if (json_object_size(units) == 1 && json_object_get(units, AGENT) != NULL) /* a witness */
+        return rc;
     if (rc == 0)
         rc = systemctl("restart", d->tls, NULL, err);
     return rc == 0 && strcmp(d->qemu, d->tls) != 0 ? systemctl("restart", d->qemu, NULL, err) : rc;

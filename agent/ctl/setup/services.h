@@ -13,10 +13,11 @@ const char *services_manager(void);
 
 struct services {
     enum libvirt_kind kind;
-    bool listen; /* the socket for other hosts has to be opened */
-    bool serve;  /* who serves other hosts has files to read anew */
-    bool qemu;   /* so has who runs the VMs */
-    bool agent;  /* so has the agent, or it does not run */
+    bool witness; /* the host has no libvirt */
+    bool listen;  /* the socket for other hosts has to be opened */
+    bool serve;   /* who serves other hosts has files to read anew */
+    bool qemu;    /* so has who runs the VMs */
+    bool agent;   /* so has the agent, or it does not run */
 };
 
 /* listen and agent by what runs now. */

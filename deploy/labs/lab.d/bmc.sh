@@ -10,15 +10,16 @@ bmc_ip() {
     echo "10.77.0.$((100 + ${1#hv}))"
 }
 
+# bmc_files DIRECTORY ADDRESS CHASSIS_COMMAND
 bmc_files() {
-    local host=$1 own=$STATE/hosts/$1/bmc
+    local own=$1
     mkdir -p "$own/state"
     printf '%s\n' "mc_setbmc 0x20" "mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x0002a2 0x0100" "mc_enable 0x20" >"$own/commands"
     cat >"$own/lan.conf" <<END
-name "$host"
+name "bmc"
 set_working_mc 0x20
   startlan 1
-    addr $(bmc_ip "$host") 623
+    addr $2 623
     priv_limit admin
     allowed_auths_callback md5
     allowed_auths_user md5
@@ -26,7 +27,7 @@ set_working_mc 0x20
     allowed_auths_admin md5
     guid a123456789abcdefa123456789abcdef
   endlan
-  chassis_control "$HERE/lab.d/bmc-chassis $STATE $host"
+  chassis_control "$3"
   user 2 true "$BMC_USER" "$BMC_PASSWORD" admin 10 md5
 END
 }
@@ -37,7 +38,7 @@ bmc_start() {
     ! recorded "$own/pid" >/dev/null || return 0
     command -v ipmi_sim >/dev/null || impossible "missing: ipmi_sim (deploy/install-packages --profile lab installs it)"
     init=$(lab_init)
-    bmc_files "$host"
+    bmc_files "$own" "$(bmc_ip "$host")" "$HERE/lab.d/bmc-chassis $STATE $host"
     in_lab_net ip addr replace "$(bmc_ip "$host")/24" dev mesh
     setsid nsenter -t "$init" -n -- ipmi_sim -c "$own/lan.conf" -f "$own/commands" -s "$own/state" -n \
         </dev/null >>"$own/log" 2>&1 9>&- &

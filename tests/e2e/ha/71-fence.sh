@@ -52,9 +52,18 @@ check "on the other host" eval 'power_offs_are hv2 2 && ! has_power hv2 && guest
 lab start hv2 power
 wait_until 10 settled hv3
 
+# A VM that was on two failed hosts within an hour would wait for an operator.
+new_guest() {
+    lab guest remove "$1"
+    lab guest add "$2" --host "$3" --memory 64 --witness --disk network
+    wait_until 10 shows hv3 "[.vms[] | select(.protected) | .name] == [\"$2\"]" ha status
+    wait_until 10 settled hv3
+}
+
+new_guest db web hv1
 lab kill hv1 power --silent
-check "the status of a host without power is proof" wait_until 10 booted 3 db
-check "and needs no power-off" eval 'power_offs_are hv1 1 && guest_is db hv2'
+check "the status of a host without power is proof" wait_until 10 booted 2 web
+check "and needs no power-off" eval 'power_offs_are hv1 1 && guest_is web hv2'
 lab start hv1 power
 wait_until 10 settled hv3
 
@@ -67,7 +76,9 @@ no_secret() {
 check "the password is in no log and no database" no_secret
 [ "${SKEIN_TEST_FORM-}" = nightly ] || exit 0
 
-# ---- cut links. db runs on hv2. ----
+# ---- cut links ----
+
+new_guest web mail hv2
 
 # cut_off HOST FROM: HOST drops everything that comes from the other host.
 cut_off() {
@@ -80,7 +91,7 @@ for pair in "hv1 hv2" "hv2 hv1" "hv2 hv3" "hv3 hv2"; do
     cut_off $pair
     sleep 15
     check "no host is fenced while ${pair% *} cannot hear ${pair#* }" \
-        eval 'power_offs_are hv1 1 && power_offs_are hv2 2 && booted 3 db && is_writing db'
+        eval 'power_offs_are hv1 1 && power_offs_are hv2 2 && booted 1 mail && is_writing mail'
     lab exec "${pair% *}" nft delete table ip cut
     wait_until 20 settled hv1
 done
@@ -92,16 +103,16 @@ lab link hv2 down
 check "a host that is cut off with its BMC is not taken as off" wait_until 20 finding hv3 FENCE_BLOCKED "device bmc failed"
 check "the finding has the command to confirm the loss" \
     shows hv3 'any(.health[]; .remedy | contains("skein ha confirm hv2"))' status
-check "its VM runs on, and is not started elsewhere" eval 'booted 3 db && is_writing db'
+check "its VM runs on, and is not started elsewhere" eval 'booted 1 mail && is_writing mail'
 
 # ---- bad BMCs ----
 
 lab bmc stuck hv2
 lab bmc start hv2
 check "a BMC that accepts the command and does nothing is no proof" \
-    eval 'wait_until 20 power_offs_are hv2 3 && wait_until 20 finding hv3 FENCE_BLOCKED "device bmc failed" && booted 3 db'
+    eval 'wait_until 20 power_offs_are hv2 3 && wait_until 20 finding hv3 FENCE_BLOCKED "device bmc failed" && booted 1 mail'
 lab bmc honest hv2
-check "the VM restarts once the BMC works" wait_until 30 booted 4 db
+check "the VM restarts once the BMC works" wait_until 30 booted 2 mail
 lab start hv2 power
 wait_until 10 settled hv3
 
@@ -109,7 +120,7 @@ lab bmc lying hv1
 lab kill hv1 agent
 check "a BMC that reports a running host as off is no proof, and loses its drill" \
     wait_until 15 shows hv3 'all(.devices[] | select(.host == "hv1"); .verified | not)' fence list
-check "its VM runs once" eval 'booted 4 db && is_writing db'
+check "its VM runs once" eval 'booted 2 mail && is_writing mail'
 lab bmc honest hv1
 lab start hv1 agent
 wait_until 10 settled hv3
@@ -120,4 +131,4 @@ lab kill hv2 power --silent
 sleep 8
 lab kill hv3 power --silent
 sleep 15
-check "the last host keeps its VM running without a quorum" eval 'has_power hv1 && booted 4 db && is_writing db'
+check "the last host keeps its VM running without a quorum" eval 'has_power hv1 && booted 2 mail && is_writing mail'

@@ -23,7 +23,7 @@ add_bmc() {
 }
 
 # power_offs HOST: the number of power-off commands that its BMC has received.
-power_offs() { cat "$(lab_state)/hosts/$1/bmc/orders" 2>/dev/null | grep -c "set power 0" || :; }
+power_offs() { grep -sc "set power 0" "$(lab_state)/hosts/$1/bmc/orders" || [ $? = 1 ] || echo 0; }
 power_offs_are() { [ "$(power_offs "$1")" = "$2" ]; }
 
 has_power() { [ -e "$(lab_state)/hosts/$1/init" ]; }
