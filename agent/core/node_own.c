@@ -231,6 +231,15 @@ void node_note_sought(struct node *node, struct step *s, const Skein__HostDetail
         renew_sought(node, s);
 }
 
+/* Has a VM arrived, left or changed its state? Both lists are sorted by UUID. */
+static bool vms_changed(const struct view_host *before, const Skein__HostDetail *now)
+{
+    for (size_t i = 0; i < MIN(before->n_vms, now->n_vms); i++)
+        if (before->vms[i]->state != now->vms[i]->state)
+            return true;
+    return before->n_vms != now->n_vms;
+}
+
 static void take_detail(struct node *node, struct step *s, const struct hv_result *result)
 {
     follow_clock(node, &result->clock);
@@ -243,6 +252,8 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
         manual_moves_look(node->handmade, s,
                           before != NULL && before->detail_mono != 0 ? before : NULL, node->reserve,
                           detail);
+        if (!first && vms_changed(before, detail))
+            node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
         detail->summary->has_capability_digest = 1;
         detail->summary->capability_digest = capability_digest(detail->capability);
         complete_summary(node, s, detail->summary);

@@ -85,6 +85,7 @@ static const struct command commands[] = {
     {NULL, "Automate placement", NULL},
     {"policy", "Check, test and activate policies", cmd_policy},
     {"order", "Approve a policy's plans automatically (standing orders)", cmd_order},
+    {"tag", "List, set or remove the tags of hosts and VMs", cmd_tag},
     {"rule", "Manage placement rules, such as anti-affinity", cmd_rule},
     {NULL, "Troubleshoot", NULL},
     {"doctor", "Check a host, or find out why a VM cannot migrate", cmd_doctor},

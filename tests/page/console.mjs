@@ -39,7 +39,7 @@ await run({
     say(true, 'approved, and moved')
     const plan = hashOf(page)
     await page.locator('.steps strong a').first().click()
-    await shows(page, 'main', /Skein migrated this VM from hv2.*can run this VM now.*succeeded/)
+    await shows(page, 'main', /migrated from hv2.*can run this VM now.*succeeded/)
     await looks(page, 'vm')
     await go(page, plan)
     quiet(page)
@@ -84,8 +84,28 @@ await run({
     await shows(operator, 'main', 'No host is drained')
     say(true, 'drained, approved, frozen, paused, resumed, cancelled, unfrozen, restored')
   },
+  /** A VM is tagged, and migrated with its button. */
+  async migrate() {
+    await go(operator, '#/host/hv1')
+    await operator.locator('main a[href^="#/vm/"]').first().click()
+    await shows(operator, 'main', 'Why this VM is on')
+    const vm = hashOf(operator)
+    await operator.fill('input[name=tag]', ' tier = <b>gold</b>')
+    await operator.click('button.tag')
+    await shows(operator, '.tags', 'tier=<b>gold</b>')
+    await operator.locator('button.migrate').first().click()
+    await planIs(operator, 'pending approval')
+    await go(approver, hashOf(operator))
+    await sign(approver, 'approve', 'succeeded')
+    await go(operator, vm)
+    await shows(operator, 'main', /migrated from hv1.*asked for by operator/)
+    await go(operator, '#/host/hv1')
+    await shows(operator, 'main', /CPU temperature.*History.*hv1 → /)
+    await looks(operator, 'host with history')
+    say(true, 'tagged, migrated, and in the history')
+  },
   async others() {
-    for (const [name, text] of [['plans', 'succeeded'], ['policies', /thermal_relief.*Not automatic.*In shadow.*would do/], ['history', /Highest CPU temperature.*highest.*\d+ moves?/]]) {
+    for (const [name, text] of [['plans', 'succeeded'], ['rules', /Placement rules.*tier.*gold/], ['policies', /thermal_relief.*Not automatic.*In shadow.*limit = \d+.*would do/], ['history', /Highest CPU temperature.*highest.*\d+ moves?/]]) {
       await operator.click(`#nav a[href="#/${name}"]`)
       await shows(operator, 'main', text)
       await looks(operator, name)

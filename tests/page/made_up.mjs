@@ -31,7 +31,8 @@ async function answersOf(n, seed) {
   const past = Array.from({ length: 40 }, (_, i) => ({ id: `p${i}`, state: 'SUCCEEDED', reason: 'night', actions: 5, succeeded: 1 + (i % 5), failed: Number(i === 6), made_at: ago(11 * i + 1), changed_at: ago(11 * i + 1) }))
   const points = Array.from({ length: 168 }, (_, i) => {
     const day = (1 + Math.sin((i * Math.PI) / 12)) / 2
-    return { at: ago(167 - i), cpu_percent: 15 + 40 * day, busiest_percent: 50 + 40 * day, cpu_celsius: 55 + 25 * day, inlet_celsius: null, watts: 900 + 600 * day, asleep: day < 0.3 ? 2 : 0 }
+    return { at: ago(167 - i), cpu_percent: 15 + 40 * day, busiest_percent: 50 + 40 * day, cpu_celsius: 55 + 25 * day, inlet_celsius: null, watts: 900 + 600 * day, asleep: day < 0.3 ? 2 : 0,
+      ...(n <= 8 && { hosts: Object.fromEntries(fleet.hosts.map(({ name }, k) => [name, { cpu_percent: 10 + 20 * k * day, cpu_celsius: 40 + 8 * k + 20 * day }])) }) }
   })
   return {
     '/console/session': { person: 'anna', signs: 'key', cluster: 'dc1', challenge: '', domains: [] },
@@ -43,6 +44,8 @@ async function answersOf(n, seed) {
     [`/v1/plans/${plan.id}`]: plan,
     [`/v1/vms/${fleet.vms.at(-4).uuid}/places`]: { places: [] },
     '/v1/history': { points },
+    '/v1/timeline': { total: 1, records: [{ at: ago(2), event: 'migrate', vm: ODD_NAMES[0], uuid: 'u', host: null, to: 'hv1', state: 'SUCCEEDED', cause: 'manual', reason: 'migrated outside Skein' }] },
+    '/v1/tags': { tags: [] },
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,
       hosts: ['done', 'working', 'waiting'].map((stage, i) => ({ host: `hv${i + 1}`, stage, failed: i === 1, moves: i < 2 ? 10 : 0, vms: i === 1 ? 0 : 15, message: '' })) } },
     '/v1/maintenance': { hosts: [] },
@@ -136,7 +139,7 @@ await run({
     await namesStayText(page)
     await looks(page, 'fleet of 3')
     await go(page, '#/history/168')
-    await shows(page, 'main', /Hosts in standby.*highest 2.*1 failed/)
+    await shows(page, 'main', /CPU temperature of each host.*hv3.*Hosts in standby.*highest 2.*outside Skein.*1 failed/)
     await looks(page, 'week')
     await go(page, '#/work')
     await shows(page, 'main', /1 of 3 hosts finished.*hv2 has not come back.*Resume without hv2/)
@@ -159,6 +162,34 @@ await run({
     await go(page, '#/plans')
     await shows(page, 'main', 'Cannot load the plans. No planner')
     await page.close()
+  },
+  /** A hot and a dead host stand out in every colouring and size, and alarms come before policy output. */
+  async trouble() {
+    for (const n of [4, 30, 130]) {
+      answers = await answersOf(n)
+      const [, hot, dead] = answers['/v1/hosts'].hosts
+      hot.temperature.cpu_celsius = 96
+      Object.assign(dead, { state: 'offline', alive: false })
+      answers['/v1/plans'].plans.shift()
+      answers['/v1/vms'].vms[0].hold_until = ago(-1)
+      Object.assign(answers['/v1/status'], { in_flight: [], idle_reason: 'enforce_rules: no violations; thermal_relief: no host has capacity',
+        policies: [{ refused: [{ vm: 'web15', message: 'no host has capacity' }] }],
+        health: [{ code: 'SKEIN_HOT_CPU', severity: 'warning', message: 'hv2: the CPU is too hot' }, { code: 'SKEIN_HOST_SILENT', severity: 'error', message: 'hv3 is unreachable' }] })
+      const page = await openConsole()
+      await shows(page, '#state', /^\s*Error: hv3 is unreachable.*Warning: hv2.*Why nothing is moving/s)
+      say(!await page.getByText('no violations').isVisible(), 'policy output is folded')
+      for (const measure of ['cpu', 'memory', 'watts', 'heat']) {
+        await go(page, `#/fleet/${measure}`)
+        await page.waitForSelector(`a[href="#/fleet/${measure}"][aria-current]`)
+        const colours = await page.evaluate(() => ['hv2', 'hv3'].map((name) => getComputedStyle(document.getElementById(`host-${name}`)).backgroundColor).join(' '))
+        say(colours === 'rgb(179, 38, 30) rgb(22, 25, 28)', `${n} hosts by ${measure}: the hot and the dead host stand out`, colours)
+      }
+      if (n === 4) say(await page.locator('.stays a').allTextContents().then(String) === 'build3,web15', 'a refused VM is flagged, and a held one is not')
+      await go(page, '#/fleet/cpu')
+      await looks(page, `trouble of ${n}`, n === 4)
+      quiet(page)
+      await page.close()
+    }
   },
   async large() {
     answers = await answersOf(1000)

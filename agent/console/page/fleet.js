@@ -3,8 +3,8 @@ import { vmNames } from './api.js'
 import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
-import { actionsOf, isDown, keeps, levelOf, measures, shadeOf, speaks, stateOf } from './measures.js'
-import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
+import { actionsOf, alarmOf, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
+import { badge, figures, heatBadge, hostAddress, hostLink, planLink, tileInWords, vmLink } from './parts.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm @typedef {import('./types.js').View} View */
 /** @typedef {import('./types.js').Fleet} Fleet @typedef {import('./measures.js').Measure} Measure */
@@ -64,7 +64,7 @@ function byRack(tiles) {
 function look(host, measure) {
   const level = levelOf(host, measure)
   const shade = level === null ? '' : ` shade${shadeOf(level)}`
-  return `host${shade}${stateOf(host) === 'up' ? '' : ' off'}${isDown(host) ? ' down' : ''}`
+  return `host${shade}${stateOf(host) === 'up' ? '' : ' off'}${alarmOf(host)}`
 }
 
 /** A host by its VMs' names, those of interest first. @param {Tile} tile @param {Measure} measure @param {Set<string>} moving */
@@ -77,7 +77,7 @@ function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
   return h('li', { class: look(host, measure), id: `host-${host.name}` },
     h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && measure.text(host))),
     h('p', { class: 'rest' }, speaks(host) && others.map((one) => `${one === measures.cpu || one === measures.memory ? `${one.label} ` : ''}${one.text(host)}`).join(' · ')),
-    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
+    h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', heatBadge(host), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
     h('ul', { class: 'vms' }, first.map((vm) => h('li', { class: kind(vm) }, vmLink(vm.name, vm.uuid),
       kind(vm) !== '' && h('span', { class: 'hidden' }, moving.has(vm.uuid) ? ' has a migration planned' : keeps(vm) ? ' cannot move' : ` is ${vm.state}`))),
     all > first.length && h('li', { class: 'more' }, count(all - first.length, first.length > 0 ? 'more VM' : 'VM'))))
@@ -88,7 +88,7 @@ function smallTile(tile, measure) {
   const { host, stay, leave, arrive } = tile
   const state = stateOf(host)
   const figure = speaks(host) ? measure.text(host) : state
-  const marks = `${leave ? `↑${leave} ` : ''}${arrive ? `↓${arrive} ` : ''}${stay ? `⚑${stay} ` : ''}${speaks(host) && state !== 'up' ? state : ''}`
+  const marks = `${overheats(host) ? 'too hot ' : ''}${leave ? `↑${leave} ` : ''}${arrive ? `↓${arrive} ` : ''}${stay ? `⚑${stay} ` : ''}${speaks(host) && state !== 'up' ? state : ''}`
   return h('a', { class: look(host, measure) + (leave || arrive ? ' busy' : ''), id: `host-${host.name}`, href: hostAddress(host.name),
     title: tileInWords(tile), 'data-marks': marks, '--vms': tile.count }, h('b', {}, host.name), ` ${figure}`)
 }
@@ -116,9 +116,11 @@ function summary(fleet, tiles) {
 
 /** The hosts that are not simply up, which a large fleet would hide. @param {Tile[]} tiles */
 function notUp(tiles) {
-  const others = tiles.map((tile) => tile.host).filter((host) => stateOf(host) !== 'up')
-  return h('p', { class: 'states' }, [...new Set(others.map(stateOf))].sort().map((state) => {
-    const hosts = others.filter((host) => stateOf(host) === state)
+  /** @param {Host} host */
+  const trouble = (host) => (overheats(host) ? 'too hot' : stateOf(host))
+  const others = tiles.map((tile) => tile.host).filter((host) => trouble(host) !== 'up')
+  return h('p', { class: 'states' }, [...new Set(others.map(trouble))].sort().map((state) => {
+    const hosts = others.filter((host) => trouble(host) === state)
     return h('span', {}, badge(state), hosts.slice(0, LISTED).flatMap((host) => [' ', hostLink(host.name)]), hosts.length > LISTED && ` and ${hosts.length - LISTED} more`)
   }))
 }

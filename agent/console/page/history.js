@@ -1,8 +1,9 @@
 /** Load, heat, watts, sleeping hosts and moves over hours and days, and a calendar of moves and failures. */
 import { callSeldom } from './api.js'
 import { h, s } from './dom.js'
-import { count, quantity } from './format.js'
-import { card, plansUnread } from './parts.js'
+import { byName, count, quantity } from './format.js'
+import { card, hostLink, plansUnread } from './parts.js'
+import { timelineCard } from './timeline.js'
 
 /** @typedef {import('./types.js').PlanSummary} PlanSummary @typedef {{at: number, value: number | null}} Sample */
 /** @typedef {{every_s: number, until: string, hosts: Record<string, Record<string, (number | null)[]>>}} Minutes */
@@ -30,6 +31,11 @@ const LINES = [
   { key: 'asleep', label: 'Hosts in standby', unit: '' },
 ]
 
+/** These are drawn for one host, and with a line for each host of a small cluster. */
+const OF_HOST = [{ key: 'cpu_percent', label: 'CPU usage', unit: '%' }, { key: 'cpu_celsius', label: 'CPU temperature', unit: '°C' },
+  { key: 'inlet_celsius', label: 'Inlet temperature', unit: '°C' }, { key: 'watts', label: 'Power', unit: 'W' }]
+const COLOURS = 8 // of style.css
+
 /** Where nothing is recorded, the planner still has every host's last hour. @param {Minutes} minutes @param {number} until @returns {Point[]} */
 function pointsOf({ hosts, every_s: every }, until) {
   return Array.from({ length: 60 }, (_, i) => {
@@ -49,7 +55,7 @@ function ceiling(value) {
   return size * ([1, 2, 4, 6, 8].find((times) => times * size >= value) ?? 10)
 }
 
-/** @param {string} label @param {string} said @param {string} top @param {Span} span @param {import('./dom.js').Part[]} shapes */
+/** @param {string} label @param {string | import('./dom.js').Child[]} said @param {string} top @param {Span} span @param {import('./dom.js').Part[]} shapes */
 function chart(label, said, top, { from, until }, shapes) {
   const clock = new Intl.DateTimeFormat(undefined, until - from > 24 * HOUR ? { month: 'short', day: 'numeric' } : { timeStyle: 'short' })
   return h('figure', { class: 'card' }, h('figcaption', {}, h('strong', {}, label), h('p', { class: 'small' }, said)),
@@ -77,6 +83,25 @@ function lineChart({ key, label, unit }, points, span) {
   const top = ceiling(Math.max(...known))
   const said = `last ${quantity(known.at(-1), unit)} · lowest ${quantity(Math.min(...known), unit)} · highest ${quantity(Math.max(...known), unit)}`
   return chart(label, said, quantity(top, unit), span, [s('path', { class: 'line', d: path(samples, span, top) })])
+}
+
+/** @param {(typeof OF_HOST)[0]} line @param {Point[]} points @param {Span} span */
+function chartByHost({ key, label, unit }, points, span) {
+  const lines = [...new Set(points.flatMap((point) => Object.keys(point.hosts ?? {})))].sort(byName)
+    .map((name) => ({ name, samples: points.map((point) => ({ at: Date.parse(point.at), value: point.hosts?.[name]?.[key] ?? null })) }))
+  const known = lines.flatMap(({ samples }) => samples.flatMap((one) => one.value ?? []))
+  if (known.length === 0) return null
+  const top = ceiling(Math.max(...known))
+  return chart(`${label} of each host`, lines.map(({ name, samples }, i) => h('span', { class: `series series${i % COLOURS}` }, hostLink(name), ` ${quantity(samples.at(-1)?.value, unit)}`)),
+    quantity(top, unit), span, lines.map(({ samples }, i) => s('path', { class: `line series${i % COLOURS}`, d: path(samples, span, top) })))
+}
+
+/** The last day of one host. Older voters send the whole fleet's values, without "host". @param {string} name */
+export async function hostCharts(name) {
+  const span = { from: Date.now() - 24 * HOUR, until: Date.now() + 1 }
+  /** @type {{points: Point[]}} */
+  const { points } = await callSeldom(`/v1/history?hours=24&host=${encodeURIComponent(name)}`, 30_000).catch(() => ({ points: [] }))
+  return h('div', { class: 'charts even' }, OF_HOST.map((line) => lineChart(line, points.filter((point) => point.host === name), span)))
 }
 
 /** Moves count when their plan last changed. @param {PlanSummary[]} plans @param {number} from @param {number} until */
@@ -120,9 +145,9 @@ function calendar(plans) {
 export async function historyPage({ argument }) {
   const hours = SPANS.find((one) => String(one.hours) === argument)?.hours ?? 1
   const span = { from: Date.now() - hours * HOUR, until: Date.now() + 1 }
-  const [recorded, { plans, unread }] = await Promise.all([
+  const [recorded, { plans, unread }, timeline] = await Promise.all([
     callSeldom(`/v1/history?hours=${hours}`, 30_000).catch(() => ({ points: [] })), // older agents have none
-    callSeldom(`/v1/plans?limit=${PLANS}`).catch(plansUnread)])
+    callSeldom(`/v1/plans?limit=${PLANS}`).catch(plansUnread), timelineCard('Migrations and commands', `seconds=${hours * 3600}`)])
   const minutes = recorded.points.length < 2 && (await callSeldom(`/v1/snapshot?fields=${MINUTES}`, 30_000).catch(() => ({}))).history
   const points = minutes ? pointsOf(minutes, span.until) : recorded.points
   const lines = LINES.map((line) => lineChart(line, points, span))
@@ -132,7 +157,8 @@ export async function historyPage({ argument }) {
       SPANS.map((one) => h('a', { href: `#/history/${one.hours}`, 'aria-current': one.hours === hours && 'true' }, one.label))),
     h('p', { class: 'small' }, lines.every((line) => line === null) && 'There are no measurements yet. The first values appear after a minute. ',
       recorded.missing?.length > 0 && `No records were received from ${recorded.missing.join(', ')}. The periods in which one of these hosts was the leader are missing.`),
-    h('div', { class: 'charts' }, lines, !unread && movesChart(plans, span)),
+    h('div', { class: 'charts' }, OF_HOST.map((line) => chartByHost(line, points, span)), lines, !unread && movesChart(plans, span)),
+    timeline,
     unread ? h('p', { class: 'warning' }, unread) : calendar(plans),
   ]
 }

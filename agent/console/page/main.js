@@ -3,14 +3,15 @@ import { call, callSeldom, follow, forget, keep, Refused } from './api.js'
 import { drawArrows } from './arrows.js'
 import { h, patch, tidy } from './dom.js'
 import { arrowsOf, FEW, fleetPage } from './fleet.js'
-import { count } from './format.js'
 import { historyPage } from './history.js'
 import { hostPage } from './host.js'
-import { hasEnded, KEEPERS } from './measures.js'
-import { plansUnread, say, withPlans } from './parts.js'
+import { hasEnded, KEEPERS, withRefusals } from './measures.js'
+import { plansUnread, say } from './parts.js'
 import { planPage, plansPage } from './plan.js'
 import { policiesPage } from './policies.js'
+import { rulesPage } from './rules.js'
 import { passkeyPage, signInPage } from './signin.js'
+import { drawStatus } from './status.js'
 import { vmPage } from './vm.js'
 import { workPage } from './work.js'
 
@@ -21,8 +22,7 @@ const EVERY_MOVING = 1000
 const AFTER_EVENT = 300 // events come in bursts
 // What is asked of all hosts every few seconds: a tenth of what there is. Older agents send the whole.
 const OF_HOSTS = 'name,state,alive,failure_domain,vms,planner,voter,cpu.cores,cpu.used_cores,cpu.model,memory.total_mib,memory.used_mib,' +
-  'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,power.watts,power.curve_watts'
-const FINDINGS = 3 // that are shown unfolded
+  'temperature.cpu_celsius,temperature.cpu_max_celsius,temperature.inlet_celsius,temperature.inlet_max_celsius,power.watts,power.curve_watts'
 
 /** Those without `below` stand in the menu. @type {Record<string, {title: string, below?: string, page: (view: View) => Child[] | Promise<Child[]>}>} */
 const pages = {
@@ -30,6 +30,7 @@ const pages = {
   plans: { title: 'Plans', page: plansPage },
   history: { title: 'History', page: historyPage },
   policies: { title: 'Policies', page: policiesPage },
+  rules: { title: 'Rules', page: rulesPage },
   work: { title: 'Operations', page: workPage },
   host: { title: 'Host', below: 'fleet', page: hostPage },
   vm: { title: 'VM', below: 'fleet', page: vmPage },
@@ -79,7 +80,7 @@ async function readFleet() {
   if (fleet && done(fleet.plans) !== done(plans)) forget()
   const unended = /** @type {Fleet['plans']} */ (plans).filter((plan) => !hasEnded(plan.state)).slice(0, 20)
   const [vms, ...open] = await Promise.all([readVms(hosts.length <= FEW), ...unended.map((plan) => call(`/v1/plans/${plan.id}`))])
-  return { status, hosts, plans, unread, open, ...vms }
+  return { status, hosts, plans, unread, open, lacks: vms.lacks, vms: withRefusals(vms.vms, { status, hosts }) }
 }
 
 /* ---- drawing ---- */
@@ -90,14 +91,7 @@ function drawHeader({ status, plans }, current) {
   patch('nav', Object.entries(pages).filter(([, { below }]) => below === undefined).map(([name, { title }]) =>
     h('a', { href: `#/${name}`, 'aria-current': name === current && 'page' }, title,
       name === 'plans' && wait > 0 && [' ', h('span', { class: 'badge wants' }, `${wait} to approve`)])))
-  const { health, idle_reason: idle, in_flight: moving } = status
-  const moves = moving.slice(0, FINDINGS).map((one) => `${one.vm} from ${one.from} to ${one.to}`).join(', ')
-  patch('why', moving.length > 0 ? [h('b', {}, 'Migrating: '), moves, moving.length > FINDINGS && ` and ${moving.length - FINDINGS} more`]
-    : [h('b', {}, 'Why nothing is moving: '), ...withPlans(idle || 'no policy proposes a migration')])
-  const findings = health.filter((one) => moving.length > 0 || one.message !== idle).sort((a, b) => Number(b.severity === 'error') - Number(a.severity === 'error'))
-    .map((one) => h('p', { class: one.severity !== 'info' && 'warning' }, withPlans(one.message)))
-  patch('health', findings.slice(0, FINDINGS),
-    findings.length > FINDINGS && h('details', {}, h('summary', {}, count(findings.length - FINDINGS, 'more finding')), findings.slice(FINDINGS)))
+  drawStatus(status)
 }
 
 function room() {

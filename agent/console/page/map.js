@@ -3,7 +3,7 @@
  * that changes, so what changes with every look (shades, bars, figures) is one small drawing, under links that stay as they are.
  */
 import { h, patch, s } from './dom.js'
-import { isDown, levelOf, SHADES, shadeOf, speaks, stateOf } from './measures.js'
+import { alarmOf, levelOf, overheats, SHADES, shadeOf, speaks, stateOf } from './measures.js'
 import { hostAddress, tileInWords } from './parts.js'
 
 /** @typedef {import('./types.js').Tile} Tile @typedef {import('./measures.js').Measure} Measure */
@@ -47,11 +47,11 @@ function highest(tiles, measure) {
 /** @param {Tile} tile @param {Look} look */
 function link(tile, { measure, label }) {
   const { host, stay, leave, arrive } = tile
-  const state = stateOf(host)
+  const state = overheats(host) ? 'too hot' : stateOf(host)
   const name = label(host.name)
   const facts = `${speaks(host) ? `${measure.text(host)}, ` : ''}${tileInWords(tile)}`
   const marks = `${leave ? '↑' : ''}${arrive ? '↓' : ''}${stay ? '⚑' : ''}`
-  return h('a', { class: `host${state === 'up' ? '' : ' off'}${isDown(host) ? ' down' : ''}${leave || arrive ? ' busy' : ''}`, id: `host-${host.name}`, href: hostAddress(host.name),
+  return h('a', { class: `host${state === 'up' ? '' : ' off'}${alarmOf(host)}${leave || arrive ? ' busy' : ''}`, id: `host-${host.name}`, href: hostAddress(host.name),
     'aria-label': `${name}${state === 'up' ? '' : ` ${state}`}: ${facts}${name === host.name ? '' : ` (${host.name})`}` },
   name, marks && h('i', {}, marks), state !== 'up' && h('b', {}, ` ${state}`))
 }

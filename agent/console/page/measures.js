@@ -46,11 +46,25 @@ export const speaks = (host) => stateOf(host) !== 'standby' && !isDown(host)
 /** Whether the host is offline or unreachable. @param {Host} host */
 export const isDown = (host) => ['offline', 'unreachable'].includes(stateOf(host))
 
+/** The temperature that is above its limit, in words; '' if there is none. @param {Host} host */
+export function overheats(host) {
+  const { cpu_celsius: cpu, cpu_max_celsius: cpuLimit, inlet_celsius: inlet, inlet_max_celsius: inletLimit } = host.temperature ?? {}
+  if (!speaks(host)) return ''
+  if (cpu !== undefined && cpuLimit !== undefined && cpu > cpuLimit) return `CPU ${quantity(cpu, '°C')}`
+  return inlet !== undefined && inletLimit !== undefined && inlet > inletLimit ? `inlet ${quantity(inlet, '°C')}` : ''
+}
+
+/** The class that marks a host in trouble, whatever the colouring. @param {Host} host */
+export function alarmOf(host) {
+  if (isDown(host)) return ' down'
+  return overheats(host) ? ' hot' : ''
+}
+
 /** @param {Host} host @param {Measure} measure */
 export const levelOf = (host, measure) => (speaks(host) ? measure.level(host) : null)
 
 /** What `keeps` looks at. */
-export const KEEPERS = 'blockers,manager,devices,hold_until,local_disk_mib'
+export const KEEPERS = 'blockers,manager,devices,local_disk_mib'
 
 /** Why a VM would not move at all; '' when nothing is known to keep it. @param {Vm} vm */
 export function keeps(vm) {
@@ -58,8 +72,18 @@ export function keeps(vm) {
   if (vm.manager) return `managed by ${vm.manager}`
   const device = vm.devices?.find((one) => typeof one === 'string' || one.migratable !== true)
   if (device) return `uses a host device (${typeof device === 'string' ? device : device.type})`
-  if (vm.hold_until && new Date(vm.hold_until) > new Date()) return 'temporarily pinned to its host (skein hold, or a recent manual migration)'
+  if (vm.refused) return vm.refused
   return vm.local_disk_mib ? 'has a local disk, which would have to be copied' : ''
+}
+
+/** A held VM still moves for a drain or a request, so it is not flagged. @param {Vm} vm */
+export const isHeld = (vm) => vm.hold_until !== undefined && new Date(vm.hold_until) > new Date()
+
+/** Copies of the VMs, with the policies' refusals for those that should leave their host. @param {Vm[]} vms @param {Pick<import('./types.js').Fleet, 'status' | 'hosts'>} fleet */
+export function withRefusals(vms, { status, hosts }) {
+  const urgent = new Set(hosts.filter((host) => overheats(host) || host.state === 'draining').map((host) => host.name))
+  const reasons = new Map((status.policies ?? []).flatMap((policy) => policy.refused ?? []).map((one) => [one.vm, one.message]))
+  return vms.map((vm) => (urgent.has(vm.host) && reasons.has(vm.name) ? { ...vm, refused: reasons.get(vm.name) ?? '' } : vm))
 }
 
 /** @param {string} state of a plan */

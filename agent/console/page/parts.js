@@ -1,6 +1,7 @@
 /** What several pages show alike. */
 import { h, patch } from './dom.js'
 import { count, sentence, words } from './format.js'
+import { overheats } from './measures.js'
 import { order } from './sign.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View */
@@ -31,9 +32,10 @@ export const tileInWords = (tile) =>
 
 /** @type {[string, RegExp][]} */
 const TONES = [
+  ['good', /^automatic$/],
   ['wants', /^(pending approval|ongoing|approved|draining|working|rolling back)$/],
   ['good', /^(succeeded|done|up|running|ok)$/],
-  ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|down|broken|fails|errors)$/],
+  ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|down|broken|fails|errors|suspended|too hot)$/],
 ]
 
 /** The state of a plan, a move, a host, a VM or a policy. @param {string} state */
@@ -41,6 +43,9 @@ export function badge(state) {
   const text = words(state)
   return h('span', { class: `badge ${TONES.find(([, states]) => states.test(text))?.[0] ?? ''}` }, text)
 }
+
+/** @param {import('./types.js').Host} host */
+export const heatBadge = (host) => overheats(host) && h('span', { class: 'badge bad' }, `too hot: ${overheats(host)}`)
 
 /** On a phone each row becomes a block, and its cells name their columns. @param {string[]} titles @param {(Child | Child[])[][]} rows */
 export function table(titles, rows) {
@@ -100,6 +105,6 @@ export function send(view, path, command, lifetime) {
 
 /** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command */
 export function orderButton(view, label, path, command) {
-  const id = `${command.type}-${command.plan ?? command.hosts ?? command.freeze ?? command.skip}` // under a finger it never turns into another button
+  const id = `${command.type}-${command.plan ?? command.to ?? command.hosts ?? command.freeze ?? command.skip}` // under a finger it never turns into another button
   return h('button', { type: 'button', id, class: command.type, click: () => send(view, path, command) }, label)
 }

@@ -130,6 +130,7 @@ export async function planPage(view) {
   return [
     h('h1', {}, body.reason || body.class),
     h('p', { id: 'life' }, badge(plan.state), body.policy ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
+      (plan.origins ?? []).map((one) => `; ${one.person ? `ordered by ${one.person}:` : 'caused by the'} ${one.text}`),
       plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`,
       plan.differs?.length === 0 && '. The VMs have not moved since then, and their destinations are up.'),
     h('div', { class: 'beside' },
@@ -146,6 +147,9 @@ export async function planPage(view) {
   ]
 }
 
+/** @param {import('./types.js').PlanSummary} plan */
+const vmsInWords = ({ vms = [], actions }) => `${vms.join(', ')}${vms.length > 0 && actions > vms.length ? ', …' : ''}`
+
 /** @param {View} view */
 export function plansPage({ fleet }) {
   const plans = [...fleet.plans].sort((a, b) => Number(hasEnded(a.state)) - Number(hasEnded(b.state)))
@@ -153,7 +157,8 @@ export function plansPage({ fleet }) {
     h('h1', {}, 'Plans'),
     h('p', { class: 'small' }, 'Policies and users propose plans. No VM migrates until an approver or a standing order has approved the plan.'),
     h('div', { class: 'card' }, plans.length === 0 ? h('p', { class: fleet.unread && 'warning' }, fleet.unread || 'No plan has been made yet.')
-      : table(['Reason', 'State', 'Proposed by', 'Actions', 'Created'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), badge(plan.state), plan.policy ?? 'a user',
+      : table(['Reason', 'VMs', 'State', 'Proposed by', 'Actions', 'Created'], plans.map((plan) => [planLink(plan.id, plan.reason || plan.id), vmsInWords(plan), badge(plan.state),
+        plan.origins?.[0]?.person ?? plan.policy ?? plan.author ?? 'a user',
         `${plan.succeeded ? `${plan.succeeded} of ` : ''}${plan.actions}${plan.succeeded ? ' done' : ''}${plan.failed ? `, ${plan.failed} failed` : ''}`, time(plan.made_at)]))),
   ]
 }

@@ -1,7 +1,7 @@
 /** What the policies want, how they fare, and what their next versions would have done otherwise. */
 import { call } from './api.js'
 import { h } from './dom.js'
-import { count, quoted, sentence, time } from './format.js'
+import { byName, count, quoted, sentence, time } from './format.js'
 import { badge, card, longTable, refusals, table, vmLink, withPlans } from './parts.js'
 
 /**
@@ -13,20 +13,29 @@ import { badge, card, longTable, refusals, table, vmLink, withPlans } from './pa
  * @property {string | null} outcome
  * @property {Move[] | null} moves
  * @property {import('./types.js').Refusal[] | null} refused
- * @property {{hooks?: Record<string, {errors: number, last_error?: string}>} | null} health
+ * @property {{hooks?: Record<string, {errors: number, last_error?: string}>, params?: Record<string, unknown>} | null} health
  * @property {{reason: string}} [broken]
  * @property {number} [agreed] of a version in shadow: how often it wanted what the active one wanted ...
  * @property {number} [differed] ... and how often not
  *
  * @typedef {{level: string, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, shipped_differs?: boolean}} Policy
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
  */
 
+/** The values of the last evaluation; without one, the values that differ from the defaults. @param {Version} version @param {Run | null} run @param {Policy} policy */
+function parameters(version, run, { configured_params: configured }) {
+  const evaluated = run?.broken ? undefined : run?.health?.params
+  const values = Object.entries(evaluated ?? { ...configured, ...version.params }).sort(([a], [b]) => byName(a, b)).map(([name, value]) => `${name} = ${JSON.stringify(value)}`)
+  if (!evaluated) values.push(values.length > 0 ? 'otherwise the defaults' : 'the defaults')
+  return values.join(', ') || 'none'
+}
+
 /** @param {Policy} policy */
-function versions({ shadow, active, previous }) {
-  return table(['Stage', 'Version', 'Since', 'Signed by', 'Parameters'], Object.entries({ 'In shadow': shadow, Active: active, Previous: previous })
-    .flatMap(([stage, one]) => (one ? [[stage, h('code', {}, one.digest.slice(0, 12)), time(one.since), one.person ?? 'from the configuration',
-      Object.entries(one.params ?? {}).map(([name, value]) => `${name} = ${JSON.stringify(value)}`).join(', ') || 'policies.params, or the defaults']] : [])))
+function versions(policy) {
+  /** @type {[string, Version | null, Run | null][]} */
+  const stages = [['In shadow', policy.shadow, policy.shadow_run], ['Active', policy.active, policy.run], ['Previous', policy.previous, null]]
+  return table(['Stage', 'Version', 'Since', 'Signed by', 'Parameters'], stages.flatMap(([stage, one, run]) =>
+    (one ? [[stage, h('code', {}, one.digest.slice(0, 12)), time(one.since), one.person ?? 'from the configuration', parameters(one, run, policy)]] : [])))
 }
 
 /** @param {Run | null} run */
@@ -77,7 +86,8 @@ function update({ name, automation: level, shipped_differs: differs }) {
 function one(policy) {
   const { run } = policy
   const refused = run?.refused ?? []
-  return card([policy.name, ' ', badge(policy.state)],
+  const level = policy.active && policy.automation?.level
+  return card([policy.name, ' ', badge(policy.state), ' ', level && badge(level === 'auto' ? 'automatic' : level)],
     h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'The policy is idle until it is needed.' : 'The policy is not being evaluated.'),
     automation(policy),
     update(policy),

@@ -11,7 +11,7 @@
  * @property {boolean} [voter]
  * @property {{cores?: number, used_cores?: number, model?: string}} [cpu]
  * @property {{total_mib?: number, used_mib?: number}} [memory]
- * @property {{cpu_celsius?: number, cpu_max_celsius?: number, inlet_celsius?: number}} [temperature]
+ * @property {{cpu_celsius?: number, cpu_max_celsius?: number, inlet_celsius?: number, inlet_max_celsius?: number}} [temperature]
  * @property {{watts?: number, curve_watts?: number[]}} [power]
  *
  * @typedef {object} Vm
@@ -27,6 +27,8 @@
  * @property {string[]} [blockers]
  * @property {(string | {type: string, migratable?: boolean})[]} [devices]
  * @property {string} [manager]
+ * @property {Record<string, string>} [tags]
+ * @property {string} [refused] why a policy cannot move it off a hot or draining host; added by the page
  * @property {string} [hold_until]
  * @property {string} [last_move]
  * @property {number} [local_disk_mib]
@@ -82,6 +84,9 @@
  * @property {Record<string, Progress>} progress
  * @property {{open: boolean, message: string | null, ticket?: string | null}} [gate]
  * @property {string[]} [differs]
+ * @property {Origin[]} [origins]
+ *
+ * @typedef {{person: string | null, text: string}} Origin the drain, restore or rolling update behind a plan
  *
  * @typedef {object} PlanSummary
  * @property {string} id
@@ -92,6 +97,9 @@
  * @property {number} [succeeded]
  * @property {number} [failed]
  * @property {string | null} policy
+ * @property {string | null} [author]
+ * @property {string[]} [vms] the first few
+ * @property {Origin[]} [origins]
  * @property {string} changed_at
  * @property {string} made_at
  *
@@ -103,6 +111,8 @@
  * @property {{code: string, severity: string, message: string}[]} health
  * @property {{vm: string, from: string, to: string, plan: string, state: string, percent?: number}[]} in_flight
  * @property {{host: string} | null} planner
+ * @property {{refused?: Refusal[] | null}[]} [policies]
+ * @property {boolean} [stale] no leader has answered
  *
  * @typedef {object} Fleet
  * @property {Status} status

@@ -269,6 +269,7 @@ static const struct route {
     {"GET", "/v1/config", BETTER, api_show_config, 0},
     {"POST", "/v1/config", PLANNER, NULL, API_SETTINGS},
     {"POST", "/v1/config/test", SHELL, NULL, 0},
+    {"GET", "/v1/tags", PLANNER, api_show_tags, 0},
     {"GET", "/v1/tokens", PLANNER, api_show_tokens, 0},
     {"POST", "/v1/tokens", PLANNER, NULL, API_TOKEN(CREATE) | API_TOKEN(REVOKE)},
     {"POST", "/v1/tokens/use", PLANNER, NULL, 0},

@@ -4,6 +4,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/fleet/disk_check.h"
+#include "agent/core/fleet/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
@@ -262,6 +263,16 @@ static int check_disks(const Skein__VmDetail *vm, const struct migration_choice 
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 
+/* A host still lists a VM for a moment after the VM has migrated away. */
+static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
+{
+    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        if (strcmp(json_string_value(json_object_get(json_array_get(vms, i), "uuid")), uuid) == 0)
+            return false;
+    return true;
+}
+
 /* A request for a move is answered at once where it is plain that there will be no plan. */
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
@@ -293,6 +304,8 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     const struct view_host *to = view_find(c->view, vote->to);
     if (to == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", vote->to);
+    if (from == to && has_just_left(c, vote->uuid, to->name))
+        return 0;
     if (from == to)
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
                        vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);

@@ -7,6 +7,7 @@
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
@@ -48,6 +49,13 @@ static int query_number(const char *query, const char *key, size_t max, size_t f
 }
 
 /* ---- hosts and VMs ---- */
+
+/* A host that does not vote has only its own copy of the settings. */
+static const struct settings *api_settings(const struct api_context *c)
+{
+    const struct node_conf *conf = c->step->conf;
+    return step_votes(conf, conf->host) ? state_settings(c->state) : conf->settings;
+}
 
 static json_t *host_json(const struct api_context *c, const struct view_host *host)
 {
@@ -96,6 +104,7 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
     _cleanup_json_ json_t *list = json_array();
     for (size_t i = 0; i < view_count(c->view); i++)
         json_array_append_new(list, host_json(c, view_at(c->view, i)));
+    tags_add_to_list(api_settings(c), TAG_HOST, list);
     if (api_keep_fields(r->query, &list, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O}", "hosts", list);

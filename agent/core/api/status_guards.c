@@ -44,14 +44,14 @@ void api_check_guards(const struct api_context *c, json_t *health)
     Skein__Rule *const *rules;
     struct err err;
     for (size_t i = 0; gates != NULL && i < gates->n; i++)
-        if (idle_gate_rule(&gates->rules[i], c->view, complete, &err) < 0)
+        if (idle_gate_rule(&gates->rules[i], c->view, state_settings(c->state), complete, &err) < 0)
             json_array_append_new(health, health_finding(CHECK_APPROVAL_RULE_UNMATCHED,
                                                          gates->rules[i].name, api_text(err.msg)));
     size_t n = api_leads(c) ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
     for (size_t i = 0; i < n; i++) {
         _cleanup_json_ json_t *rule =
             json_loadb((const char *)rules[i]->rule.data, rules[i]->rule.len, 0, NULL);
-        if (idle_placement_rule(rule, c->view, complete, &err) < 0)
+        if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
             json_array_append_new(health, health_finding(CHECK_PLACEMENT_RULE_UNMATCHED,
                                                          rules[i]->name, api_text(err.msg)));
     }

@@ -14,25 +14,27 @@ static bool pattern_has_host(const char *pattern, const struct view *view)
     return false;
 }
 
-static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view *view)
+static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view *view,
+                                 const struct settings *settings)
 {
     for (size_t i = 0; i < view_count(view); i++)
-        if (gate_rule_host_tags(rule, view_at(view, i)->capability))
+        if (tags_host_matches(settings, rule, view_at(view, i)->name, view_at(view, i)->capability))
             return true;
     return false;
 }
 
-static bool gate_has_tagged_vm(const struct gate_rule *rule, const struct view *view)
+static bool gate_has_tagged_vm(const struct gate_rule *rule, const struct view *view,
+                               const struct settings *settings)
 {
     for (size_t i = 0; i < view_count(view); i++)
         for (size_t k = 0; k < view_at(view, i)->n_vms; k++)
-            if (gate_rule_tags(rule, view_at(view, i)->vms[k]))
+            if (tags_vm_matches(settings, rule, view_at(view, i)->vms[k]))
                 return true;
     return false;
 }
 
-int idle_gate_rule(const struct gate_rule *rule, const struct view *view, bool complete,
-                   struct err *err)
+int idle_gate_rule(const struct gate_rule *rule, const struct view *view,
+                   const struct settings *settings, bool complete, struct err *err)
 {
     for (size_t i = 0; rule->hosts != NULL && rule->hosts[i] != NULL; i++)
         if (!pattern_has_host(rule->hosts[i], view))
@@ -40,10 +42,10 @@ int idle_gate_rule(const struct gate_rule *rule, const struct view *view, bool c
                            "approval rule %s names host \"%s\", which matches no host of the "
                            "cluster",
                            rule->name, rule->hosts[i]);
-    if (complete && rule->n_host_tags > 0 && !gate_has_tagged_host(rule, view))
+    if (complete && rule->n_host_tags > 0 && !gate_has_tagged_host(rule, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the host_tags of approval rule %s match no host",
                        rule->name);
-    if (complete && rule->n_tags > 0 && !gate_has_tagged_vm(rule, view))
+    if (complete && rule->n_tags > 0 && !gate_has_tagged_vm(rule, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the tags of approval rule %s match no VM", rule->name);
     return 0;
 }
@@ -84,40 +86,50 @@ int misspelt_gate_rule(const struct gate_rules *rules, const struct view *view,
 
 /* ---- placement rules ---- */
 
-static bool selects(json_t *selector, Skein__Tag *const *tags, size_t n)
+static bool selects(json_t *selector, const struct settings *settings, enum tag_kind kind,
+                    const char *id, Skein__Tag *const *tags, size_t n)
 {
-    size_t found = 0;
-    for (size_t i = 0; i < n; i++) {
-        const char *wanted = tags[i]->key != NULL
-                                 ? json_string_value(json_object_get(selector, tags[i]->key))
-                                 : NULL;
-        found += wanted != NULL && tags[i]->value != NULL && strcmp(wanted, tags[i]->value) == 0;
+    const char *key;
+    json_t *wanted;
+    json_object_foreach(selector, key, wanted)
+    {
+        const char *value = tags_get(settings, kind, id, key);
+        for (size_t i = 0; value == NULL && i < n; i++)
+            if (tags[i]->key != NULL && strcmp(tags[i]->key, key) == 0)
+                value = tags[i]->value;
+        if (value == NULL || !json_is_string(wanted) ||
+            strcmp(value, json_string_value(wanted)) != 0)
+            return false;
     }
-    return found >= json_object_size(selector);
+    return true;
 }
 
-static bool selects_a_host(json_t *selector, const struct view *view)
+static bool selects_a_host(json_t *selector, const struct view *view,
+                           const struct settings *settings)
 {
     for (size_t i = 0; i < view_count(view); i++) {
         const Skein__HostCapability *c = view_at(view, i)->capability;
-        if (c != NULL && selects(selector, c->tags, c->n_tags))
+        if (c != NULL &&
+            selects(selector, settings, TAG_HOST, view_at(view, i)->name, c->tags, c->n_tags))
             return true;
     }
     return false;
 }
 
-static bool selects_a_vm(json_t *selector, const struct view *view)
+static bool selects_a_vm(json_t *selector, const struct view *view, const struct settings *settings)
 {
     for (size_t i = 0; i < view_count(view); i++) {
         const struct view_host *h = view_at(view, i);
         for (size_t k = 0; k < h->n_vms; k++)
-            if (selects(selector, h->vms[k]->tags, h->vms[k]->n_tags))
+            if (selects(selector, settings, TAG_VM, h->vms[k]->uuid, h->vms[k]->tags,
+                        h->vms[k]->n_tags))
                 return true;
     }
     return false;
 }
 
-int idle_placement_rule(const json_t *rule, const struct view *view, bool complete, struct err *err)
+int idle_placement_rule(const json_t *rule, const struct view *view,
+                        const struct settings *settings, bool complete, struct err *err)
 {
     const char *name = json_string_value(json_object_get(rule, "name"));
     json_t *hosts = json_object_get(rule, "hosts"), *vms = json_object_get(rule, "vms");
@@ -142,9 +154,9 @@ int idle_placement_rule(const json_t *rule, const struct view *view, bool comple
                            "created again has a new UUID",
                            name, uuid);
     }
-    if (select != NULL && !selects_a_vm(select, view))
+    if (select != NULL && !selects_a_vm(select, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the tags of placement rule %s match no VM", name);
-    if (select_hosts != NULL && !selects_a_host(select_hosts, view))
+    if (select_hosts != NULL && !selects_a_host(select_hosts, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the host tags of placement rule %s match no host",
                        name);
     return 0;

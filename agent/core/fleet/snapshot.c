@@ -1,6 +1,7 @@
 #include "agent/core/fleet/snapshot_priv.h"
 
 #include "agent/core/fleet/learn.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
@@ -315,6 +316,8 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
         if (powers[i]->asleep && view_find(view, powers[i]->host) == NULL)
             json_array_append_new(list, snapshot_host(&unseen, state, s));
     }
+    if (state != NULL)
+        tags_add_to_list(state_settings(state), TAG_HOST, list);
     return list;
 }
 

@@ -2,6 +2,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
@@ -430,6 +431,8 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
         put_obstacles(object, vms[i].vm, &obstacles);
         json_array_append_new(list, object);
     }
+    if (state != NULL)
+        tags_add_to_list(state_settings(state), TAG_VM, list);
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);

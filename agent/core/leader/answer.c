@@ -4,6 +4,7 @@
 #include <zstd.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/orders/tags.h"
 #include "planner/check/check.h"
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
@@ -79,14 +80,14 @@ static bool moved_lately(const struct step *s, const struct state *state,
 }
 
 /* Is it about this move's VM, and about one of its hosts, by their tags? */
-static bool is_tagged(const struct gate_rule *rule, const struct view *view,
-                      const struct plan_move *move)
+static bool is_tagged(const struct gate_rule *rule, const struct settings *settings,
+                      const struct view *view, const struct plan_move *move)
 {
     const struct view_host *host, *from = view_find(view, move->from),
                                   *to = view_find(view, move->to);
-    return gate_rule_tags(rule, view_vm(view, move->uuid, &host)) &&
-           (gate_rule_host_tags(rule, from != NULL ? from->capability : NULL) ||
-            gate_rule_host_tags(rule, to != NULL ? to->capability : NULL));
+    return tags_vm_matches(settings, rule, view_vm(view, move->uuid, &host)) &&
+           (tags_host_matches(settings, rule, move->from, from != NULL ? from->capability : NULL) ||
+            tags_host_matches(settings, rule, move->to, to != NULL ? to->capability : NULL));
 }
 
 /* The names (borrowed) of gate rules that the tags of a plan's VMs and hosts bring in; to be freed.
@@ -101,7 +102,7 @@ static char **tag_gates(const struct state *state, const struct view *view,
         const struct gate_rule *r = &rules->rules[i];
         bool tagged = false;
         for (size_t k = 0; r->n_tags + r->n_host_tags > 0 && !tagged && k < body->n_moves; k++)
-            tagged = is_tagged(r, view, &body->moves[k]);
+            tagged = is_tagged(r, state_settings(state), view, &body->moves[k]);
         if (tagged)
             names[(*ret_n)++] = r->name;
     }
@@ -266,7 +267,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
             xasprintf("%s moved less than %d s ago", vm, (int)(cooldown_time(body->policy) / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
         e->disagreed = 0;
-        text = xasprintf("plan %s stands", waiting->body->id);
+        text = xasprintf("plan %s is waiting for approval", waiting->body->id);
     } else if (waiting != NULL && !contradicted(e, s, state, waiting)) {
         text = xasprintf("plan %s is being checked against the current state, and may be replaced",
                          waiting->body->id);

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "agent/core/orders/tags.h"
+
 static int check_permit_form(const Skein__Permit *p, struct err *err)
 {
     if (p == NULL)
@@ -77,6 +79,19 @@ static int find_facts(const struct step *s, const struct plan_body *body,
     return 0;
 }
 
+/* Adds the approval rules that apply through signed tags; names holds their borrowed names. */
+static void add_tagged_rules(const struct step *s, struct gate_facts *facts, char *names[GATES_MAX])
+{
+    const struct gate_rules *rules = trust_gates(s->conf->trust);
+    const char *host =
+        facts->host != NULL && facts->host->host != NULL ? facts->host->host : s->conf->host;
+    facts->rules = names;
+    for (size_t i = 0; rules != NULL && i < MIN(rules->n, (size_t)GATES_MAX); i++)
+        if (tags_vm_matches(s->conf->settings, &rules->rules[i], facts->vm) &&
+            tags_host_matches(s->conf->settings, &rules->rules[i], host, facts->host))
+            names[facts->n_rules++] = rules->rules[i].name;
+}
+
 /* By its own metadata, or because somebody moved it here by hand: what no planner may forget. */
 static int check_hold(const struct step *s, const struct plan_body *body, const Skein__VmDetail *vm,
                       struct err *err)
@@ -119,12 +134,14 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     char digest[HASH_HEX_SIZE];
     struct gate_verdict verdict = {0};
     struct gate_facts facts;
+    char *tagged_rules[GATES_MAX];
     _cleanup_(plan_body_freep) struct plan_body *parsed = NULL;
     const struct plan_move *move = NULL;
     int rc = check_permit_form(permit, err);
     if (rc < 0 || (rc = plan_body_parse(body->data, body->len, &parsed, err)) < 0 ||
         (rc = find_facts(s, parsed, permit, known, &facts, err)) < 0)
         return rc;
+    add_tagged_rules(s, &facts, tagged_rules);
     _cleanup_(freep) ProtobufCBinaryData *valid = without_revoked(s, approvals, &n_approvals);
     rc = gate_check(s->conf->trust, s->conf->cluster_uuid, body->data, body->len, valid,
                     n_approvals, &facts, s->now.wall, digest, &verdict, err);

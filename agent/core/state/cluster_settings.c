@@ -1,4 +1,5 @@
 /* state/cluster_settings.c - the cluster settings in the replicated state. */
+#include "agent/core/orders/tags.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/tidy.h"
 
@@ -13,7 +14,8 @@ int state_apply_settings(struct state *st, const struct trust_command *c,
     _cleanup_(buf_done) struct buf keys = {0};
     const char *key;
     json_t *value;
-    if (settings_apply(st->settings, c, envelope, st->last.at, err) < 0)
+    if (tags_check_command(state_gates(st), c, err) < 0 ||
+        settings_apply(st->settings, c, envelope, st->last.at, err) < 0)
         return -(int)err->code;
     /* For the audit log, which must not contain the values. */
     json_object_foreach(settings_command_values(c), key, value) buf_addf(

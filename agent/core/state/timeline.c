@@ -112,8 +112,9 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
         why = plan_origin_text(origin);
     } else if (p->body->policy[0] != '\0') {
         r->cause = label("policy");
-        why = xasprintf("policy %s: %s", p->body->policy,
-                        m->reason != NULL && m->reason[0] != '\0' ? m->reason : p->body->reason);
+        bool own = m->reason != NULL && m->reason[0] != '\0';
+        why = xasprintf("policy %s: %s%s%s", p->body->policy, p->body->reason, own ? "; " : "",
+                        own ? m->reason : "");
     } else {
         r->cause = label("request");
         r->person = label(p->put->author);

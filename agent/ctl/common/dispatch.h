@@ -61,6 +61,7 @@ int cmd_tune(int argc, char **argv);
 int cmd_report(int argc, char **argv);
 int cmd_support_bundle(int argc, char **argv);
 int cmd_order(int argc, char **argv);
+int cmd_tag(int argc, char **argv);
 int cmd_rule(int argc, char **argv);
 int cmd_config(int argc, char **argv);
 int cmd_token(int argc, char **argv);

@@ -6,7 +6,7 @@
 
 static const char hosts_help[] =
     "usage: skein hosts [-o table|wide|name|json] [--socket PATH]\n\n"
-    "List the hosts with their state, load and temperatures, as this agent sees them. AGE is the\n"
+    "List the hosts with their state, load and temperatures, as this agent sees them. SEEN is the\n"
     "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
     "value is unknown. MEMORY is the memory in use and the total. ALLOCATED is the maximum memory\n"
     "of the host's VMs and the host's capacity for VMs; these two decide whether a VM fits.\n\n"

@@ -4,6 +4,20 @@
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
+/* "role=web,tier=front" */
+static void set_tags(struct table *t, size_t column, const json_t *item)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(item, "tags"), key, value)
+    {
+        buf_addf(&text, "%s%s=%s", text.len > 0 ? "," : "", key,
+                 json_is_string(value) ? json_string_value(value) : "?");
+    }
+    table_set(t, column, text.len > 0 ? text.data : "-");
+}
+
 /* ---- hosts ---- */
 
 static const struct table_column host_columns[] = {
@@ -21,8 +35,9 @@ static const struct table_column host_columns[] = {
     {.name = "VOTES", .wide = true},
     {.name = "QEMU", .wide = true},
     {.name = "LIBVIRT", .wide = true},
-    {.name = "AGE", .right = true},
+    {.name = "SEEN", .right = true},
     {.name = "ALLOCATED", .right = true},
+    {.name = "TAGS", .wide = true},
 };
 
 enum {
@@ -41,7 +56,8 @@ enum {
     HOST_QEMU,
     HOST_LIBVIRT,
     HOST_AGE,
-    HOST_ALLOCATED
+    HOST_ALLOCATED,
+    HOST_TAGS
 };
 
 /* "3.2 / 16" */
@@ -77,6 +93,7 @@ static void add_host(struct table *t, const json_t *host)
     table_set(t, HOST_VOTES, json_is_true(json_object_get(host, "voter")) ? "yes" : "-");
     table_set(t, HOST_QEMU, text_or(host, "qemu", "-"));
     table_set(t, HOST_LIBVIRT, text_or(host, "libvirt", "-"));
+    set_tags(t, HOST_TAGS, host);
     table_set(t, HOST_AGE, age == QUANTITY_UNKNOWN ? "never" : text_age(sat_mul(age, 1000), a));
 }
 
@@ -96,6 +113,7 @@ static const struct table_column vm_columns[] = {
     {.name = "PRIORITY", .right = true, .wide = true},
     {.name = "UUID", .wide = true},
     {.name = "BLOCKERS", .wide = true},
+    {.name = "TAGS", .wide = true},
 };
 
 enum {
@@ -111,7 +129,8 @@ enum {
     VM_OWNER,
     VM_PRIORITY,
     VM_UUID,
-    VM_BLOCKERS
+    VM_BLOCKERS,
+    VM_TAGS
 };
 
 static char *list_text(const json_t *list)
@@ -145,6 +164,7 @@ static void add_vm(struct table *t, const json_t *vm)
     table_set(t, VM_PRIORITY, text_number(number_at(vm, "priority"), a));
     table_set(t, VM_UUID, text_or(vm, "uuid", "-"));
     table_set(t, VM_BLOCKERS, blockers);
+    set_tags(t, VM_TAGS, vm);
 }
 
 /* ---- both ---- */

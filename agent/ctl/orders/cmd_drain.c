@@ -42,7 +42,7 @@ static const char help[] =
     "                          if the hosts are empty, apart from skipped VMs\n"
     "  --follow                wait for a drain that is already in progress\n"
     "  --list                  list the hosts that are cordoned, draining or in maintenance.\n"
-    "                          STUCK counts the VMs that cannot migrate, and AWAY those that\n"
+    "                          STUCK counts the VMs that cannot migrate, and MOVED those that\n"
     "                          skein restore will migrate back\n"
     "  -o json                 print the final state of the hosts, or the preview of a dry run\n\n"
     "Examples:\n"

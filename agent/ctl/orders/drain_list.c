@@ -11,7 +11,7 @@ static const struct table_column columns[] = {
     {.name = "VMS", .right = true},
     {.name = "MOVING", .right = true},
     {.name = "STUCK", .right = true},
-    {.name = "AWAY", .right = true},
+    {.name = "MOVED", .right = true},
     {.name = "UNTIL"},
     {.name = "BY"},
     {.name = "SINCE"},

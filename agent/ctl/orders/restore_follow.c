@@ -6,36 +6,78 @@
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
 
-/* Appends "web1 -> hv3" for each VM that left one of the hosts. Returns their number. */
-static int list_away(const struct cli *cli, const struct drain_hosts *hosts, const char *separator,
-                     struct buf *text, struct err *err)
+/* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
+static json_t *find_holds(const struct cli *cli)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    json_t *holds = json_object();
+    struct err ignored; /* the VMs are then waited for, and reported after NO_PLAN_MS */
+    if (cli_call(cli, "/v1/snapshot?fields=taken_at,vms", NULL, &snapshot, &ignored) < 0)
+        return holds;
+    text_tidy_json(&snapshot);
+    const json_t *vms = json_object_get(snapshot, "vms");
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const json_t *vm = json_array_get(vms, i);
+        if (text_at(vm, "hold_until") != NULL &&
+            time_at(vm, "hold_until") > time_at(snapshot, "taken_at"))
+            json_object_set(holds, text_or(vm, "uuid", ""), json_object_get(vm, "hold_until"));
+    }
+    return holds;
+}
+
+/* The VMs that left the hosts for a drain. */
+struct away {
+    int n;            /* that can migrate back */
+    struct buf moves; /* "web1 -> hv3" for each of these */
+    struct buf held;  /* one line for each of the others */
+};
+
+static void away_done(struct away *a)
+{
+    buf_done(&a->moves);
+    buf_done(&a->held);
+}
+
+/* Returns ret->n. */
+static int list_away(const struct cli *cli, const struct drain_hosts *hosts, const json_t *holds,
+                     const char *separator, struct away *ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int n = 0, rc = cli_call(cli, "/v1/maintenance", NULL, &doc, err);
+    int rc = cli_call(cli, "/v1/maintenance", NULL, &doc, err);
     if (rc < 0)
         return rc;
     text_tidy_json(&doc);
     const json_t *records = json_object_get(doc, "hosts");
     for (size_t i = 0; i < json_array_size(records); i++) {
         const char *host = text_at(json_array_get(records, i), "host");
-        const json_t *away = json_object_get(json_array_get(records, i), "away");
-        for (size_t k = 0; drain_names(hosts, host) && k < json_array_size(away); k++)
-            buf_addf(text, "%s%s -> %s", n++ > 0 ? separator : "",
-                     text_or(json_array_get(away, k), "vm", "?"), host);
+        const json_t *vms = json_object_get(json_array_get(records, i), "away");
+        for (size_t k = 0; drain_names(hosts, host) && k < json_array_size(vms); k++) {
+            const json_t *vm = json_array_get(vms, k);
+            const char *until = json_string_value(json_object_get(holds, text_or(vm, "uuid", "")));
+            if (until == NULL)
+                buf_addf(&ret->moves, "%s%s -> %s", ret->n++ > 0 ? separator : "",
+                         text_or(vm, "vm", "?"), host);
+            else
+                buf_addf(&ret->held,
+                         "%s does not return to %s now, because it is held until %.19sZ; to move "
+                         "it earlier, use skein migrate\n",
+                         text_or(vm, "vm", "?"), host, until);
+        }
     }
-    return n;
+    return ret->n;
 }
 
 int restore_confirm(const struct self_approval *approval, const struct drain_hosts *hosts,
                     struct err *err)
 {
-    _cleanup_(buf_done) struct buf away = {0};
+    _cleanup_(away_done) struct away away = {0};
     if (!approval->enabled || !approval->ask)
         return 0;
-    int n = list_away(approval->cli, hosts, "\n  ", &away, err);
+    _cleanup_json_ json_t *holds = find_holds(approval->cli);
+    int n = list_away(approval->cli, hosts, holds, "\n  ", &away, err);
     if (n <= 0)
         return n;
-    printf("%d VM%s back:\n  %s\n", n, n == 1 ? " migrates" : "s migrate", away.data);
+    printf("%d VM%s back:\n  %s\n", n, n == 1 ? " migrates" : "s migrate", away.moves.data);
     if (!confirm("Restore and run these migrations as %s?", sign_name(approval->signer)))
         return err_set(err, ERR_CANCELLED,
                        "nothing was signed; to leave the VMs where they are, use --no-return");
@@ -90,12 +132,15 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
                    const struct wait_args *wait, struct err *err)
 {
     msec limit = wait_limit_ms(wait), began = follow_now(), planned = began;
+    _cleanup_json_ json_t *holds = find_holds(approval->cli);
     for (;;) {
-        _cleanup_(buf_done) struct buf away = {0};
+        _cleanup_(away_done) struct away away = {0};
         char id[HASH_HEX_SIZE];
-        int rc = list_away(approval->cli, hosts, ", ", &away, err);
-        if (rc == 0)
+        int rc = list_away(approval->cli, hosts, holds, ", ", &away, err);
+        if (rc == 0) {
+            fputs(away.held.len > 0 ? away.held.data : "", stderr);
             return 0;
+        }
         if (rc > 0)
             rc = find_plan(approval->cli, hosts, id, err);
         msec now = follow_now();
@@ -109,7 +154,7 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
             return err_set(err, ERR_CONFLICT,
                            "the hosts are in service, but these migrations are not possible now: "
                            "%.400s; try: skein doctor VM HOST",
-                           away.data);
+                           away.moves.data);
         if (rc <= 0) {
             follow_pause();
             continue;

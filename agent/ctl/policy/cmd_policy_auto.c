@@ -50,11 +50,11 @@ static bool lasts(const json_t *order)
 /* ---- auto ---- */
 
 static const char auto_help[] =
-    "usage: skein policy auto --key FILE [OPTION]... NAME\n"
+    "usage: skein policy auto --key FILE [OPTION]... NAME|FILE.lua\n"
     "\n"
     "Let the active version of a policy act without approval, until you run skein policy manual.\n"
     "If the cluster has no active version, the shipped policy of this name is activated first.\n"
-    "Requires the admin role.\n"
+    "With the path of a policy file, that version is activated first. Requires the admin role.\n"
     "\n"
     "The command signs a standing order that does not expire. The order survives package upgrades\n"
     "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
@@ -187,8 +187,15 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     int rc;
+    const char *suffix = strrchr(name, '.');
+    bool is_file = strchr(name, '/') != NULL || (suffix != NULL && strcmp(suffix, ".lua") == 0);
+    if (is_file && args->upgrade)
+        return err_set(err, ERR_INVALID, "--upgrade requires a policy name, not a file");
+    if (is_file && policy_version_of_file(name, args->params, &v, err) < 0)
+        return -(int)err->code;
+    name = is_file ? v.name : name;
     if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
-        (rc = choose_version(record, name, args, &v, err)) < 0 ||
+        (!is_file && (rc = choose_version(record, name, args, &v, err)) < 0) ||
         (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0)
         return rc;
     const json_t *orders = json_object_get(doc, "orders");

@@ -195,7 +195,7 @@ static void add_plan(const struct cli *cli, json_t *doc)
 static const struct table_column policy_columns[] = {
     {.name = "POLICY"}, {.name = "MOVES IT TO"}, {.name = "WHY", .wrap = true}};
 static const struct table_column answer_columns[] = {
-    {.name = "HOST"}, {.name = "SAYS"}, {.name = "ANSWER"}, {.name = "WHY", .wrap = true}};
+    {.name = "HOST"}, {.name = "DECIDED BY"}, {.name = "ANSWER"}, {.name = "WHY", .wrap = true}};
 
 static void print_where(const json_t *doc)
 {
@@ -233,7 +233,7 @@ static char *who(const json_t *answer)
     buf_adds(&b, text_or(answer, "by", "?"));
     json_array_foreach(json_object_get(answer, "policies"), i, policy)
     {
-        buf_addf(&b, "%s%s", i == 0 ? " to " : ", ", json_string_value(policy));
+        buf_addf(&b, "%s%s", i == 0 ? ", for " : ", ", json_string_value(policy));
     }
     return buf_take(&b);
 }

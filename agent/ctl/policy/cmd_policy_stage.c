@@ -60,7 +60,7 @@ static void add_policy(struct table *t, const json_t *p)
     table_set_state(t, 1, text_or(p, "state", "?"));
     set_version(t, 2, p, "active.digest");
     table_set(t, 3, text_or(p, "active.since", "-"));
-    table_set(t, 4, text_or(p, "active.person", active ? "(its file)" : "-"));
+    table_set(t, 4, text_or(p, "active.person", active ? "agent.conf" : "-"));
     set_version(t, 5, p, "shadow.digest");
     table_set(t, 6, text_or(p, "automation.level", "?"));
     table_set(t, 7, text_or(p, "run.outcome", text_or(p, "shadow_run.outcome", "-")));

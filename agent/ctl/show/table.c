@@ -7,7 +7,7 @@
 #include "proto/base/util.h"
 
 #define WRAP_LEAST 24 /* a text in a narrower column is a ladder of words */
-#define COLUMNS_MAX 16
+#define COLUMNS_MAX 24
 
 struct table {
     struct libscols_table *table;

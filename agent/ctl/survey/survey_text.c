@@ -168,7 +168,16 @@ static void say_heat(const json_t *hosts, json_t *to)
         if (now != QUANTITY_UNKNOWN && (hottest == NULL || now > milli_at(hottest, "cpu_celsius")))
             hottest = host;
     }
-    if (hottest != NULL)
+    size_t equal = 0;
+    json_array_foreach(hosts, i, host)
+    {
+        equal +=
+            hottest != NULL && milli_at(host, "cpu_celsius") == milli_at(hottest, "cpu_celsius");
+    }
+    if (equal > 1 && equal == json_array_size(hosts))
+        say(to, xasprintf("All hosts report a CPU temperature of %s °C.",
+                          text_milli(milli_at(hottest, "cpu_celsius"), text)));
+    else if (hottest != NULL)
         say(to, xasprintf("Hottest: %s, %s °C.%s", text_or(hottest, "name", "?"),
                           text_milli(milli_at(hottest, "cpu_celsius"), text),
                           silent > 0 ? " Some hosts report no temperature." : ""));
@@ -218,13 +227,19 @@ static void say_stuck(const json_t *stuck, json_t *to)
                       n == 1 ? ":" : ". For example,", named ? "" : vm, named ? "" : ": ", why));
 }
 
+/* A prediction is not accurate to the millisecond. */
+static const char *about(int64_t ms, char ret[TEXT_SIZE])
+{
+    return text_age(MAX(sat_add(ms, 500) / 1000, 1) * 1000, ret);
+}
+
 static void say_balance(const json_t *advice, json_t *to)
 {
     char text[TEXT_SIZE];
     size_t n = json_array_size(json_at(advice, "balance.moves"));
     if (n > 0)
-        say(to, xasprintf("The policy balance would make %zu move%s, in %s: %s.", n, plural(n),
-                          text_ms(number_at(advice, "balance.ms"), text),
+        say(to, xasprintf("The policy balance would make %zu move%s, in about %s: %s.", n,
+                          plural(n), about(number_at(advice, "balance.ms"), text),
                           text_or(advice, "balance.reason", "?")));
     else if (fullest(json_object_get(advice, "hosts"), "used_cores", "cores").host == NULL)
         say(to, xstrdup("No host reports its CPU use."));
@@ -237,8 +252,8 @@ char *survey_no_standby(const json_t *advice)
 {
     int64_t voters = number_at(advice, "night.voters");
     if (voters >= (int64_t)json_array_size(json_object_get(advice, "hosts")))
-        return xstrdup(
-            "No host could enter standby: every host would be a voter, and voters stay awake.");
+        return xstrdup("No host could enter standby: every host would be a voter, which keeps the "
+                       "cluster state and stays awake.");
     return xstrdup("At this load, no host could enter standby.");
 }
 
@@ -278,7 +293,7 @@ static void say_works(const json_t *hosts, json_t *to)
     _cleanup_(freep) char *rest =
         xasprintf("; %zu host%s cannot be drained completely", bound, plural(bound));
     say(to, xasprintf("Draining a host takes up to %s (%s, %zu move%s)%s.",
-                      text_ms(number_at(longest, "works.ms"), text), text_or(longest, "name", "?"),
+                      about(number_at(longest, "works.ms"), text), text_or(longest, "name", "?"),
                       moves, plural(moves), bound > 0 ? rest : ""));
 }
 
@@ -292,8 +307,8 @@ static void say_policy(const json_t *policy, json_t *to)
     if (n == 0)
         say(to, xasprintf("The policy %s would move nothing: %s.", name, reason));
     else
-        say(to, xasprintf("The policy %s would move %zu VM%s, in %s: %s.", name, n, plural(n),
-                          text_ms(number_at(policy, "ms"), text), reason));
+        say(to, xasprintf("The policy %s would move %zu VM%s, in about %s: %s.", name, n, plural(n),
+                          about(number_at(policy, "ms"), text), reason));
 }
 
 json_t *survey_sentences(const json_t *advice)

@@ -9,6 +9,7 @@
 
 #define POINTS_MAX 240 /* a few pixels each */
 #define POINTS_MIN 12
+#define HOST_LINES_MAX 8               /* hosts that a chart can tell apart by colour */
 #define TEXT_BUDGET ((size_t)64 << 20) /* of snapshots read for one answer: a second or two */
 #define FILE_MAX ((size_t)256 << 20)
 
@@ -37,8 +38,11 @@ static json_t *said(double value)
     return value > -1e12 && value < 1e12 ? canon_milli((milli)(value * 1000 + 0.5)) : json_null();
 }
 
-static json_t *point_of(const json_t *snapshot, msec at)
+/* only: the name of the one host that counts; NULL: all hosts. */
+static json_t *point_of(const json_t *snapshot, msec at, const char *only)
 {
+    bool few = json_array_size(json_object_get(snapshot, "hosts")) <= HOST_LINES_MAX;
+    json_t *each = only == NULL && few ? json_object() : NULL;
     double cores = NAN, used = NAN, busiest = NAN, heat = NAN, inlet = NAN, watts = NAN;
     int asleep = 0;
     size_t i;
@@ -46,6 +50,9 @@ static json_t *point_of(const json_t *snapshot, msec at)
     json_array_foreach(json_object_get(snapshot, "hosts"), i, host)
     {
         const char *state = json_string_value(json_object_get(host, "state"));
+        const char *name = json_string_value(json_object_get(host, "name"));
+        if (only != NULL && (name == NULL || strcmp(name, only) != 0))
+            continue;
         bool sleeps = state != NULL && strcmp(state, "standby") == 0;
         asleep += sleeps;
         if (sleeps || (state != NULL && strcmp(state, "offline") == 0))
@@ -56,14 +63,20 @@ static json_t *point_of(const json_t *snapshot, msec at)
             add_to(&used, uses);
             raise_to(&busiest, 100 * uses / has);
         }
+        if (each != NULL && name != NULL)
+            json_object_set_new(each, name,
+                                json_pack("{s:o, s:o}", "cpu_percent", said(100 * uses / has),
+                                          "cpu_celsius",
+                                          said(figure(host, "temperature", "cpu_celsius"))));
         raise_to(&heat, figure(host, "temperature", "cpu_celsius"));
         raise_to(&inlet, figure(host, "temperature", "inlet_celsius"));
         add_to(&watts, figure(host, "power", "watts"));
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "at", canon_time((uint64_t)at),
-                     "cpu_percent", said(100 * used / cores), "busiest_percent", said(busiest),
-                     "cpu_celsius", said(heat), "inlet_celsius", said(inlet), "watts", said(watts),
-                     "asleep", asleep);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:s*, s:o*}", "at",
+                     canon_time((uint64_t)at), "cpu_percent", said(100 * used / cores),
+                     "busiest_percent", said(busiest), "cpu_celsius", said(heat), "inlet_celsius",
+                     said(inlet), "watts", said(watts), "asleep", asleep, "host", only, "hosts",
+                     each);
 }
 
 /* ---- the files ---- */
@@ -72,6 +85,7 @@ struct reading {
     msec span;
     msec next; /* the first snapshot from then on is the next point */
     json_t *points;
+    const char *host;
 };
 
 /* ends: no snapshot of the file is as late as that. */
@@ -88,7 +102,7 @@ static void read_file(struct reading *r, const char *path, msec ends)
             continue;
         _cleanup_json_ json_t *snapshot = json_loadb(ring.text, ring.text_len, 0, NULL);
         if (snapshot != NULL)
-            json_array_append_new(r->points, point_of(snapshot, ring.at));
+            json_array_append_new(r->points, point_of(snapshot, ring.at, r->host));
         size_t affordable = TEXT_BUDGET / (ring.text_len + 1);
         r->next = ring.at + r->span / (msec)MIN(MAX(affordable, POINTS_MIN), POINTS_MAX);
     }
@@ -99,9 +113,9 @@ static int is_ring(const struct dirent *e)
     return ring_is_name(e->d_name);
 }
 
-json_t *api_history_read(const char *directory, msec from, msec until)
+json_t *api_history_read(const char *directory, msec from, msec until, const char *host)
 {
-    struct reading r = {.span = until - from, .next = from, .points = json_array()};
+    struct reading r = {.span = until - from, .next = from, .points = json_array(), .host = host};
     struct dirent **files = NULL;
     int n = scandir(directory, &files, is_ring, alphasort); /* named by when they begin */
     for (int i = 0; i < n; i++) {

@@ -10,7 +10,9 @@
 
 /* {"points": [{"at", "cpu_percent", "busiest_percent", "cpu_celsius", "inlet_celsius", "watts",
  * "asleep"}...]}, the oldest first, a new reference. Temperatures are the highest of any host; null
- * is what no host said. Files that cannot be read leave a gap. */
-json_t *api_history_read(const char *directory, msec from, msec until);
+ * is what no host said. Files that cannot be read leave a gap. In a small cluster, each point also
+ * has "hosts", with the CPU usage and temperature of each host. With host (NULL: all), only that
+ * host counts, and each point names it in "host". */
+json_t *api_history_read(const char *directory, msec from, msec until, const char *host);
 
 #endif

@@ -1,5 +1,6 @@
 #include "agent/io/http/history_calls.h"
 
+#include "agent/core/orders/admin.h"
 #include "agent/core/voters/group.h"
 #include "agent/io/base/background.h"
 #include "agent/io/http/api_history.h"
@@ -24,6 +25,7 @@ struct gathering {
     uint64_t token;                            /* the door's, or the asker's id */
     struct background *own;                    /* reads this host's files; NULL: done */
     char asked[GROUP_VOTERS_MAX][HV_NAME_MAX]; /* "": it has answered */
+    char host[HV_NAME_MAX];                    /* the only host that counts; "": all */
     json_t *points;                            /* an object: by their times */
     json_t *missing;
 };
@@ -125,6 +127,7 @@ static void take(struct gathering *g, const char *host, const json_t *said)
 
 struct reading {
     char *directory;
+    char host[HV_NAME_MAX];
     msec from, until;
     json_t *said;
 };
@@ -132,7 +135,8 @@ struct reading {
 static void reading_run(void *arg)
 {
     struct reading *r = arg;
-    r->said = api_history_read(r->directory, r->from, r->until);
+    r->said =
+        api_history_read(r->directory, r->from, r->until, r->host[0] != '\0' ? r->host : NULL);
 }
 
 static void reading_drop(void *arg)
@@ -187,7 +191,8 @@ static bool take_reply(struct gathering *g, const char *host, const Skein__Reply
 
 static void ask(struct gathering *g, size_t place, const char *host, uint64_t hours, bool own)
 {
-    _cleanup_(freep) char *query = xasprintf("hours=%u&own=%d", (unsigned)hours, own);
+    _cleanup_(freep) char *query = xasprintf("hours=%u&own=%d%s%s", (unsigned)hours, own,
+                                             g->host[0] != '\0' ? "&host=" : "", g->host);
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     Skein__Request request = SKEIN__REQUEST__INIT;
     Skein__Frame frame = SKEIN__FRAME__INIT;
@@ -229,6 +234,7 @@ static int read_own(struct gathering *g, msec wall, uint64_t hours, struct err *
     *r = (struct reading){.directory = xasprintf("%s/recorded", g->calls->conf.state_dir),
                           .from = wall - (msec)hours * HOUR,
                           .until = wall};
+    memcpy(r->host, g->host, sizeof r->host);
     return background_start(&conf, r, &g->own, err);
 }
 
@@ -244,6 +250,11 @@ static int gather(struct history_calls *h, msec wall, const char *asker, uint64_
     if (g == h->gatherings + AT_ONCE)
         return err_set(err, ERR_CAPACITY,
                        "too many concurrent history requests; try again in a moment");
+    const char *host = query_find(query, "host");
+    snprintf(g->host, sizeof g->host, "%.*s", host != NULL ? (int)strcspn(host, "&") : 0,
+             host != NULL ? host : "");
+    if (host != NULL && !admin_is_host_name(g->host))
+        return err_set(err, ERR_INVALID, "host: expected the name of a host");
     if (read_own(g, wall, hours, err) < 0)
         return -(int)err->code;
     g->id = ++h->asked << OWNER_BITS | OWNER_SHELL;

@@ -41,6 +41,9 @@ static json_t *answer_plan(const struct worker_request *req, struct sandbox_cloc
     json_t *answer = json_pack("{s:o, s:o, s:o, s:O, s:o}", "body", body, "health",
                                policy_health(&e.policy), "warnings", evaluation_warnings(&e),
                                "notes", api_notes(e.api), "manifest", policy_manifest(&e.policy));
+    /* The leader keeps the health, so the console can show the values in effect. */
+    json_object_set(json_object_get(answer, "health"), "params",
+                    json_object_get(json_object_get(answer, "manifest"), "params"));
     if (pairs != NULL)
         json_object_set_new(answer, "pairs", pairs);
     json_object_set(answer, "log", e.policy.log);

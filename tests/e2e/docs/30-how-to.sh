@@ -51,6 +51,7 @@ went_and_returned() { guest_on "$1" hv1 && [ "$(skein plan list | grep -c SUCCEE
 follow migrate-vm went_and_returned web1 4
 follow drain-host went_and_returned db1 8
 follow history prints "drain of hv1" skein history db1
+follow tags prints gpu=a100 skein hosts -o wide
 follow placement-rules listed rule db-apart
 follow cluster-settings prints 10 skein config get limits.total
 follow troubleshooting test -s "$SIM_FOLDER/bundle/post-mortem.md"

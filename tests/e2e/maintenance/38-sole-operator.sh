@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A sole operator migrates, drains and restores with one command each while a voter is down, and every agent shows the history.
+# A sole operator migrates, drains and restores with one command each while a voter is down, and every agent shows the tags and the history.
 # shellcheck disable=SC2046
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -48,6 +48,14 @@ check "a host that does not vote has current data of all hosts" wait_until 10 st
 check "and forwards a check to the VM's host" prints '"host": "hv1"' doctor web1 hv2
 check "or to a named host" prints '"host": "hv2"' doctor hv2
 
+check "a VM and a host are tagged" skein tag db1 hv2 licence=oracle $(as operator)
+check "a viewer cannot tag" prints DENIED fails skein tag db1 licence=none $(as viewer)
+check "a rule selects by these tags" skein rule add --type not-on --select licence=oracle --select-hosts licence=oracle no-oracle $(as operator)
+check "and applies at once" prints no-oracle fails skein migrate db1 hv2 $(as operator)
+check "it is not reported as unmatched" lacks UNMATCHED < <(skein status)
+check "the host's tag is removed" skein tag hv2 --remove licence $(as operator)
+check "but not twice" prints "hv2 has no tag" fails skein tag hv2 --remove licence $(as operator)
+
 sim power hv3 off
 sim agent stop hv1 hv2
 check "without a leader, the status is marked as stale" wait_until 20 eval 'skein status -o json | jq -e .stale'
@@ -69,11 +77,21 @@ check "a migration asks once" on_terminal y "migrate web1 hv2"
 check "and runs" guest_on web1 hv2
 check "a script migrates with --yes --wait" skein migrate --yes --wait=60 web1 hv1 $(as admin)
 
+check "and drains" skein drain --yes --wait=60 hv1 $(as admin)
+check "a restore does not wait for a held VM" prints "web1 does not return to hv1 now" skein restore --yes --wait=20 hv1 $(as admin)
+
+check "the VM's tag has survived restarts and migrations" prints licence=oracle skein vms -o wide
 check "the history says who moved a VM and why" history_is '[.cause, .person]' \
-    '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"]]' web1
-check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore"]' hv1
+    '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"]]' web1
+check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore", "drain", "restore"]' hv1
 check "it finds any name" history_is .to '["hv4"]' "büro 1"
 check "and filters by user" history_is .event '[]' --user operator
 check "a misspelt name is refused" prints 'did you mean "db1"' fails skein history dbb1
 check "every agent gives the same history" same_history
+own_policy_is_automatic() {
+    sed 's/name = "thermal_relief"/name = "mine"/' "$REPO/policies/thermal_relief.lua" >"$SIM_FOLDER/mine.lua"
+    skein policy auto "$SIM_FOLDER/mine.lua" $(as admin)
+    skein policy list | has '^mine .* auto '
+}
+check "one command activates an own policy and makes it automatic" own_policy_is_automatic
 check "no VM was restarted or duplicated" all_guests_well

@@ -69,7 +69,7 @@ static void test_hosts(void **unused _unused_)
                 "\"temperature\":{\"inlet_celsius\":24.5,\"cpu_celsius\":71},\"age_seconds\":1},"
                 "{\"name\":\"hv1\",\"state\":\"offline\",\"age_seconds\":null}]}");
     expect("hosts", 0,
-           "HOST  STATE   VMS MOVES      CPU           MEMORY INLET C CPU C   AGE      ALLOCATED\n"
+           "HOST  STATE   VMS MOVES      CPU           MEMORY INLET C CPU C  SEEN      ALLOCATED\n"
            "hv1   offline   -     -    - / -            - / -       -     - never          - / -\n"
            "hv2 * up        3     1 3.3 / 16 1.5 GiB / 64 GiB    24.5    71   1 s 4 GiB / 63 GiB\n",
            "");

@@ -193,8 +193,8 @@ static void test_drain_follow_and_list_sign_nothing(void **unused _unused_)
     assert_int_equal(skein("drain --follow hv1"), 0);
     assert_says("1 VM left, 1 cannot move\n");
     assert_int_equal(skein("drain --list"), 0);
-    assert_says("HOST STATE    VMS MOVING STUCK AWAY UNTIL BY");
-    assert_says("hv1  draining   1      0     1    0 -     olga");
+    assert_says("HOST STATE    VMS MOVING STUCK MOVED UNTIL BY");
+    assert_says("hv1  draining   1      0     1     0 -     olga");
     assert_null(posted);
     expect_error("drain --follow hv2", 1, "or was never started; try: skein drain --list");
 }

@@ -1,6 +1,7 @@
 /* Gate rules: read strictly, matched to plans, demanded of everybody who acts. */
 #include "tests/lib/test.h"
 
+#include "agent/core/orders/tags.h"
 #include "agent/core/permits/verify.h"
 #include "tests/lib/rules.h"
 
@@ -386,6 +387,48 @@ static void a_held_vm_is_left_alone(void **state)
     }
 }
 
+/* The source and the destination apply the rule themselves, and an operator cannot lift it. */
+static void a_signed_tag_brings_in_a_rule(void **state)
+{
+    (void)state;
+    WITH_RULES("[{\"name\":\"gold\",\"tags\":{\"tier\":\"gold\"},\"approvers\":2}]");
+    WITH_COURT("p", "safety");
+    approves(&c, "anna", NULL);
+    _cleanup_(settings_freep) struct settings *settings = settings_new();
+    struct node_conf tagged = conf;
+    tagged.settings = settings;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    Skein__Permit permit = SKEIN__PERMIT__INIT;
+    struct step s = {.now = {.wall = NOW}, .conf = &tagged};
+    struct plan_body *body = NULL;
+    const struct plan_move *move;
+    char plan[PLAN_ID_SIZE], uuid[UUID_SIZE];
+    snprintf(plan, sizeof plan, "%.*s", PLAN_ID_SIZE - 1, c.digest);
+    permit.id = (char *)"id", permit.plan = plan, permit.digest = c.digest;
+    permit.action = (char *)"s1-0", permit.source = (char *)"hv1";
+    permit.destination = (char *)"hv2";
+    permit.issued_at_ms = NOW, permit.expires_at_ms = NOW + 10000;
+    vm.uuid = (char *)test_uuid(1, uuid);
+    const struct verify_facts facts = {.vm = &vm};
+    ProtobufCBinaryData bytes = {c.len, (uint8_t *)c.body},
+                        approval = {strlen(c.envelopes[0]), (uint8_t *)c.envelopes[0]};
+    assert_ok(verify_action(&s, &bytes, &approval, 1, &permit, &facts, &v, &body, &move, &err),
+              &err);
+    plan_body_free(body);
+
+    _cleanup_(freep) char *key = tag_setting(TAG_VM, uuid, "tier");
+    _cleanup_json_ json_t *json =
+        json_pack("{s:s, s:{s:s}}", "type", SETTINGS_VERB, "values", key, "gold");
+    struct trust_command command = {.command = json, .roles = TRUST_OPERATOR};
+    assert_err(tags_check_command(rules, &command, &err), &err, ERR_DENIED, "only an admin");
+    assert_ok(tags_check_command(NULL, &command, &err), &err);
+    command.roles = TRUST_ADMIN;
+    assert_ok(tags_check_command(rules, &command, &err), &err);
+    assert_ok(settings_apply(settings, &command, &approval, NOW, &err), &err);
+    assert_err(verify_action(&s, &bytes, &approval, 1, &permit, &facts, &v, &body, &move, &err),
+               &err, ERR_DENIED, "gold");
+}
+
 static void orders_do_where_a_rule_allows_them(void **state)
 {
     (void)state;
@@ -562,6 +605,7 @@ int main(void)
         cmocka_unit_test(rules_concern_what_they_say),
         cmocka_unit_test(tags_are_those_of_the_vm),
         cmocka_unit_test(hosts_are_grouped_by_their_tags),
+        cmocka_unit_test(a_signed_tag_brings_in_a_rule),
         cmocka_unit_test(a_held_vm_is_left_alone),
         cmocka_unit_test(orders_do_where_a_rule_allows_them),
         cmocka_unit_test(a_policy_has_its_own_approvers),

@@ -19,7 +19,7 @@ static void a_policy_is_said_with_its_reason(void **state)
     says_last("{\"name\":\"p\",\"reason\":\"not triggered: all is cool\",\"moves\":[]}",
               "The policy p would move nothing: not triggered: all is cool.");
     says_last("{\"name\":\"p\",\"reason\":\"hv1 is hot\",\"moves\":[{}],\"ms\":2000}",
-              "The policy p would move 1 VM, in 2 s: hv1 is hot.");
+              "The policy p would move 1 VM, in about 2 s: hv1 is hot.");
 }
 
 static void names_are_quoted_for_a_shell(void **state)

@@ -48,7 +48,7 @@ static int remove_all(void **state _unused_)
 static void an_hour_has_every_minute(void **state _unused_)
 {
     msec until = WALL + (MINUTES - 1) * MINUTE;
-    _cleanup_json_ json_t *doc = api_history_read(folder, until - 60 * MINUTE, until);
+    _cleanup_json_ json_t *doc = api_history_read(folder, until - 60 * MINUTE, until, NULL);
     json_t *points = json_object_get(doc, "points"), *last = json_array_get(points, 60);
     assert_int_equal(json_array_size(points), 61);
     assert_float_equal(json_number_value(json_object_get(last, "cpu_celsius")), 64.39, 0.001);
@@ -61,13 +61,14 @@ static void an_hour_has_every_minute(void **state _unused_)
 
 static void a_day_has_few_points(void **state _unused_)
 {
-    _cleanup_json_ json_t *doc = api_history_read(folder, WALL - MINUTE, WALL + 1439 * MINUTE);
+    _cleanup_json_ json_t *doc =
+        api_history_read(folder, WALL - MINUTE, WALL + 1439 * MINUTE, NULL);
     assert_int_equal(json_array_size(json_object_get(doc, "points")), 240);
 }
 
 static void who_never_planned_has_none(void **state _unused_)
 {
-    _cleanup_json_ json_t *doc = api_history_read("/nonexistent", WALL, WALL + MINUTE);
+    _cleanup_json_ json_t *doc = api_history_read("/nonexistent", WALL, WALL + MINUTE, NULL);
     assert_true(json_is_array(json_object_get(doc, "points")));
     assert_int_equal(json_array_size(json_object_get(doc, "points")), 0);
 }

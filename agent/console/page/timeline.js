@@ -1,0 +1,47 @@
+/** Who moved what, when and why: the records of skein history. */
+import { callSeldom } from './api.js'
+import { h } from './dom.js'
+import { duration, sentence, time } from './format.js'
+import { badge, card, longTable, planLink, vmLink } from './parts.js'
+
+/**
+ * @typedef {object} Entry
+ * @property {string} at
+ * @property {string} event
+ * @property {string | null} vm
+ * @property {string | null} uuid
+ * @property {string | null} host
+ * @property {string | null} to
+ * @property {string | null} state
+ * @property {string | null} person
+ * @property {string | null} approvers
+ * @property {string | null} reason
+ * @property {string | null} plan
+ * @property {string | null} message
+ * @property {number | null} downtime_ms
+ */
+
+const LIMIT = 100
+
+/** The newest first; an Error if the leader is unavailable or too old. @param {string} query @returns {Promise<Entry[] | Error>} */
+export const readTimeline = (query) => callSeldom(`/v1/timeline?limit=${LIMIT}&${query}`).then(({ records }) => [...records].reverse(), (error) => error)
+
+/** @param {Entry} entry */
+export const whyOf = ({ plan, reason }) => (plan ? planLink(plan, reason ?? plan) : sentence(reason))
+
+/** @param {Entry} entry */
+function row(entry) {
+  const { vm, uuid, host, to, state, downtime_ms: downtime } = entry
+  return [time(entry.at), to ? `${host ?? '?'} → ${to}` : `${entry.event} ${host ?? ''}`, vm && uuid && vmLink(vm, uuid),
+    state && [badge(state), typeof downtime === 'number' && ` downtime ${duration(downtime)}`, entry.message && ` ${entry.message}`],
+    entry.person ?? entry.approvers, whyOf(entry)]
+}
+
+/** @param {string} title @param {Entry[] | Error} entries */
+export function timelineOf(title, entries) {
+  if (entries instanceof Error) return card(title, h('p', {}, `Cannot load the history: ${entries.message}`))
+  return card(title, entries.length === 0 ? h('p', {}, 'There are no records.') : longTable(['Time', 'Event', 'VM', 'Result', 'By', 'Reason'], entries.map(row), 'record'))
+}
+
+/** @param {string} title @param {string} query */
+export const timelineCard = async (title, query) => timelineOf(title, await readTimeline(query))

@@ -1,0 +1,119 @@
+#include "agent/core/orders/tags.h"
+
+#include "proto/canon.h"
+
+const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
+                     const char *key)
+{
+    if (id == NULL || json_object_size(settings_values(settings)) == 0)
+        return NULL;
+    _cleanup_(freep) char *setting = tag_setting(kind, id, key);
+    return settings_get(settings, setting);
+}
+
+static json_t *member_object(json_t *parent, const char *key)
+{
+    if (!json_is_object(json_object_get(parent, key)))
+        json_object_set_new(parent, key, json_object());
+    return json_object_get(parent, key);
+}
+
+void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list)
+{
+    _cleanup_json_ json_t *by_id = json_object();
+    const char *setting;
+    json_t *value;
+    json_object_foreach(settings_values(settings), setting, value)
+    {
+        struct tag_key tag;
+        if (tag_setting_parse(setting, &tag) && tag.kind == kind)
+            json_object_set(member_object(by_id, tag.id), tag.key, value);
+    }
+    for (size_t i = 0; json_object_size(by_id) > 0 && i < json_array_size(list); i++) {
+        json_t *item = json_array_get(list, i);
+        const char *id = json_string_value(json_object_get(item, kind == TAG_VM ? "uuid" : "name"));
+        json_t *tags = id != NULL ? json_object_get(by_id, id) : NULL;
+        if (tags != NULL)
+            json_object_update(member_object(item, "tags"), tags);
+    }
+}
+
+/* ---- approval rules ---- */
+
+struct tagged {
+    enum tag_kind kind;
+    const char *id;
+    Skein__Tag *const *local;
+    size_t n_local;
+};
+
+static bool is_equal(const char *text, const char *wanted)
+{
+    return text != NULL && strcmp(text, wanted) == 0;
+}
+
+static bool has_all(const struct settings *settings, const struct tagged *t,
+                    const struct gate_tag *wanted, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool found = is_equal(tags_get(settings, t->kind, t->id, wanted[i].key), wanted[i].value);
+        for (size_t k = 0; !found && k < t->n_local; k++)
+            found = is_equal(t->local[k]->key, wanted[i].key) &&
+                    is_equal(t->local[k]->value, wanted[i].value);
+        if (!found)
+            return false;
+    }
+    return true;
+}
+
+bool tags_vm_matches(const struct settings *settings, const struct gate_rule *rule,
+                     const Skein__VmDetail *vm)
+{
+    struct tagged t = {.kind = TAG_VM};
+    if (vm != NULL)
+        t = (struct tagged){TAG_VM, vm->uuid, vm->tags, vm->n_tags};
+    return has_all(settings, &t, rule->tags, rule->n_tags);
+}
+
+bool tags_host_matches(const struct settings *settings, const struct gate_rule *rule,
+                       const char *name, const Skein__HostCapability *host)
+{
+    struct tagged t = {.kind = TAG_HOST, .id = name};
+    if (host != NULL)
+        t = (struct tagged){TAG_HOST, name, host->tags, host->n_tags};
+    return has_all(settings, &t, rule->host_tags, rule->n_host_tags);
+}
+
+static const struct gate_rule *rule_using(const struct gate_rules *rules, const struct tag_key *tag)
+{
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        const struct gate_rule *r = &rules->rules[i];
+        const struct gate_tag *used = tag->kind == TAG_VM ? r->tags : r->host_tags;
+        size_t n = tag->kind == TAG_VM ? r->n_tags : r->n_host_tags;
+        for (size_t k = 0; k < n; k++)
+            if (strcmp(used[k].key, tag->key) == 0)
+                return r;
+    }
+    return NULL;
+}
+
+int tags_check_command(const struct gate_rules *rules, const struct trust_command *c,
+                       struct err *err)
+{
+    const char *setting;
+    json_t *value;
+    json_object_foreach(settings_command_values(c), setting, value)
+    {
+        struct tag_key tag;
+        if (!tag_setting_parse(setting, &tag))
+            continue;
+        if (json_is_string(value) && tag_check(tag.key, json_string_value(value), err) < 0)
+            return -(int)err->code;
+        const struct gate_rule *rule = rule_using(rules, &tag);
+        if (rule != NULL && (c->roles & TRUST_ADMIN) == 0)
+            return err_set(err, ERR_DENIED,
+                           "approval rule %s uses the tag %s, so only an admin may change that tag",
+                           rule->name, tag.key);
+    }
+    return 0;
+}

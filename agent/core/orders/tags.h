@@ -1,0 +1,33 @@
+/* tags.h - the tags of skein tag, which are keys of the cluster settings. Pure.
+ *
+ * A host also has the tags of its agent.conf, and a VM those of its libvirt metadata; these are
+ * the local tags. In snapshots and listings, a signed tag replaces a local tag with the same key.
+ * An approval rule matches either, so that a signed tag never switches an approval rule off. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_TAGS_H
+#define SKEIN_AGENT_CORE_ORDERS_TAGS_H
+
+#include "agent/core/orders/settings.h"
+#include "planner/core/model/tag_key.h"
+#include "proto/gates.h"
+
+/* Every `settings` below may be NULL. */
+
+/* Adds the signed tags to "tags" of each host or VM in a list, as in a snapshot. */
+void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list);
+
+/* The value of a signed tag, or NULL. id is a host's name or a VM's UUID, and may be NULL. */
+const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
+                     const char *key);
+
+/* Does the VM or host have all tags of the approval rule? NULL has no tags. */
+bool tags_vm_matches(const struct settings *settings, const struct gate_rule *rule,
+                     const Skein__VmDetail *vm);
+bool tags_host_matches(const struct settings *settings, const struct gate_rule *rule,
+                       const char *name, const Skein__HostCapability *host);
+
+/* Refuses a settings command with a malformed tag, or one with which a user who is no admin
+ * changes a tag that an approval rule uses. rules may be NULL. */
+int tags_check_command(const struct gate_rules *rules, const struct trust_command *c,
+                       struct err *err);
+
+#endif

@@ -1,0 +1,294 @@
+/* skein tag: list, set and remove the tags of hosts and VMs. */
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/subject.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/model/tag_key.h"
+#include "planner/core/model/way.h"
+#include "proto/canon.h"
+
+#define OPERANDS_MAX 200
+#define CHANGES_MAX 100 /* in one signed command */
+
+static const char help[] =
+    "usage: skein tag [-o table|json] [HOST|VM]...\n"
+    "       skein tag [--remove KEY]... HOST|VM... [KEY=VALUE]...\n\n"
+    "List, set or remove the tags of hosts and VMs. Placement rules, approval rules and policies\n"
+    "select by tags. A change takes effect at once. The cluster stores the tags, so they survive\n"
+    "migrations and restarts. If a host and a VM have the same name, write host/NAME or "
+    "vm/NAME.\n\n"
+    "A change requires the operator or admin role. Only an admin may change a tag that an\n"
+    "approval rule uses.\n\n"
+    "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"
+    "this command replaces such a tag with the same key.\n\n"
+    "  --remove KEY            remove this tag (repeatable)\n" SIGN_HELP "\n"
+    "Examples:\n"
+    "  skein tag\n"
+    "  skein tag hv3 gpu=a100 room=b\n"
+    "  skein tag db1 db2 licence=oracle\n"
+    "  skein tag hv3 --remove room\n";
+
+/* ---- the list ---- */
+
+static const struct table_column columns[] = {
+    {.name = "KIND"}, {.name = "NAME"}, {.name = "KEY"}, {.name = "VALUE"}, {.name = "SOURCE"}};
+
+/* Adds a row for each tag of the hosts or VMs to rows, by the name of the tag's setting. */
+static int add_effective(const struct cli *cli, enum tag_kind kind, json_t *rows, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    bool vm = kind == TAG_VM;
+    if (cli_call(cli, vm ? "/v1/vms?fields=name,uuid,tags" : "/v1/hosts?fields=name,tags", NULL,
+                 &doc, err) < 0)
+        return -(int)err->code;
+    const json_t *list = json_object_get(doc, vm ? "vms" : "hosts");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        const char *id = text_or(item, vm ? "uuid" : "name", ""), *key;
+        json_t *value;
+        json_object_foreach(json_object_get(item, "tags"), key, value)
+        {
+            _cleanup_(freep) char *setting = tag_setting(kind, id, key);
+            json_object_set_new(rows, setting,
+                                json_pack("{s:s, s:s, s:s, s:s, s:O, s:s}", "kind",
+                                          tag_kind_name(kind), "id", id, "name",
+                                          text_or(item, "name", id), "key", key, "value", value,
+                                          "source", vm ? "metadata" : "agent.conf"));
+        }
+    }
+    return 0;
+}
+
+/* All tags by the names of their settings, including signed tags of hosts and VMs that are gone. */
+static int fetch_tags(const struct cli *cli, json_t *rows, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    int rc = cli_call(cli, "/v1/tags", NULL, &doc, err);
+    if (rc == -ERR_NOT_FOUND)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "skein tag requires version 0.3.0 or later on this agent and on the voters");
+    if (rc < 0 || add_effective(cli, TAG_HOST, rows, err) < 0 ||
+        add_effective(cli, TAG_VM, rows, err) < 0)
+        return -(int)err->code;
+    const json_t *list = json_object_get(doc, "tags");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *tag = json_array_get(list, i);
+        enum tag_kind kind = strcmp(text_or(tag, "kind", ""), "vm") == 0 ? TAG_VM : TAG_HOST;
+        _cleanup_(freep) char *setting =
+            tag_setting(kind, text_or(tag, "id", ""), text_or(tag, "key", ""));
+        const char *name = text_at(json_object_get(rows, setting), "name");
+        json_object_set_new(tag, "name", json_string(name != NULL ? name : text_or(tag, "id", "")));
+        json_object_set_new(tag, "source", json_string("signed"));
+        json_object_set(rows, setting, tag);
+    }
+    return 0;
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+    static const char *const keys[] = {"kind", "name", "id", "key"};
+    int order = 0;
+    for (size_t i = 0; order == 0 && i < ARRAY_SIZE(keys); i++)
+        order = strcmp(text_or(*(json_t *const *)a, keys[i], ""),
+                       text_or(*(json_t *const *)b, keys[i], ""));
+    return order;
+}
+
+/* subjects: [{"id", "name", "is_host"}]; an empty list selects every row. */
+static bool is_selected(const json_t *subjects, const json_t *row)
+{
+    for (size_t i = 0; i < json_array_size(subjects); i++)
+        if (json_equal(json_object_get(json_array_get(subjects, i), "id"),
+                       json_object_get(row, "id")))
+            return true;
+    return json_array_size(subjects) == 0;
+}
+
+static void print_table(json_t **list)
+{
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    text_tidy_json(list);
+    for (size_t i = 0; i < json_array_size(*list); i++) {
+        const json_t *row = json_array_get(*list, i);
+        _cleanup_(freep) char *source = text_at(row, "person") != NULL
+                                            ? xasprintf("signed by %s", text_at(row, "person"))
+                                            : xstrdup(text_or(row, "source", ""));
+        table_line(t);
+        table_set(t, 0, text_or(row, "kind", ""));
+        table_set(t, 1, text_or(row, "name", ""));
+        table_set(t, 2, text_or(row, "key", ""));
+        table_set(t, 3, text_or(row, "value", ""));
+        table_set(t, 4, source);
+    }
+    table_print(t, stdout);
+    if (json_array_size(*list) == 0)
+        puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
+}
+
+static int list_tags(const struct cli *cli, const json_t *subjects, struct err *err)
+{
+    _cleanup_json_ json_t *rows = json_object(), *list = json_array();
+    if (fetch_tags(cli, rows, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) json_t **sorted = xcalloc(json_object_size(rows) + 1, sizeof(json_t *));
+    const char *setting;
+    json_t *row;
+    size_t n = 0;
+    json_object_foreach(rows, setting, row)
+    {
+        if (is_selected(subjects, row))
+            sorted[n++] = row;
+    }
+    qsort(sorted, n, sizeof(json_t *), compare_rows);
+    for (size_t i = 0; i < n; i++)
+        json_array_append(list, sorted[i]);
+    if (cli->format == CLI_JSON) {
+        _cleanup_json_ json_t *doc = json_pack("{s:O}", "tags", list);
+        cli_print_json(doc);
+    } else {
+        print_table(&list);
+    }
+    return 0;
+}
+
+/* ---- the operands ---- */
+
+/* Adds KEY=VALUE to changes. */
+static int read_assignment(const char *text, json_t *changes, struct err *err)
+{
+    const char *equals = strchr(text, '=');
+    _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)(equals - text), text));
+    _cleanup_(freep) char *value = text_trim(xstrdup(equals + 1));
+    struct migration_choice way;
+    bool is_way = strcmp(key, WAY_TAG) == 0;
+    if (value[0] == '\0' && key[0] != '\0')
+        return err_set(err, ERR_INVALID, "the tag %.64s has no value; to remove it, use --remove",
+                       key);
+    if (tag_check(key, value, err) < 0 || (is_way && way_read(value, &way, err) < 0))
+        return -(int)err->code;
+    if (!is_way && strchr(value, ',') != NULL && strchr(strchr(value, ','), '=') != NULL)
+        return err_set(err, ERR_INVALID, "\"%.100s\": separate several tags with spaces", text);
+    if (json_object_get(changes, key) != NULL)
+        return err_set(err, ERR_INVALID, "the tag %s is given twice", key);
+    if (json_object_set_new(changes, key, json_string(value)) < 0)
+        return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
+    return 0;
+}
+
+/* changes maps each key to its value, or to null for a removal. */
+static int read_changes(const struct cli *cli, const char *const *removals, json_t *changes,
+                        struct err *err)
+{
+    for (; *removals != NULL; removals++)
+        if (json_object_set_new(changes, *removals, json_null()) < 0)
+            return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
+    for (int i = 0; i < cli->n_operands; i++)
+        if (strchr(cli->operands[i], '=') != NULL &&
+            read_assignment(cli->operands[i], changes, err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
+/* The tags of a deleted VM or a removed host can still be removed, by its UUID or name. */
+static bool find_gone(const json_t *rows, struct subject_ref *subject)
+{
+    const char *setting;
+    json_t *row;
+    json_object_foreach((json_t *)rows, setting, row)
+    {
+        if (strcmp(text_or(row, "id", ""), subject->id) == 0) {
+            subject->is_host = strcmp(text_or(row, "kind", ""), "host") == 0;
+            return true;
+        }
+    }
+    return false;
+}
+
+static int find_subjects(const struct cli *cli, const json_t *rows, json_t *subjects,
+                         struct err *err)
+{
+    for (int i = 0; i < cli->n_operands; i++) {
+        _cleanup_(subject_ref_done) struct subject_ref subject = {0};
+        if (strchr(cli->operands[i], '=') != NULL)
+            continue;
+        int rc = subject_find(cli, cli->operands[i], &subject, err);
+        if (rc == -ERR_NOT_FOUND && !find_gone(rows, &subject))
+            return cli->n_operands > 1 ? err_wrap(err, "expected HOST|VM... KEY=VALUE...") : rc;
+        if (rc < 0 && rc != -ERR_NOT_FOUND)
+            return rc;
+        json_array_append_new(subjects, json_pack("{s:s, s:s, s:b}", "id", subject.id, "name",
+                                                  subject.name, "is_host", subject.is_host));
+    }
+    return 0;
+}
+
+/* ---- changes ---- */
+
+static int check_removal(const json_t *row, const json_t *subject, const char *key, struct err *err)
+{
+    const char *name = text_or(subject, "name", "?");
+    if (row == NULL)
+        return err_set(err, ERR_NOT_FOUND, "%.64s has no tag \"%.64s\"; try: skein tag", name, key);
+    if (text_at(row, "person") != NULL)
+        return 0;
+    return err_set(err, ERR_CONFLICT, "the tag %.64s of %.64s is set in %s; remove it there", key,
+                   name,
+                   json_is_true(json_object_get(subject, "is_host"))
+                       ? "the host's agent.conf"
+                       : "the VM's libvirt metadata (virsh metadata)");
+}
+
+static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,
+                       const json_t *subjects, json_t *changes, struct err *err)
+{
+    _cleanup_json_ json_t *values = json_object(), *answer = NULL;
+    if (json_array_size(subjects) * json_object_size(changes) > CHANGES_MAX)
+        return err_set(err, ERR_LIMIT, "one command can change at most %d tags", CHANGES_MAX);
+    for (size_t i = 0; i < json_array_size(subjects); i++) {
+        const json_t *subject = json_array_get(subjects, i);
+        enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
+        const char *key;
+        json_t *value;
+        json_object_foreach(changes, key, value)
+        {
+            _cleanup_(freep) char *setting = tag_setting(kind, text_or(subject, "id", ""), key);
+            if (json_is_null(value) &&
+                check_removal(json_object_get(rows, setting), subject, key, err) < 0)
+                return -(int)err->code;
+            json_object_set(values, setting, value);
+        }
+    }
+    json_t *command = json_pack("{s:s, s:O}", "type", "config-set", "values", values);
+    return sign_command(cli, sign, command, "/v1/config", &answer, err);
+}
+
+int cmd_tag(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    const char *removals[CLI_MANY_MAX + 1] = {0};
+    const struct cli_option options[] = {
+        SIGN_OPTIONS(sign), {"remove", CLI_MANY, NULL, removals}, {0}};
+    struct cli cli = {.command = "tag", .help = help, .formats = CLI_JSON};
+    _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, OPERANDS_MAX);
+    if (rc != CLI_GO)
+        return rc;
+    if (cli.n_operands == 1 && strcmp(cli.operands[0], "list") == 0)
+        cli.n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
+    if (read_changes(&cli, removals, changes, &err) < 0)
+        return cli_usage(&cli, "%s", err.msg);
+    bool changing = json_object_size(changes) > 0;
+    if (changing && sign_check(&cli, &sign) != 0)
+        return 2;
+    if (cli.n_operands > 0 &&
+        (fetch_tags(&cli, rows, &err) < 0 || find_subjects(&cli, rows, subjects, &err) < 0))
+        return cli_failed(&err);
+    if (changing && json_array_size(subjects) == 0)
+        return cli_usage(&cli, "specify the hosts or VMs to tag");
+    if ((changing && change_tags(&cli, &sign, rows, subjects, changes, &err) < 0) ||
+        list_tags(&cli, subjects, &err) < 0)
+        return cli_failed(&err);
+    return 0;
+}

@@ -1,0 +1,28 @@
+/* tag_key.h - the syntax of a signed tag, and the name of the cluster setting that stores it:
+ * "tag.host.NAME/KEY" or "tag.vm.UUID/KEY". The command line and the voters share it. Pure. */
+#ifndef SKEIN_PLANNER_CORE_MODEL_TAG_KEY_H
+#define SKEIN_PLANNER_CORE_MODEL_TAG_KEY_H
+
+#include <stdbool.h>
+
+#include "proto/base/err.h"
+
+#define TAG_KEY_MAX 63    /* bytes */
+#define TAG_VALUE_MAX 255 /* bytes, as for a tag in a VM's metadata */
+
+enum tag_kind { TAG_HOST, TAG_VM };
+
+struct tag_key {
+    enum tag_kind kind;
+    char id[256];    /* the host's name, or the VM's UUID */
+    const char *key; /* borrowed from the setting's name */
+};
+
+const char *tag_kind_name(enum tag_kind kind);                          /* "host" or "vm" */
+char *tag_setting(enum tag_kind kind, const char *id, const char *key); /* to be freed */
+bool tag_setting_parse(const char *setting, struct tag_key *ret);
+
+/* ERR_INVALID says what is wrong with the key or the value. */
+int tag_check(const char *key, const char *value, struct err *err);
+
+#endif
