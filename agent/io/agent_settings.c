@@ -287,15 +287,27 @@ static void test_free(void *arg)
     free(t);
 }
 
+/* A host that is not a voter receives a change up to a second after the client's confirmation. */
+static int check_test(const struct agent *a, const struct trust_command *c, struct err *err)
+{
+    const char *wanted = json_string_value(json_object_get(c->command, "version"));
+    if ((c->roles & (TRUST_OPERATOR | TRUST_ADMIN)) == 0)
+        return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
+                       c->person);
+    if (wanted != NULL && strtoll(wanted, NULL, 10) > settings_changed_at(a->settings->held))
+        return err_set(
+            err, ERR_STALE,
+            "%s does not have the latest cluster settings; for the cause, run: skein status",
+            a->config->host);
+    return command_members(c->command, "version", err);
+}
+
 static int start_test(struct agent *a, uint64_t token, const struct trust_command *c,
                       struct err *err)
 {
     bool all = strcmp(command_type(c), TEST_VERB) == 0;
     json_t *changes = all ? NULL : settings_command_values(c);
-    if (all && (c->roles & (TRUST_OPERATOR | TRUST_ADMIN)) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
-                       c->person);
-    int rc = all ? command_members(c->command, "", err) : settings_check(c, err);
+    int rc = all ? check_test(a, c, err) : settings_check(c, err);
     if (rc < 0 || (!all && (rc = check_changes(a, changes, err)) < 0))
         return rc;
     _cleanup_json_ json_t *values = values_after(a, changes);

@@ -15,7 +15,9 @@
 #include "tls/pki/layout.h"
 #include "tls/pki/roots.h"
 
-#define CRL_DAYS 365 /* until the list must be renewed, if nothing was revoked before */
+/* Agents replace a list as soon as a newer one is published, so an earlier expiry would only stop
+ * migrations until somebody fetches the offline root keys. */
+#define CRL_DAYS PKI_ROOT_DAYS
 #define CRL_MAX (4 << 20)
 #define ROOTS_MAX (64 << 10)
 
@@ -576,6 +578,11 @@ static int find_revoked(const struct authority *a, const char *which, gnutls_x50
             "\"%.60s\" is neither a serial number (see \"skein cert list\") nor a certificate file",
             which);
     return crt_load(which, ret, err);
+}
+
+int authority_renew_crl(struct authority *a, msec now, struct err *err)
+{
+    return write_crl(a->directory, &a->machines, &a->people, a->crl, NULL, false, now, err);
 }
 
 int authority_revoke(struct authority *a, const char *which, msec now, struct err *err)

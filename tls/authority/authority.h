@@ -136,6 +136,8 @@ int authority_list(const struct authority *a, msec now, json_t **ret, struct err
 int authority_list_file(const struct authority *a, const char *path, msec now, json_t *list,
                         struct err *err);
 
+/* Sign the revocation lists again, with the same entries and a later expiry. */
+int authority_renew_crl(struct authority *a, msec now, struct err *err);
 /* Put a certificate on its root's list; ERR_EXISTS when it stands there already. which: the serial
  * number of one in issued/, or the file of one that an issuer made. */
 int authority_revoke(struct authority *a, const char *which, msec now, struct err *err);

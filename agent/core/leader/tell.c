@@ -93,8 +93,11 @@ static void tell_settings(struct step *s, const struct settings *settings,
 {
     const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
     msec version = settings_changed_at(settings);
-    if (checks == NULL || version == 0 || checks->settings_ms == (uint64_t)version ||
-        (t->settings_sent == version && s->now.mono - t->settings_at < TELL_AGAIN_MS))
+    if (checks == NULL || version == 0 || checks->settings_ms == (uint64_t)version) {
+        t->settings_sent = 0;
+        return;
+    }
+    if (t->settings_sent == version && s->now.mono - t->settings_at < TELL_AGAIN_MS)
         return;
     t->settings_sent = version;
     t->settings_at = s->now.mono;

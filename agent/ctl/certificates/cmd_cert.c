@@ -27,6 +27,7 @@ static const char help[] =
     "       skein cert issuer --directory DIR --host NAME --out OUT [--days N]\n"
     "       skein cert list --directory DIR [-o json] [FILE.pem...]\n"
     "       skein cert revoke --directory DIR SERIAL | FILE.pem... | --host NAME | --person NAME\n"
+    "       skein cert renew-crl --directory DIR\n"
     "       skein cert rotate --from HOST:PORT [--directory DIR] [--new-keys]\n"
     "       skein cert rotate-root --directory DIR [--retire]\n"
     "       skein cert publish --directory DIR\n\n"
@@ -44,6 +45,7 @@ static const char help[] =
     "issuer.key and issuer.listen in skein-agent.conf(5). The agent keeps a copy of every\n"
     "certificate that it issues in its state directory, as issued/HOST.SERIAL.pem. Pass these\n"
     "files to \"list\" or \"revoke\". A host that has renewed its certificates has several.\n\n"
+    "\"renew-crl\" extends the revocation list by ten years, without revoking anything.\n\n"
     "\"rotate\" runs on a host. It uses the current certificates in DIR (default: /etc/pki) to\n"
     "request new ones from an issuer. Afterwards, reload the agent (SIGHUP) and libvirtd. If\n"
     "issuer.from is set, the agent renews its certificates automatically.\n\n"
@@ -318,6 +320,15 @@ static int run_revoke(struct authority *a, const struct options *o, struct err *
     return 0;
 }
 
+static int run_renew_crl(struct authority *a, const struct options *o, struct err *err)
+{
+    int rc = authority_renew_crl(a, args_now(), err);
+    if (rc == 0)
+        printf("to distribute the renewed list, run: skein cert publish --directory %s\n",
+               o->directory);
+    return rc;
+}
+
 static int check_rotate(const struct cli *cli, const struct options *o)
 {
     return o->from == NULL ? cli_usage(cli, "--from is missing") : 0;
@@ -353,6 +364,7 @@ static const struct verb {
     {"issuer", "cert issuer", check_issuer, run_issuer, .keys = true},
     {"list", "cert list", NULL, run_list, .max_files = INT_MAX},
     {"revoke", "cert revoke", check_revoke, run_revoke, .keys = true, .max_files = INT_MAX},
+    {"renew-crl", "cert renew-crl", NULL, run_renew_crl, .keys = true},
     {"rotate", "cert rotate", check_rotate, run_rotate, .on_host = true},
 };
 
@@ -388,6 +400,7 @@ int cmd_cert(int argc, char **argv)
         {"issuer", NULL, run_verb},
         {"list", NULL, run_verb},
         {"revoke", NULL, run_verb},
+        {"renew-crl", NULL, run_verb},
         {"rotate", NULL, run_verb},
         {"rotate-root", NULL, cmd_cert_rotate_root},
         {"publish", NULL, cmd_cert_publish},

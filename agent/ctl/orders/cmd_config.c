@@ -12,6 +12,7 @@
 
 #define OPERANDS_MAX 64
 #define VALUE_MAX 4096 /* bytes on standard input */
+#define CATCH_UP_S 5
 #define RECEIVER_KEY "notices.to"
 
 /* ---- show and get ---- */
@@ -164,6 +165,29 @@ static const char test_help[] =
     "Examples:\n"
     "  skein config test\n";
 
+/* Waits until the agent has the settings that the leader has. */
+static int test_all(const struct cli *cli, const struct sign_args *sign, json_t **ret,
+                    struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_(freep) char *envelope = NULL;
+    int rc;
+    if ((rc = sign_open(cli, sign, &signer, err)) < 0 || (rc = read_settings(cli, &doc, err)) < 0)
+        return rc;
+    rc = sign_seal(
+        signer,
+        json_pack("{s:s, s:s}", "type", "config-test", "version", text_or(doc, "version", "0")),
+        &envelope, err);
+    for (int second = 0; envelope != NULL; second++) {
+        rc = cli_call(cli, "/v1/config/test", envelope, ret, err);
+        if (rc != -ERR_STALE || second == CATCH_UP_S)
+            break;
+        sleep(1);
+    }
+    return rc;
+}
+
 static int cmd_config_test(int argc, char **argv)
 {
     struct sign_args sign = {0};
@@ -174,8 +198,7 @@ static int cmd_config_test(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, 0);
     if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
         return rc;
-    if (sign_command(&cli, &sign, json_pack("{s:s}", "type", "config-test"), "/v1/config/test",
-                     &answer, &err) < 0)
+    if (test_all(&cli, &sign, &answer, &err) < 0)
         return cli_failed(&err);
     if (json_array_size(json_object_get(answer, "receivers")) == 0) {
         err_set(
