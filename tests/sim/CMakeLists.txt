@@ -11,6 +11,10 @@ foreach(part 0 1)
     set_tests_properties(sim.seeds-${part} PROPERTIES LABELS sim TIMEOUT 3600
         ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 endforeach()
+add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
+add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
+set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 3600
+    ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 # The mutants, a third in a turn.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)
     file(GLOB patches CONFIGURE_DEPENDS mutants/*.patch)

@@ -425,10 +425,25 @@ void agreement_yield(struct sim *s, struct sim_host *h, const char *to)
         sim_later(s, sim_between(s, 1, ELECTION_MS), h->index, hand_over)->a = (uint64_t)index;
 }
 
+/* A follower without heartbeats becomes a candidate. Only fencing depends on its noticing that. */
+static void time_out_followers(struct sim *s)
+{
+    EACH_VOTER(s, i)
+    {
+        struct sim_host *h = &s->hosts[i];
+        if (h->told_leader < 0 || h->told_leader == i || hears(s, i))
+            h->heard_leader = s->now;
+        else if (h->frozen_until <= s->now && s->now - h->heard_leader > 2 * (msec)ELECTION_MS)
+            tell_role(s, h, h->told_term, -1);
+    }
+}
+
 void agreement_tick(struct sim *s)
 {
     struct agreement *a = &s->agreement;
     electors_tick(s);
+    if (s->ha != NULL)
+        time_out_followers(s);
     struct sim_host *h = a->leader >= 0 ? &s->hosts[a->leader] : NULL;
     bool valid = h != NULL && leads(s, h);
     bool quorum =

@@ -48,6 +48,7 @@ struct ha_sim_vm {
     bool autostart;
     bool shut_down;        /* by a user, and not started by one since */
     bool shutdown_noticed; /* the voters have recorded that */
+    bool start_requested;  /* a user has tried to start it since */
     unsigned restarts;     /* by Skein */
 };
 

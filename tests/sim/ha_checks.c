@@ -95,7 +95,7 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
     if (record == NULL || ha_holder(record, s->hosts[host].name) == NULL)
         sim_fail(s, "invariant H2 is broken: %s starts on %s, which is not its holder",
                  s->vm_names[vm], s->hosts[host].name);
-    if (by_skein && v->shutdown_noticed)
+    if (by_skein && v->shutdown_noticed && !v->start_requested)
         sim_fail(s, "invariant H4 is broken: %s starts %s, which a user has shut down",
                  s->hosts[host].name, s->vm_names[vm]);
     v->shut_down = v->shutdown_noticed = false;

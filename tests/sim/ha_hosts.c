@@ -169,6 +169,7 @@ void ha_user_starts(struct sim *s, int host, int vm)
     if (!d->present || is_active(d) || s->hosts[host].libvirt_down_until > s->now ||
         is_starting(s, host, vm))
         return;
+    s->ha->vms[vm].start_requested = true;
     SIM_TRACE(s, "%s: virsh start %s", s->hosts[host].name, s->vm_names[vm]);
     ha_hook(s, &(struct hook){.host = host, .vm = vm, .done = user_start_done}, false);
 }
@@ -180,6 +181,7 @@ void ha_user_shuts_down(struct sim *s, int vm)
         return;
     SIM_TRACE(s, "%s: %s shuts itself down", s->hosts[host].name, s->vm_names[vm]);
     s->ha->vms[vm].shut_down = true;
+    s->ha->vms[vm].start_requested = false;
     s->counts->shutdowns++;
     world_set(s, host, vm, stopped);
 }

@@ -69,7 +69,7 @@ static void no_quorum(struct sim *s)
 static void network_outage(struct sim *s)
 {
     int first = (int)rng_below(&s->rng, (uint64_t)s->n_hosts);
-    for (int k = 0; k < s->n_hosts; k++) /* the later cut of a link replaces the earlier one */
+    for (int k = 0; k < s->n_hosts; k++) /* a link returns when both of its hosts do */
         ha_isolate(s, (first + k) % s->n_hosts, MINUTE + 10000 * (msec)k);
     sim_wait(s, 4 * MINUTE);
     expect_untouched(s, -1);

@@ -146,7 +146,8 @@ struct sim_host {
     uint64_t disk_term;                        /* newest that it voted in or heard of */
     size_t on_disk, applied;                   /* entries */
     uint64_t told_term;
-    int told_leader;            /* -1: nobody */
+    int told_leader; /* -1: nobody */
+    msec heard_leader;
     uint8_t *image;             /* owned: a snapshot of the state ... */
     size_t image_len, image_at; /* ... as of so many entries */
 };
@@ -248,8 +249,10 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(losses)                                                                                      \
     X(confirmations)                                                                               \
     X(fences)                                                                                      \
-    X(restarts) X(starts_refused) X(copies_removed) X(shutdowns) X(hangs) X(site_losses)           \
-        X(deaths_in_migration) X(deaths_in_recovery) X(bmc_failures) X(bmc_lies)
+    X(restarts)                                                                                    \
+    X(starts_refused)                                                                              \
+    X(copies_removed) X(shutdowns) X(hangs) X(site_losses) X(deaths_in_migration)                  \
+        X(deaths_in_recovery) X(bmc_failures) X(bmc_lies)
 
 struct sim_counts {
 #define X(name) uint64_t name;

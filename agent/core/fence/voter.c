@@ -180,6 +180,9 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
     if (!a->open)
         return;
     struct watch *w = watch(v, c, about->host);
+    const struct view_host *seen = view_find(c->view, about->host);
+    if (seen != NULL) /* a host that has just reconnected may not have answered a ping yet */
+        w->since = MAX(w->since, MAX(seen->summary_mono, seen->capability_mono));
     a->reachable = w->reached_at != 0 && now.mono - w->reached_at < REACHED_FOR_MS;
     a->unreachable_ms = (uint32_t)MIN(now.mono - w->since, (msec)UINT32_MAX);
     a->granted = state_fence_granted(c->state, about->host, about->loss);

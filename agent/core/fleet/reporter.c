@@ -27,6 +27,7 @@ void reporter_free(struct reporter *r)
     skein__inventory_synced__free_unpacked(r->synced, NULL);
     free(r->consent);
     free(r->gate_list);
+    buf_done(&r->all_protected);
     free(r->claims);
     free(r);
 }
@@ -115,6 +116,21 @@ static bool is_well_formed(const Skein__InventorySynced *m)
     return m->host != NULL;
 }
 
+/* Without this list, the gate of a host whose agent is down would accept any VM of another host.
+ * Returns false if the list is outdated and must be requested. */
+static bool take_all_protected(struct reporter *r, const Skein__InventorySynced *m)
+{
+    bool needed = m->has_protected_revision;
+    if (needed && (r->request_is_statement || m->protected_revision == r->all_revision))
+        return m->protected_revision == r->all_revision;
+    buf_done(&r->all_protected);
+    r->all_revision = needed ? m->protected_revision : 0;
+    for (size_t i = 0; needed && i < m->n_protected_uuids; i++)
+        if (uuid_is_valid(m->protected_uuids[i]))
+            buf_addf(&r->all_protected, "%s\n", m->protected_uuids[i]);
+    return true;
+}
+
 static void take_synced(struct reporter *r, struct step *s, const Skein__InventorySynced *m)
 {
     bool same_consent = r->consent != NULL && m->consent != NULL &&
@@ -127,7 +143,7 @@ static void take_synced(struct reporter *r, struct step *s, const Skein__Invento
         verify_consent(r, s);
     r->synced_at = s->now.mono;
     r->has_foreign = !r->request_is_statement || list_foreign(r, s->conf->host, NULL) == 0;
-    r->outdated = !r->has_foreign || r->announced > m->revision;
+    r->outdated = !take_all_protected(r, m) || !r->has_foreign || r->announced > m->revision;
     r->announced = 0;
     r->backoff = 0;
 }
@@ -203,6 +219,8 @@ static void send_query(struct reporter *r, struct step *s)
 {
     Skein__InventorySync sync = SKEIN__INVENTORY_SYNC__INIT;
     _cleanup_(freep) char **uuids = xcalloc(r->n_vms + 1, sizeof *uuids);
+    sync.has_protected_revision = 1;
+    sync.protected_revision = r->all_revision;
     sync.uuids = uuids;
     sync.n_uuids = list_foreign(r, s->conf->host, uuids);
     r->request_claim = 0;

@@ -58,8 +58,10 @@ struct reporter {
     msec synced_at;                 /* mono */
     struct ha_consent *consent;     /* owned; NULL: none, or not accepted */
     struct err consent_problem;
-    uint64_t consent_trust; /* the trust number that it was verified with */
-    char *gate_list;        /* owned: what is on disk; NULL: nothing */
+    uint64_t consent_trust;   /* the trust number that it was verified with */
+    struct buf all_protected; /* the UUIDs of all protected VMs, one per line ... */
+    uint64_t all_revision;    /* ... as of this revision */
+    char *gate_list;          /* owned: what is on disk; NULL: nothing */
 
     struct claim *claims;
     size_t n_claims, cap_claims;

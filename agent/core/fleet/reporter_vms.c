@@ -274,6 +274,7 @@ char *reporter_gate_list(const struct reporter *r)
     for (size_t i = 0; i < n; i++)
         if (i == 0 || strcmp(uuids[i], uuids[i - 1]) != 0)
             buf_addf(&list, "%s\n", uuids[i]);
+    buf_add(&list, r->all_protected.data, r->all_protected.len);
     return buf_take(&list);
 }
 

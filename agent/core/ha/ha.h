@@ -23,6 +23,8 @@
 #define HA_DEFINITIONS_BYTES (24u << 20)    /* all signed definitions together */
 #define HA_UNPROTECTED_BYTES (8u << 20)     /* the part that unprotected VMs may use */
 #define HA_DEFINITION_BYTES_MAX (64u << 10) /* one definition, compressed */
+/* Every host's start gate lists all protected VMs as long as hosts times VMs stays below this. */
+#define HA_SHARED_LIST_MAX 1000000
 #define HA_HOLDERS_MAX 4
 #define HA_FORMER_HOSTS_MAX 8
 #define HA_INTERRUPTIONS_MAX 5 /* within an hour; the VM then waits for an operator */
@@ -52,7 +54,7 @@ size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const *
 
 const Skein__HostRecord *ha_host(const struct ha *ha, const char *host); /* or NULL */
 size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sorted by name */
-/* Changes whenever the consent, the host's loss or one of its records changes. */
+/* Changes whenever something in ha_synced() changes, except for other hosts' records. */
 uint64_t ha_revision(const struct ha *ha, const char *host);
 bool ha_is_full(const struct ha *ha); /* no further VM is recorded */
 size_t ha_definition_bytes(const struct ha *ha);
@@ -78,8 +80,8 @@ int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err 
 int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,
                    struct err *err);
 /* The reply to a host; free it with skein__inventory_synced__free_unpacked(). */
-Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *const *uuids,
-                                  size_t n_uuids);
+Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
+                                  const Skein__InventorySync *sync);
 
 /* ---- changes: a function that fails changes nothing ---- */
 

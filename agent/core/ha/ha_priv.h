@@ -32,7 +32,9 @@ struct ha {
     size_t record_bytes, definition_bytes, unprotected_bytes;
     Skein__Vote *consent_vote; /* owned; NULL: disabled */
     struct ha_consent consent;
-    uint64_t consent_revision;
+    uint64_t consent_revision, protected_revision;
+    size_t n_protected;
+    bool was_protected; /* the record that is being edited */
 };
 
 struct ha_host *ha_find_host(const struct ha *ha, const char *name); /* or NULL */
@@ -42,7 +44,7 @@ struct ha_host *ha_add_host(struct ha *ha, const char *name);        /* or the e
  * the byte counts and the hosts' revisions. ha_edit() creates a stopped VM on host if necessary. */
 Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
 void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
-void ha_delete(struct ha *ha, Skein__VmRecord *vm);
+void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
 
 void ha_set_text(char **field, const char *text); /* text may be NULL */
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);

@@ -47,13 +47,14 @@ static void add_former_host(Skein__VmRecord *vm, const char *host)
 }
 
 /* If the VM was being migrated, it may have survived on the other holder. That holder then reports
- * again that the VM runs, which ends the interruption. */
+ * again that the VM runs, which ends the interruption. A stopped VM has a holder only if a user has
+ * started it, and the host may have failed before it could report that. */
 void ha_interrupt(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at)
 {
     ha_drop_holder(vm, host);
     if (vm->protect)
         add_former_host(vm, host);
-    if (vm->state != HA_RECORD(RUNNING))
+    if (vm->state == HA_RECORD(INTERRUPTED) || (vm->state != HA_RECORD(RUNNING) && !vm->protect))
         return;
     if (vm->protect) {
         add_former_host(vm, vm->host);
@@ -92,9 +93,9 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
     if (known == NULL || ha_holder(known, host) == NULL)
         return;
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
-    bool was_running = vm->state == HA_RECORD(RUNNING);
+    bool was_interrupted = vm->state == HA_RECORD(INTERRUPTED);
     ha_interrupt(vm, host, proof, now.at);
-    if (was_running && ha_is_lost(h))
+    if (!was_interrupted && vm->state == HA_RECORD(INTERRUPTED) && ha_is_lost(h))
         HA_SET(vm, down_since_ms, h->lost_at_ms);
     ha_commit(ha, vm, now);
 }
@@ -249,7 +250,7 @@ static int forget_host(struct ha *ha, const char *host, struct ha_time now, stru
             return -(int)err->code;
     for (size_t i = 0; i < n; i++)
         if (strcmp(vms[i]->host, host) == 0)
-            ha_delete(ha, ha_edit(ha, vms[i]->uuid, NULL, now));
+            ha_delete(ha, ha_edit(ha, vms[i]->uuid, NULL, now), now);
     return 0;
 }
 

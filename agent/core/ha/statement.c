@@ -231,7 +231,7 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
     else
         report_inactive(vm, host, r, boot, now.at);
     if (absent && report_absent(vm, host, removed, now.at)) {
-        ha_delete(ha, vm);
+        ha_delete(ha, vm, now);
         return;
     }
     if (!absent && strcmp(vm->host, host) == 0)

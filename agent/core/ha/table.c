@@ -115,6 +115,8 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         index_on_host(ha, vm->former_hosts[i], vm, included, revision);
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         set_include(&ha->down, vm, included);
+    if (vm->protect)
+        ha->n_protected = included ? ha->n_protected + 1 : ha->n_protected - 1;
     size_t rest = skein__vm_record__get_packed_size(vm) - bytes;
     ha->record_bytes = included ? ha->record_bytes + rest : ha->record_bytes - rest;
     ha->definition_bytes = included ? ha->definition_bytes + bytes : ha->definition_bytes - bytes;
@@ -125,6 +127,7 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
 Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
 {
     Skein__VmRecord *vm = (Skein__VmRecord *)ha_vm(ha, uuid);
+    ha->was_protected = vm != NULL && vm->protect;
     if (vm != NULL) {
         index_vm(ha, vm, false, now.index);
         return vm;
@@ -141,11 +144,15 @@ Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, stru
 
 void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 {
+    if (ha->was_protected != (vm->protect != 0))
+        ha->protected_revision = now.index;
     index_vm(ha, vm, true, now.index);
 }
 
-void ha_delete(struct ha *ha, Skein__VmRecord *vm)
+void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 {
+    if (ha->was_protected)
+        ha->protected_revision = now.index;
     set_include(&ha->vms, vm, false);
     skein__vm_record__free_unpacked(vm, NULL);
 }
@@ -226,10 +233,15 @@ size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret)
     return ha->n_hosts;
 }
 
+static uint64_t shared_list_revision(const struct ha *ha)
+{
+    return ha->n_protected * ha->n_hosts <= HA_SHARED_LIST_MAX ? ha->protected_revision : 0;
+}
+
 uint64_t ha_revision(const struct ha *ha, const char *host)
 {
     const Skein__HostRecord *h = ha_host(ha, host);
-    return MAX(ha->consent_revision, h != NULL ? h->revision : 0);
+    return MAX(MAX(ha->consent_revision, shared_list_revision(ha)), h != NULL ? h->revision : 0);
 }
 
 bool ha_is_full(const struct ha *ha)
@@ -296,8 +308,16 @@ static void add_synced(Skein__InventorySynced *m, const Skein__VmRecord *vm)
     m->vms[m->n_vms++] = (Skein__VmRecord *)codec_copy(&brief.base);
 }
 
-Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *const *uuids,
-                                  size_t n_uuids)
+static void add_protected_uuids(Skein__InventorySynced *m, const struct ha *ha)
+{
+    m->protected_uuids = xcalloc(ha->n_protected + 1, sizeof(char *));
+    for (size_t i = 0; i < ha->vms.n; i++)
+        if (ha->vms.items[i]->protect)
+            m->protected_uuids[m->n_protected_uuids++] = xstrdup(ha->vms.items[i]->uuid);
+}
+
+Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
+                                  const Skein__InventorySync *sync)
 {
     const struct ha_host none = {.record = SKEIN__HOST_RECORD__INIT}, *h = ha_find_host(ha, host);
     Skein__InventorySynced *m = xmalloc(sizeof *m);
@@ -308,13 +328,17 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host, char *c
     if (ha->consent_vote != NULL)
         m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
     HA_SET(m, revision, ha_revision(ha, host));
-    m->vms = xcalloc(h->vms.n + n_uuids + 1, sizeof(Skein__VmRecord *));
+    HA_SET(m, protected_revision, shared_list_revision(ha));
+    if (m->has_protected_revision && sync->has_protected_revision &&
+        sync->protected_revision != m->protected_revision)
+        add_protected_uuids(m, ha);
+    m->vms = xcalloc(h->vms.n + sync->n_uuids + 1, sizeof(Skein__VmRecord *));
     for (size_t i = 0; i < h->vms.n; i++)
         add_synced(m, h->vms.items[i]);
-    for (size_t i = 0; i < n_uuids; i++) {
+    for (size_t i = 0; i < sync->n_uuids; i++) {
         bool listed;
-        const Skein__VmRecord *vm = ha_vm(ha, uuids[i]);
-        set_position(&h->vms, uuids[i], &listed);
+        const Skein__VmRecord *vm = ha_vm(ha, sync->uuids[i]);
+        set_position(&h->vms, sync->uuids[i], &listed);
         if (vm != NULL && !listed)
             add_synced(m, vm);
     }
@@ -334,6 +358,7 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
     m.n_vms = ha->vms.n;
     m.consent = ha->consent_vote;
     HA_SET(&m, consent_revision, ha->consent_revision);
+    HA_SET(&m, protected_revision, ha->protected_revision);
     return (Skein__InventoryImage *)codec_copy(&m.base);
 }
 
@@ -378,5 +403,6 @@ int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *er
         index_vm(ha, vm, true, 0);
     }
     ha->consent_revision = image->consent_revision;
+    ha->protected_revision = image->protected_revision;
     return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
 }

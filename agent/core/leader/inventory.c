@@ -15,8 +15,7 @@ static void reply_synced(struct step *s, const struct state *state, const char *
 {
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
-    reply.inventory = ha_synced(state_ha(state), host, sync != NULL ? sync->uuids : NULL,
-                                sync != NULL ? sync->n_uuids : 0);
+    reply.inventory = ha_synced(state_ha(state), host, sync);
     effect_reply(s, host, id, &reply, NULL);
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
 }
@@ -76,7 +75,8 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
                                 const struct err *err)
 {
     if (err->code == ERR_OK)
-        reply_synced(s, state, p->reply_host, p->reply_id, NULL);
+        reply_synced(s, state, p->reply_host, p->reply_id,
+                     &(Skein__InventorySync)SKEIN__INVENTORY_SYNC__INIT);
     else
         effect_reply(s, p->reply_host, p->reply_id, NULL, err);
 }

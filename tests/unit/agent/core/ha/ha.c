@@ -229,6 +229,15 @@ static void a_shutdown_differs_from_a_reboot(void **arg)
     restart_on(f, "hv2");
 }
 
+static void a_granted_start_counts_before_it_is_reported(void **arg)
+{
+    struct fixture *f = *arg;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_ok(claim(f, "hv1", HA_CLAIM(START)), &f->err);
+    fence(f, "hv1");
+    assert_ok(check_restart(f), &f->err);
+}
+
 static void a_reinstalled_host_does_not_delete_its_vms(void **arg)
 {
     struct fixture *f = *arg;
@@ -355,6 +364,7 @@ int main(void)
         TEST(a_proof_names_one_loss),
         TEST(a_statement_from_before_the_proof_is_void),
         TEST(a_shutdown_differs_from_a_reboot),
+        TEST(a_granted_start_counts_before_it_is_reported),
         TEST(a_reinstalled_host_does_not_delete_its_vms),
         TEST(a_returning_host_cannot_start_its_old_definition),
         TEST(the_destination_dies_before_it_reports),
