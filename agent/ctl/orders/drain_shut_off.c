@@ -1,5 +1,7 @@
 #include "agent/ctl/orders/drain_shut_off.h"
 
+#include <unistd.h>
+
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/fit.h"
@@ -128,21 +130,35 @@ void shut_off_print(FILE *to, const json_t *list)
 
 /* ---- moving them ---- */
 
+#define NEW_LEADER_MS 20000
+
+/* A drained leader hands over, and its successor learns the hosts' VMs a moment later. */
+static int request_one(const struct self_approval *approval, const json_t *vm, msec give_up_at,
+                       json_t **ret, struct err *err)
+{
+    for (;;) {
+        json_t *command =
+            json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm", text_at(vm, "vm"),
+                      "uuid", text_at(vm, "uuid"), "to", text_at(vm, "to"), "parameters",
+                      migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
+        int rc = sign_post(approval->cli, approval->signer, command, "/v1/migrations", ret, err);
+        if ((rc != -ERR_NOT_FOUND && rc != -ERR_UNAVAILABLE) || follow_now() >= give_up_at)
+            return rc;
+        sleep(1);
+    }
+}
+
 void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
                       FILE *to)
 {
+    msec give_up_at = follow_now() + NEW_LEADER_MS;
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *o = json_array_get(list, i);
         _cleanup_json_ json_t *answer = NULL;
         struct err err;
         if (text_at(o, "to") == NULL)
             continue;
-        json_t *command =
-            json_pack("{s:s, s:s, s:s, s:s, s:o}", "type", "migrate", "vm", text_at(o, "vm"),
-                      "uuid", text_at(o, "uuid"), "to", text_at(o, "to"), "parameters",
-                      migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
-        int rc =
-            sign_post(approval->cli, approval->signer, command, "/v1/migrations", &answer, &err);
+        int rc = request_one(approval, o, give_up_at, &answer, &err);
         const char *plan = rc == 0 ? text_or(answer, "plan", "") : "";
         if (rc == 0)
             json_object_set_new(o, "plan", json_string(plan));

@@ -97,9 +97,19 @@ check "no VM was restarted or duplicated" all_guests_well
 sim agent stop "$live"
 
 dead=$(voter)
+guest=$(world | jq -r --arg h "$dead" 'first(.guests[] | select(.host != $h)).name')
+check "another voter has a VM" wait_until 5 by admin migrate --yes --wait "$guest" "$dead"
+check "which the cluster lists" wait_until 5 eval "by admin vms | has '^$guest .*$dead'"
 sim agent stop "$dead"
 unreachable() { by admin hosts -o json | jq -e --arg h "$dead" '.hosts[] | select(.name == $h) | .alive | not'; }
-check "another voter dies" wait_until 30 unreachable
+check "that voter dies" wait_until 30 unreachable
+check "its VMs are named" wait_until 5 refused "$guest" by admin host remove --yes "$dead"
 check "the dead voter is removed" wait_until 10 by admin host remove --yes --abandon-vms "$dead"
 check "and is gone too" wait_until 10 is_gone "$dead"
+unmentioned() {
+    { by admin status && by admin vms && by admin drain --list; } >"$WORK/shown"
+    cat "$WORK/shown"
+    lacks "\b($live|$dead)\b.*(unreachable|maintenance|unknown)|SKEIN_.*\b($live|$dead)\b" "$WORK/shown"
+}
+check "no finding, VM or maintenance record remains of either host" wait_until 5 unmentioned
 check "the third voter cannot be replaced" refused "add a host first" by admin host remove --yes "$(voter)"
