@@ -53,12 +53,14 @@ static void answer(void *arg, uint64_t token, unsigned status, json_t *body)
 static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
 {
     struct agent *a = arg;
-    if (!api_metrics_call(a->http, a->node, a->mesh, a->config, agent_now(), token, call) &&
-        !api_local_call(a->api_local, token, call) && !agent_roots_call(a, token, call) &&
-        !agent_settings_call(a, token, call) && !doctor_call(a->doctor, token, call) &&
-        !places_call(a->places, token, call) &&
-        !history_calls_call(a->history, clock_wall(), token, call) &&
-        !agent_audit_call(a->audit, agent_now(), token, call))
+    if (api_is_for_other_host(a->node_conf, call))
+        agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
+    else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, agent_now(), token, call) &&
+             !api_local_call(a->api_local, token, call) && !agent_roots_call(a, token, call) &&
+             !agent_settings_call(a, token, call) && !doctor_call(a->doctor, token, call) &&
+             !places_call(a->places, token, call) &&
+             !history_calls_call(a->history, clock_wall(), token, call) &&
+             !agent_audit_call(a->audit, agent_now(), token, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
 }
 
@@ -120,6 +122,7 @@ static int start_http(struct agent *a, struct err *err)
         .on_anyone = anyone_called,
         .methods = api_methods,
         .on_call = api_called,
+        .on_forwarded = agent_forwarded_answer,
     };
     int rc = 0;
     if (agent_open_issuer(a, err) < 0) {
@@ -146,9 +149,7 @@ struct doctor_conf agent_doctor_conf(const struct agent *a)
         .inflow = a->node_conf->limit_inflow,
         .jobs = a->jobs,
         .http = a->http,
-        .node = a->node,
-        .send = send_frame,
-        .arg = (void *)a};
+        .node = a->node};
 }
 
 int agent_open_http(struct agent *a, struct err *err)

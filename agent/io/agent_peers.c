@@ -8,7 +8,6 @@
 #include "agent/io/base/clock.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
-#include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
 #include "agent/io/mesh.h"
 #include "agent/io/store/store.h"
@@ -139,7 +138,7 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
              frame->kind_case == SKEIN__FRAME__KIND_EVENT)
         agent_audit_frame(a->audit, agent_now(), host, frame);
     else if (!history_calls_frame(a->history, clock_wall(), host, frame) &&
-             !doctor_frame(a->doctor, host, frame))
+             !agent_forwarded_frame(a, host, frame))
         agent_step(a, &(struct event){.kind = EVENT_FRAME, .host = host, .frame = frame});
 }
 

@@ -58,6 +58,14 @@ struct agent {
         uv_async_t done;
     } roll;
 
+    struct forwarded_call {
+        uint64_t token; /* 0: answered */
+        uint64_t id;    /* of the other agent's request */
+        char host[HV_NAME_MAX];
+    } forwarded[32]; /* the newest requests of other agents */
+
+    uint64_t n_forwarded;
+
     msec refused_at;  /* mono: when a stranger was last logged */
     unsigned refused; /* not logged since */
     msec dropped_at;  /* mono: when a member's frame was last logged that makes no sense */
@@ -92,6 +100,10 @@ bool agent_issuer_answered(struct agent *a, uint64_t token, unsigned status, con
 void agent_host_asks(void *arg, uint64_t token, void *session, const char *network,
                      const Skein__ApiCall *call);
 
+/* True if the frame is a forwarded request for this host's shell; the answer follows. */
+bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame *frame);
+void agent_forwarded_answer(void *arg, uint64_t token, unsigned status, const void *body,
+                            size_t len);
 struct doctor_conf agent_doctor_conf(const struct agent *a);
 
 /* The performer's hand; and true: the result was for it. */

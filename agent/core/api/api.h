@@ -37,6 +37,14 @@ struct api_context {
 unsigned api_status_of(enum err_code code); /* of HTTP */
 const char *api_methods(const char *path);  /* that go with it: "GET, POST"; NULL: none does */
 
+/* Does each host's shell give its own answer to this request, as to /v1/doctor? */
+bool api_is_per_host(const Skein__ApiCall *call);
+/* Is it such a request, which api_call must forward to another host? */
+bool api_is_for_other_host(const struct node_conf *conf, const Skein__ApiCall *call);
+/* Sends the shell's answer to the agent that forwarded the request with this ID. */
+void api_answer_forwarded(struct step *s, const char *host, uint64_t id, unsigned status,
+                          const char *text, size_t len);
+
 json_t *api_status(const struct api_context *c); /* as this agent sees it; a new reference */
 
 struct api *api_new(void);

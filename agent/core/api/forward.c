@@ -5,19 +5,58 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
-#define DOCTOR_PATH "/v1/doctor"
-#define SPEAKS_DOCTOR 13 /* the first version that answers forwarded doctor requests */
+#define SNAPSHOTS_PATH "/v1/snapshots/"
+#define SPEAKS_FORWARDED 13 /* the first version whose shell answers forwarded requests */
 
 /* ---- to the host that a request names ---- */
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_per_host(const char *method, const char *path)
+{
+    return method != NULL && path != NULL && strcmp(method, "GET") == 0 &&
+           (starts_with(path, "/v1/doctor") || starts_with(path, "/v1/audit") ||
+            starts_with(path, SNAPSHOTS_PATH));
+}
+
+/* The other host that has the answer, to be freed; "": the leader; NULL: this host. */
+static char *target_of(const struct node_conf *conf, const char *path, const char *query)
+{
+    char *host = api_query_text(query != NULL ? query : "", "host");
+    if (host != NULL && (host[0] == '\0' || strcmp(host, conf->host) == 0))
+        free(TAKE_PTR(host));
+    else if (host == NULL && starts_with(path, SNAPSHOTS_PATH) && !step_votes(conf, conf->host))
+        host = xstrdup(""); /* only voters store the snapshots of plans */
+    return host;
+}
+
+bool api_is_per_host(const Skein__ApiCall *call)
+{
+    return is_per_host(call->method, call->path);
+}
+
+bool api_is_for_other_host(const struct node_conf *conf, const Skein__ApiCall *call)
+{
+    _cleanup_(freep) char *host =
+        api_is_per_host(call) ? target_of(conf, call->path, call->query) : NULL;
+    return host != NULL;
+}
 
 static int check_target(const struct api_context *c, const char *name, struct err *err)
 {
     const struct view_host *host = view_find(c->view, name);
+    if (name[0] == '\0') {
+        api_no_planner(c, err);
+        return -(int)err->code;
+    }
     if (host == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
     if (!view_reachable(host))
         return err_set(err, ERR_UNAVAILABLE, "%s is unreachable; try: skein status", name);
-    if (host->capability != NULL && host->capability->speaks < SPEAKS_DOCTOR)
+    if (host->capability != NULL && host->capability->speaks < SPEAKS_FORWARDED)
         return err_set(err, ERR_UNSUPPORTED,
                        "the agent on %s is too old to answer a forwarded request; run the command "
                        "on that host",
@@ -28,13 +67,13 @@ static int check_target(const struct api_context *c, const char *name, struct er
 bool api_forward(struct api *api, struct api_context *c, const struct caller *caller,
                  const struct api_request *r)
 {
-    if (caller->remote || strcmp(r->method, "GET") != 0 ||
-        strncmp(r->path, DOCTOR_PATH, strlen(DOCTOR_PATH)) != 0)
+    if (caller->remote || !is_per_host(r->method, r->path))
         return false;
-    _cleanup_(freep) char *host = api_query_text(r->query, "host");
+    _cleanup_(freep) char *target = target_of(c->step->conf, r->path, r->query);
+    if (target == NULL)
+        return false;
+    const char *host = target[0] != '\0' ? target : c->leader;
     struct err err;
-    if (host == NULL || strcmp(host, c->step->conf->host) == 0)
-        return false;
     if (check_target(c, host, &err) < 0 || !api_can_wait(api, &err)) {
         api_answer_err(c, caller, &err);
         return true;

@@ -1,5 +1,6 @@
 /* api/parts.c - answers between agents. One that is larger than a frame, as the VMs or the snapshot
  * of a large fleet are, goes packed and in parts, which follow each other on the link. */
+#include <stdio.h>
 #include <zstd.h>
 
 #include "agent/core/api/api_priv.h"
@@ -43,21 +44,34 @@ static bool send_packed(struct step *s, const struct caller *to, unsigned status
     return true;
 }
 
-void api_send_answer(struct step *s, const struct caller *to, unsigned status, json_t *body)
+static void send_text(struct step *s, const struct caller *to, unsigned status, const char *text,
+                      size_t len)
 {
     struct err err;
-    _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
-    json_decref(body);
-    REQUIRE(text != NULL);
-    size_t len = strlen(text);
     if (len <= PART_MAX) {
-        send_part(s, to, status, text, len, 0, 0);
+        send_part(s, to, status, (char *)text, len, 0, 0);
     } else if (!to->takes_parts || len > TEXT_MAX || !send_packed(s, to, status, text, len)) {
         err_set(&err, ERR_LIMIT,
                 "a response of %zu KiB is too large to forward; run the command on host %s",
                 len >> 10, s->conf->host);
         effect_reply(s, to->host, to->id, NULL, &err);
     }
+}
+
+void api_send_answer(struct step *s, const struct caller *to, unsigned status, json_t *body)
+{
+    _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(body);
+    REQUIRE(text != NULL);
+    send_text(s, to, status, text, strlen(text));
+}
+
+void api_answer_forwarded(struct step *s, const char *host, uint64_t id, unsigned status,
+                          const char *text, size_t len)
+{
+    struct caller to = {.remote = true, .takes_parts = true, .id = id};
+    snprintf(to.host, sizeof to.host, "%s", host);
+    send_text(s, &to, status, text, len);
 }
 
 static void unpack(const struct buf *packed, struct buf *ret)

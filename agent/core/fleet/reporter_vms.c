@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/reporter_priv.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/orders/tags.h"
 
 #define READ_AGAIN_MS 30000   /* after a definition could not be read */
 #define OFFER_AGAIN_MS 600000 /* after the inventory had no space for a definition */
@@ -147,9 +148,13 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
     const struct view_host *own = view_find(r->view, s->conf->host);
     uint64_t signer = signer_digest(s->conf);
     size_t kept = 0;
-    for (size_t i = 0; own != NULL && i < own->n_vms; i++)
-        if (own->vms[i]->uuid != NULL && uuid_is_valid(own->vms[i]->uuid))
-            take_vm(r, own->vms[i], signer);
+    for (size_t i = 0; own != NULL && i < own->n_vms; i++) {
+        if (own->vms[i]->uuid == NULL || !uuid_is_valid(own->vms[i]->uuid))
+            continue;
+        Skein__VmDetail *tagged = tags_add_to_vm(s->conf->settings, own->vms[i]);
+        take_vm(r, tagged != NULL ? tagged : own->vms[i], signer);
+        skein__vm_detail__free_unpacked(tagged, NULL);
+    }
     for (size_t i = 0; i < r->n_vms; i++) {
         struct local_vm *vm = &r->vms[i];
         if (vm->observed != r->observed)

@@ -1,6 +1,7 @@
 #include "agent/core/orders/tags.h"
 
 #include "proto/canon.h"
+#include "proto/codec.h"
 
 const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
                      const char *key)
@@ -36,6 +37,39 @@ void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_
         if (tags != NULL)
             json_object_update(member_object(item, "tags"), tags);
     }
+}
+
+static void set_tag(Skein__VmDetail *vm, const char *key, const char *value)
+{
+    size_t i = 0;
+    while (i < vm->n_tags && (vm->tags[i]->key == NULL || strcmp(vm->tags[i]->key, key) != 0))
+        i++;
+    if (i == vm->n_tags) {
+        vm->tags = xrealloc(vm->tags, ++vm->n_tags, sizeof(Skein__Tag *));
+        vm->tags[i] = xmalloc(sizeof(Skein__Tag));
+        skein__tag__init(vm->tags[i]);
+        vm->tags[i]->key = xstrdup(key);
+    }
+    free(vm->tags[i]->value);
+    vm->tags[i]->value = xstrdup(value);
+}
+
+Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    _cleanup_(freep) char *prefix = tag_setting(TAG_VM, vm->uuid, "");
+    size_t n = strlen(prefix);
+    Skein__VmDetail *copy = NULL;
+    const char *setting;
+    json_t *value;
+    json_object_foreach(settings_values(settings), setting, value)
+    {
+        if (strncmp(setting, prefix, n) != 0 || setting[n] == '\0')
+            continue;
+        if (copy == NULL)
+            copy = (Skein__VmDetail *)codec_copy(&vm->base);
+        set_tag(copy, setting + n, json_string_value(value));
+    }
+    return copy;
 }
 
 /* ---- approval rules ---- */

@@ -15,6 +15,9 @@
 /* Adds the signed tags to "tags" of each host or VM in a list, as in a snapshot. */
 void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list);
 
+/* A new copy of the VM with its signed tags added; NULL if the VM has no signed tag. */
+Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__VmDetail *vm);
+
 /* The value of a signed tag, or NULL. id is a host's name or a VM's UUID, and may be NULL. */
 const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
                      const char *key);

@@ -16,11 +16,12 @@
 /* ---- list ---- */
 
 static const char list_help[] =
-    "usage: skein audit list [--from SEQ] [--limit N] [-o table|json] [--socket PATH]\n\n"
-    "List the newest records in this host's audit log. To see who moved which VM in the whole\n"
+    "usage: skein audit list [--host HOST] [--from SEQ] [--limit N] [-o table|json]\n\n"
+    "List the newest records in one host's audit log. To see who moved which VM in the whole\n"
     "cluster, use skein history.\n\n"
-    "  --from SEQ  start at this sequence number instead\n"
-    "  --limit N   show at most N records (default: 100)\n\n"
+    "  --host HOST  read the log of this host (default: the host that you are connected to)\n"
+    "  --from SEQ   start at this sequence number instead\n"
+    "  --limit N    show at most N records (default: 100)\n\n"
     "Examples:\n"
     "  skein audit list --limit 20\n"
     "  skein audit list -o json | jq '.entries[].record | select(.event == \"move.failed\")'\n";
@@ -58,9 +59,11 @@ static char *entries_path(int from, int limit)
 
 static int cmd_audit_list(int argc, char **argv)
 {
-    const char *from_text = NULL, *limit_text = NULL;
-    const struct cli_option options[] = {
-        {"from", '\0', NULL, &from_text}, {"limit", 'n', NULL, &limit_text}, {0}};
+    const char *from_text = NULL, *limit_text = NULL, *host = NULL;
+    const struct cli_option options[] = {{"host", '\0', NULL, &host},
+                                         {"from", '\0', NULL, &from_text},
+                                         {"limit", 'n', NULL, &limit_text},
+                                         {0}};
     struct cli cli = {.command = "audit list", .help = list_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
     struct err err = {0};
@@ -70,7 +73,11 @@ static int cmd_audit_list(int argc, char **argv)
     if ((from_text != NULL && args_number("--from", from_text, INT32_MAX, &from, &err) < 0) ||
         (limit_text != NULL && args_number("--limit", limit_text, LIST_MAX, &limit, &err) < 0))
         return cli_usage(&cli, "%s", err.msg);
-    _cleanup_(freep) char *path = entries_path(from, limit);
+    if (host != NULL && host[strcspn(host, " &#%?")] != '\0')
+        return cli_usage(&cli, "--host: this is not a host name");
+    _cleanup_(freep) char *entries = entries_path(from, limit);
+    _cleanup_(freep) char *path =
+        xasprintf("%s%s%s", entries, host != NULL ? "&host=" : "", host != NULL ? host : "");
     if (cli_get(&cli, path, &doc, &err) < 0)
         return cli_failed(&err);
     if (cli.format == CLI_JSON)

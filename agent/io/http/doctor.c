@@ -31,15 +31,9 @@
     (2 * 24 * 3600000LL) /* of a list of revoked certificates: it is renewed every week            \
                           */
 
-struct asker {
-    char host[HV_NAME_MAX]; /* the agent that forwarded the request; "": an HTTP client */
-    uint64_t token;         /* of the HTTP call, or the ID of the forwarded request */
-};
-
 struct asked {
-    uint64_t job; /* 0: free */
-    struct asker asker;
-    bool of_host; /* not of a VM */
+    uint64_t job, token; /* job 0: free */
+    bool of_host;        /* not of a VM */
 };
 
 struct doctor {
@@ -74,22 +68,7 @@ static msec wall_now(void)
 
 /* ---- answers ---- */
 
-/* Takes body. */
-static void answer(const struct doctor *d, const struct asker *asker, unsigned status, json_t *body)
-{
-    if (asker->host[0] == '\0' || d->conf.http == NULL)
-        http_json_answer(d->conf.http, asker->token, status, body);
-    else
-        peer_answer(d->conf.send, d->conf.arg, asker->host, asker->token, status, body);
-}
-
-static void answer_error(const struct doctor *d, const struct asker *asker, const struct err *err)
-{
-    answer(d, asker, http_json_status(err, 503), http_json_error(err));
-}
-
-static void answer_findings(const struct doctor *d, const struct asker *asker,
-                            const struct hv_findings *f)
+static void answer_findings(const struct doctor *d, uint64_t token, const struct hv_findings *f)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < f->n; i++) {
@@ -101,14 +80,16 @@ static void answer_findings(const struct doctor *d, const struct asker *asker,
                                         "evidence", line.msg, "remedy", f->items[i].remedy,
                                         "advice", f->items[i].advice, "formerly", former));
     }
-    answer(d, asker, 200, json_pack("{s:s, s:o}", "host", d->conf.host, "findings", list));
+    http_json_answer(d->conf.http, token, 200,
+                     json_pack("{s:s, s:o}", "host", d->conf.host, "findings", list));
 }
 
 /* ---- a VM ---- */
 
-static bool read_name(const char *query, const char *key, char *ret, size_t size)
+/* "to=HOST" */
+static bool read_to(const char *query, char *ret, size_t size)
 {
-    const char *value = query_find(query, key);
+    const char *value = query_find(query, "to");
     size_t n = value != NULL ? strcspn(value, "&") : 0;
     if (n == 0 || n >= size)
         return false;
@@ -123,18 +104,18 @@ static bool is_unlocked(const struct doctor *d, const char *uuid)
 }
 
 /* The hypervisor's part; the answer follows. */
-static void submit(struct doctor *d, const struct asker *asker, struct hv_job *job)
+static void submit(struct doctor *d, uint64_t token, struct hv_job *job)
 {
     struct err err;
     for (size_t i = 0; i < ASKED_MAX; i++)
         if (d->asked[i].job == 0) {
             job->id = JOB_BIT | ++d->jobs;
-            d->asked[i] = (struct asked){job->id, *asker, job->move.uuid[0] == '\0'};
+            d->asked[i] = (struct asked){job->id, token, job->move.uuid[0] == '\0'};
             jobs_submit(d->conf.jobs, job);
             return;
         }
     err_set(&err, ERR_LIMIT, "%d VMs are already being examined; try again in a moment", ASKED_MAX);
-    answer_error(d, asker, &err);
+    http_json_err(d->conf.http, token, &err, 503);
 }
 
 static const struct view_host *own_host(const struct doctor *d)
@@ -144,7 +125,7 @@ static const struct view_host *own_host(const struct doctor *d)
 
 /* Of a VM whose manager is asked for its moves, the manager's reasons are all that is known here.
  * False: it is no such VM. */
-static bool answer_carried(const struct doctor *d, const struct asker *asker, const char *uuid)
+static bool answer_carried(const struct doctor *d, uint64_t token, const char *uuid)
 {
     const struct view_host *own = own_host(d);
     const Skein__VmDetail *vm = NULL;
@@ -159,34 +140,30 @@ static bool answer_carried(const struct doctor *d, const struct asker *asker, co
         blocker_read(vm->blockers[i], vm->name != NULL ? vm->name : uuid, &b);
         finding_add(&all, b.code, b.remedy, "%s", b.said);
     }
-    answer_findings(d, asker, &all);
+    answer_findings(d, token, &all);
     return true;
 }
 
-static void examine(struct doctor *d, const struct asker *asker, const char *uuid,
-                    const char *query)
+static void examine(struct doctor *d, uint64_t token, const char *uuid, const char *query)
 {
     struct err err = {0};
     struct hv_job job = {.kind = HV_EXAMINE};
     if (!uuid_is_valid(uuid))
         err_set(&err, ERR_INVALID, "\"%.64s\" is not a valid VM UUID", uuid);
-    else if (!read_name(query, "to", job.move.to, sizeof job.move.to))
+    else if (!read_to(query, job.move.to, sizeof job.move.to))
         err_set(&err, ERR_INVALID, "the query parameter ?to=HOST is required");
-    else if (asker->host[0] != '\0' && !node_knows_host(d->conf.node, job.move.to))
-        err_set(&err, ERR_NOT_FOUND, "%s does not know the host \"%.64s\"", d->conf.host,
-                job.move.to);
     if (err.code != ERR_OK) {
-        answer_error(d, asker, &err);
+        http_json_err(d->conf.http, token, &err, 503);
         return;
     }
-    if (answer_carried(d, asker, uuid))
+    if (answer_carried(d, token, uuid))
         return;
     snprintf(job.move.uuid, sizeof job.move.uuid, "%s", uuid);
     snprintf(job.move.vm, sizeof job.move.vm, "%s", uuid);
     job.move.unlocked = is_unlocked(d, uuid);
     if (d->conf.node != NULL)
         node_find_way(d->conf.node, &job.move);
-    submit(d, asker, &job);
+    submit(d, token, &job);
 }
 
 void doctor_manager(const Skein__Managed *managed, struct hv_findings *f)
@@ -202,8 +179,7 @@ void doctor_manager(const Skein__Managed *managed, struct hv_findings *f)
 }
 
 /* What its files say, and what its hypervisor does; a silent one is a finding, too. */
-static void answer_host(const struct doctor *d, const struct asker *asker,
-                        const struct hv_result *result)
+static void answer_host(const struct doctor *d, uint64_t token, const struct hv_result *result)
 {
     struct hv_findings all;
     const struct view_host *own = own_host(d);
@@ -219,7 +195,7 @@ static void answer_host(const struct doctor *d, const struct asker *asker,
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
-    answer_findings(d, asker, &all);
+    answer_findings(d, token, &all);
 }
 
 bool doctor_result(struct doctor *d, const struct hv_result *result)
@@ -230,11 +206,11 @@ bool doctor_result(struct doctor *d, const struct hv_result *result)
             continue;
         d->asked[i] = (struct asked){0};
         if (asked.of_host)
-            answer_host(d, &asked.asker, result);
+            answer_host(d, asked.token, result);
         else if (result->err.code != ERR_OK || result->findings == NULL)
-            answer_error(d, &asked.asker, &result->err);
+            http_json_err(d->conf.http, asked.token, &result->err, 503);
         else
-            answer_findings(d, &asked.asker, result->findings);
+            answer_findings(d, asked.token, result->findings);
         return true;
     }
     return false;
@@ -435,37 +411,18 @@ void doctor_host(const struct doctor_conf *conf, msec wall, struct hv_findings *
     check_limits(conf, ret);
 }
 
-static bool serve(struct doctor *d, const struct asker *asker, const Skein__ApiCall *call)
+bool doctor_call(struct doctor *d, uint64_t token, const Skein__ApiCall *call)
 {
     static const char path[] = "/v1/doctor";
-    char host[HV_NAME_MAX];
-    if (call->method == NULL || call->path == NULL || strcmp(call->method, "GET") != 0 ||
-        strncmp(call->path, path, sizeof path - 1) != 0)
-        return false;
-    if (read_name(call->query, "host", host, sizeof host) && strcmp(host, d->conf.host) != 0)
+    if (strcmp(call->method, "GET") != 0 || strncmp(call->path, path, sizeof path - 1) != 0)
         return false;
     const char *rest = call->path + sizeof path - 1;
     if (rest[0] == '/') {
-        examine(d, asker, rest + 1, call->query);
+        examine(d, token, rest + 1, call->query);
         return true;
     }
     if (rest[0] != '\0')
         return false;
-    submit(d, asker, &(struct hv_job){.kind = HV_EXAMINE});
+    submit(d, token, &(struct hv_job){.kind = HV_EXAMINE});
     return true;
-}
-
-bool doctor_call(struct doctor *d, uint64_t token, const Skein__ApiCall *call)
-{
-    return serve(d, &(struct asker){.token = token}, call);
-}
-
-bool doctor_frame(struct doctor *d, const char *host, const Skein__Frame *frame)
-{
-    if (d == NULL || frame->kind_case != SKEIN__FRAME__KIND_REQUEST ||
-        frame->request->kind_case != SKEIN__REQUEST__KIND_API)
-        return false;
-    struct asker asker = {.token = frame->request->id};
-    snprintf(asker.host, sizeof asker.host, "%s", host);
-    return serve(d, &asker, frame->request->api);
 }

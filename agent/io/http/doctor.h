@@ -1,7 +1,6 @@
 /* doctor.h - what is wrong with this host, or in the way of one VM's leaving it, for people:
  *   GET /v1/doctor                     this host: its libvirt, its certificates, its limits
  *   GET /v1/doctor/UUID?to=HOST        a VM of this host, and a move of it
- * With host=NAME, the core forwards either request to that host (agent/core/api/forward.c).
  * Both answer {"host", "findings": [{"code", "evidence", "remedy", "advice"}]}. Belongs to the loop
  * thread.
  */
@@ -11,7 +10,6 @@
 #include "agent/core/node.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/http/http.h"
-#include "agent/io/http/peer_answer.h"
 
 struct doctor; /* opaque */
 
@@ -26,8 +24,6 @@ struct doctor_conf {
     struct jobs *jobs;
     struct http *http;
     const struct node *node; /* whose state has the exceptions of VMs; NULL: there are none */
-    peer_send *send;         /* for the answers to other agents */
-    void *arg;
 };
 
 struct doctor *doctor_new(const struct doctor_conf *conf);
@@ -36,8 +32,6 @@ void doctor_free(struct doctor *d);
 
 /* True when the call was the doctor's; its answer follows. */
 bool doctor_call(struct doctor *d, uint64_t token, const Skein__ApiCall *call);
-/* True if the frame is a request that another agent has forwarded. d may be NULL. */
-bool doctor_frame(struct doctor *d, const char *host, const Skein__Frame *frame);
 /* True when the result was the doctor's; it stays the caller's. */
 bool doctor_result(struct doctor *d, const struct hv_result *result);
 

@@ -4,7 +4,6 @@
 #include "agent/core/voters/group.h"
 #include "agent/io/base/background.h"
 #include "agent/io/http/api_history.h"
-#include "agent/io/http/peer_answer.h"
 #include "agent/io/http/query.h"
 #include "proto/canon.h"
 
@@ -54,7 +53,21 @@ static void answer(struct history_calls *h, const char *asker, uint64_t token, u
         h->conf.answer(h->conf.arg, token, status, body);
         return;
     }
-    peer_answer(h->conf.send, h->conf.arg, asker, token, status, body);
+    Skein__ApiAnswer given = SKEIN__API_ANSWER__INIT;
+    Skein__Reply reply = SKEIN__REPLY__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT);
+    json_decref(body);
+    REQUIRE(text != NULL);
+    given.has_status = given.has_body = reply.has_id = 1;
+    given.status = status;
+    given.body = (ProtobufCBinaryData){.data = (uint8_t *)text, .len = strlen(text)};
+    reply.id = token;
+    reply.kind_case = SKEIN__REPLY__KIND_API;
+    reply.api = &given;
+    frame.kind_case = SKEIN__FRAME__KIND_REPLY;
+    frame.reply = &reply;
+    h->conf.send(h->conf.arg, asker, &frame);
 }
 
 static json_t *refusal(const struct err *err)

@@ -437,6 +437,8 @@ static void resume(struct exchange *x)
 void http_answer(struct http *http, uint64_t token, unsigned status, const void *body, size_t len)
 {
     struct exchange *x = find_exchange(http, token);
+    if ((token & HTTP_TOKEN_FORWARDED) != 0 && http->conf.on_forwarded != NULL)
+        http->conf.on_forwarded(http->conf.arg, token, status, body, len);
     if (x == NULL || x->answered)
         return;
     set_answer(x, status, body, len);

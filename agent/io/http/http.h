@@ -25,6 +25,9 @@
 #define HTTP_HOSTS_PER_NETWORK 8      /* ... and of one address, or IPv6 network */
 #define HTTP_HOSTS_S 30               /* a connection there ends after that, whatever it does */
 
+/* Marks the token of a request that another agent has forwarded; see on_forwarded. */
+#define HTTP_TOKEN_FORWARDED (UINT64_C(1) << 63)
+
 struct http; /* opaque */
 
 enum http_door { HTTP_LOCAL, HTTP_PEOPLE, HTTP_HOSTS, HTTP_DOORS };
@@ -52,7 +55,9 @@ struct http_conf {
     const char *(*methods)(const char *path);
     /* A whole request; call is borrowed. Answer it with http_answer, also from within. */
     void (*on_call)(void *arg, uint64_t token, const Skein__ApiCall *call);
-    /* The same at the hosts' door. session: as for admit; whoever it is may have shown nothing.
+    /* Receives what http_answer is given for a token with HTTP_TOKEN_FORWARDED. */
+    void (*on_forwarded)(void *arg, uint64_t token, unsigned status, const void *body, size_t len);
+    /* As on_call, at the hosts' door. session: as for admit; whoever it is may have shown nothing.
      * network: whence (http_network). */
     void (*on_host)(void *arg, uint64_t token, void *session, const char *network,
                     const Skein__ApiCall *call);

@@ -13,19 +13,10 @@ void http_json_answer(struct http *http, uint64_t token, unsigned status, json_t
         http_answer(http, token, status, text, strlen(text));
 }
 
-unsigned http_json_status(const struct err *err, unsigned otherwise)
-{
-    if (err->code == ERR_NOT_FOUND)
-        return 404;
-    return err->code == ERR_INVALID ? 400 : otherwise;
-}
-
-json_t *http_json_error(const struct err *err)
-{
-    return json_pack("{s:{s:s,s:s}}", "error", "code", err_name(err->code), "message", err->msg);
-}
-
 void http_json_err(struct http *http, uint64_t token, const struct err *err, unsigned otherwise)
 {
-    http_json_answer(http, token, http_json_status(err, otherwise), http_json_error(err));
+    unsigned status = err->code == ERR_NOT_FOUND ? 404 : err->code == ERR_INVALID ? 400 : otherwise;
+    http_json_answer(
+        http, token, status,
+        json_pack("{s:{s:s,s:s}}", "error", "code", err_name(err->code), "message", err->msg));
 }

@@ -12,8 +12,5 @@ void http_json_answer(struct http *http, uint64_t token, unsigned status, json_t
 /* {"error": {"code", "message"}} with status 404 or 400 where err is of that kind, else otherwise.
  */
 void http_json_err(struct http *http, uint64_t token, const struct err *err, unsigned otherwise);
-/* The status and the body (a new reference) that http_json_err() sends. */
-unsigned http_json_status(const struct err *err, unsigned otherwise);
-json_t *http_json_error(const struct err *err);
 
 #endif

@@ -47,6 +47,8 @@ check "a script can still request a plan and approve it later" request_then_appr
 check "a host that does not vote has current data of all hosts" wait_until 10 stale_hosts_are '[]'
 check "and forwards a check to the VM's host" prints '"host": "hv1"' doctor web1 hv2
 check "or to a named host" prints '"host": "hv2"' doctor hv2
+check "it reads another host's audit log" eval 'skein audit list --host hv2 -o json | jq -e "any(.entries[].record; .event == \"move.started\")"'
+check "and the snapshot of a plan" eval 'skein plan replay "$(skein plan list -o json | jq -r ".plans[0].id")"'
 
 check "a VM and a host are tagged" skein tag db1 hv2 licence=oracle $(as operator)
 check "a viewer cannot tag" prints DENIED fails skein tag db1 licence=none $(as viewer)

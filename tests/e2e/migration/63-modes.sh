@@ -187,4 +187,5 @@ if [ $firewall = nft ]; then
     check "all see another guest" wait_until 30 guests_seen 3 hv3
     check "without a firewall a move by hand goes through" migrate_by_virsh late hv1 hv3
     check "and counts as a person's decision" wait_until 20 audited hv3 vm.came_by_hand late
+    check "which the history shows" wait_until 20 prints "hv3 SUCCEEDED" skein_on hv2 history late
 fi

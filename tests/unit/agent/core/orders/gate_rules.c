@@ -427,6 +427,11 @@ static void a_signed_tag_brings_in_a_rule(void **state)
     assert_ok(settings_apply(settings, &command, &approval, NOW, &err), &err);
     assert_err(verify_action(&s, &bytes, &approval, 1, &permit, &facts, &v, &body, &move, &err),
                &err, ERR_DENIED, "gold");
+
+    Skein__VmDetail *tagged_vm = tags_add_to_vm(settings, &vm); /* as high availability sees it */
+    assert_int_equal(tagged_vm->n_tags, 1);
+    assert_string_equal(tagged_vm->tags[0]->value, "gold");
+    skein__vm_detail__free_unpacked(tagged_vm, NULL);
 }
 
 static void orders_do_where_a_rule_allows_them(void **state)
