@@ -107,7 +107,7 @@ static void set_up(struct sim *s)
 /* ---- random faults, in addition to those of faults.c ---- */
 
 struct ha_rates { /* in 100000 for each tick */
-    unsigned power, hang, site, isolate, bmc, shutdown, start, confirm;
+    unsigned power, hang, site, isolate, bmc, shutdown, start, migrate, confirm;
 };
 
 static int some_host(struct sim *s)
@@ -159,7 +159,7 @@ static void break_bmc(struct sim *s, bool says_off)
 
 static void add_faults(struct sim *s, const struct ha_rates *r, bool miswired)
 {
-    if (sim_chance(s, is_recovering(s) ? 4 * r->power : r->power))
+    if (sim_chance(s, is_recovering(s) || world_migrating(s) ? 4 * r->power : r->power))
         ha_power_off(s, &s->hosts[busy_host(s)],
                      sim_chance(s, 40000) ? HA_FOR_GOOD : sim_between(s, 1000, 30000));
     if (sim_chance(s, r->hang))
@@ -174,6 +174,8 @@ static void add_faults(struct sim *s, const struct ha_rates *r, bool miswired)
         ha_user_shuts_down(s, some_vm(s));
     if (sim_chance(s, r->start))
         ha_user_starts(s, some_host(s), some_vm(s));
+    if (sim_chance(s, r->migrate))
+        world_move_by_hand(s, some_vm(s), some_host(s));
     if (sim_chance(s, r->confirm))
         ha_confirm(s, some_host(s));
     if (sim_chance(s, 200))
@@ -199,6 +201,7 @@ static void play_faults(struct sim *s)
                              .bmc = sometimes(s, 500),
                              .shutdown = sometimes(s, 1000),
                              .start = sometimes(s, 20000),
+                             .migrate = sometimes(s, 3000),
                              .confirm = sometimes(s, 10000)};
     faults_make(s);
     s->rates.power = s->rates.bad_fate = 0;

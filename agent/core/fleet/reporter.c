@@ -353,9 +353,6 @@ void reporter_observed(struct reporter *r, struct step *s)
     reporter_vms_observe(r, s);
     for (size_t i = 0; i < r->n_claims; i++) {
         const struct claim *c = &r->claims[i];
-        struct local_vm *vm = reporter_vms_find(r, c->uuid);
-        if (vm != NULL && c->kind == HA_CLAIM(RESTART))
-            vm->restarted = vm->presence != HA_PRESENCE(RUNS);
         if (!c->ended || c->ended_in >= r->observed)
             r->claims[kept++] = *c;
     }

@@ -11,7 +11,6 @@ struct local_vm {
     char uuid[UUID_SIZE];
     Skein__VmPresence presence;
     uint64_t observed;       /* the last observation that listed it */
-    bool restarted;          /* a restart was tried, and the VM has not run since */
     Skein__VmDetail *detail; /* owned: without measurements; NULL if the VM has disappeared */
     uint64_t fingerprint;    /* of the current definition and detail */
 
@@ -85,7 +84,6 @@ void reporter_vms_read(struct reporter *r, struct step *s);
 /* Adds the reports that are due to m, which owns them afterwards. */
 void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m);
 void reporter_vms_free(struct reporter *r);
-struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid); /* or NULL */
 uint64_t reporter_digest(const ProtobufCMessage *message);
 
 #endif

@@ -41,7 +41,7 @@ static int compare_uuid(const void *uuid, const void *vm)
     return strcmp(uuid, ((const struct local_vm *)vm)->uuid);
 }
 
-struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid)
+static struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid)
 {
     return r->n_vms > 0 ? bsearch(uuid, r->vms, r->n_vms, sizeof *r->vms, compare_uuid) : NULL;
 }
@@ -122,7 +122,6 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_
                            (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
-    vm->restarted = vm->restarted && vm->presence != HA_PRESENCE(RUNS);
     if (vm->detail != NULL && fingerprint == vm->fingerprint)
         return;
     skein__vm_detail__free_unpacked(vm->detail, NULL);
@@ -138,7 +137,7 @@ static void take_disappearance(struct local_vm *vm)
     if (vm->detail == NULL)
         return;
     bool was_off = vm->presence == HA_PRESENCE(STOPPED) || vm->presence == HA_PRESENCE(CRASHED);
-    vm->presence = was_off && !vm->restarted ? HA_PRESENCE(REMOVED) : HA_PRESENCE(ABSENT);
+    vm->presence = was_off ? HA_PRESENCE(REMOVED) : HA_PRESENCE(ABSENT);
     vm->read_fingerprint = 0;
     local_done(vm);
 }
@@ -370,7 +369,7 @@ static bool absence_differs(const struct node_conf *conf, const Skein__VmRecord 
     if (strcmp(record->host, conf->host) != 0 || record->n_holders > 0)
         return false;
     if (record->state == HA_RECORD(INTERRUPTED))
-        return presence == HA_PRESENCE(REMOVED);
+        return presence == HA_PRESENCE(REMOVED) && !record->protect;
     return record->state != HA_RECORD(STOPPED) || record->n_former_hosts == 0 || !record->protect;
 }
 

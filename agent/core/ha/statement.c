@@ -207,12 +207,13 @@ static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__
 }
 
 /* The host has no definition of the VM. Returns true if the record is obsolete. An interrupted VM
- * is kept, because its host may have lost its disk. */
+ * is kept, because its host may have lost its disk, or may have cleaned up after a failed restart.
+ */
 static bool report_absent(Skein__VmRecord *vm, const char *host, bool removed, msec at)
 {
     drop_former_host(vm, host);
     if (strcmp(vm->host, host) != 0 || vm->n_holders > 0 ||
-        (vm->state == HA_RECORD(INTERRUPTED) && !removed))
+        (vm->state == HA_RECORD(INTERRUPTED) && (!removed || vm->protect)))
         return false;
     ha_set_state(vm, HA_RECORD(STOPPED), at);
     return vm->n_former_hosts == 0 || !vm->protect;

@@ -245,6 +245,9 @@ static void a_reinstalled_host_does_not_delete_its_vms(void **arg)
     report(f, "hv1", HA_PRESENCE(ABSENT));
     assert_ok(check_restart(f), &f->err);
     assert_non_null(db1(f)->definition);
+    report(f, "hv1", HA_PRESENCE(REMOVED)); /* as after a failed restart */
+    assert_ok(check_restart(f), &f->err);
+    assert_ok(sign(f, "{\"type\": \"ha-acknowledge\", \"uuids\": [\"" DB1 "\"]}"), &f->err);
     report(f, "hv1", HA_PRESENCE(REMOVED));
     assert_null(db1(f));
 }
