@@ -638,8 +638,11 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         hypervisor_answered(node, s, event->result);
         break;
     case EVENT_EVALUATED:
-        leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
-                         event->evaluated);
+        if (token_owner(event->token) == OWNER_API)
+            api_evaluated(node->api, &context, event->token, &event->err, event->evaluated);
+        else
+            leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
+                             event->evaluated);
         break;
     case EVENT_API:
         if (start_gate_is_token(event->token))

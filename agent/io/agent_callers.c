@@ -50,9 +50,22 @@ static void answer(void *arg, uint64_t token, unsigned status, json_t *body)
     http_json_answer(a->http, token, status, body);
 }
 
+/* A placement is not signed, so the role of a user who connects over HTTPS is checked here. */
+static bool may_only_read(const struct agent *a, const Skein__ApiCall *call)
+{
+    if (call->guest == NULL || strcmp(call->path, "/v1/placements") != 0)
+        return false;
+    const struct roster_person *user = roster_by_name(trust_roster(a->trust), call->guest);
+    return user == NULL || (user->roles & (ROLE_OPERATOR | ROLE_ADMIN)) == 0;
+}
+
 static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
 {
     struct agent *a = arg;
+    Skein__ApiCall restricted = *call;
+    restricted.query = (char *)API_READ_ONLY;
+    if (may_only_read(a, call))
+        call = &restricted;
     if (api_is_for_other_host(a->node_conf, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
     else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, agent_now(), token, call) &&

@@ -137,6 +137,8 @@ static int check_body(const struct worker_result *r, enum worker_task task, stru
                    ? 0
                    : err_set(err, ERR_POLICY,
                              "the policy worker's response contains no validation results");
+    if (task == WORKER_PLACE)
+        return r->notes != NULL ? 0 : err_set(err, ERR_POLICY, "the worker returned no placement");
     if (task == WORKER_CHECK)
         return r->manifest != NULL
                    ? 0

@@ -193,7 +193,10 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     snprintf(w->name, sizeof w->name, "%s", display_name(req->policy_name));
     w->limits = req->limits;
     worker_limits_default(&w->limits);
-    worker_limits_scale(&w->limits, req->task == WORKER_PLAN ? req->snapshot_len : 0);
+    bool scales = req->task == WORKER_PLAN || req->task == WORKER_PLACE;
+    worker_limits_scale(&w->limits, scales ? req->snapshot_len : 0);
+    if (req->task == WORKER_PLACE) /* all active policies share this time */
+        w->limits.lua_ms *= 8;
     _cleanup_(closep) int request = -1, clock = -1, theirs = -1;
     int rc = write_request(req, &w->limits, &request, err);
     if (rc < 0)

@@ -7,6 +7,7 @@ import { historyPage } from './history.js'
 import { hostPage } from './host.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
 import { plansUnread, say } from './parts.js'
+import { placePage } from './place.js'
 import { planPage, plansPage } from './plan.js'
 import { policiesPage } from './policies.js'
 import { rulesPage } from './rules.js'
@@ -28,6 +29,7 @@ const OF_HOSTS = 'name,state,alive,failure_domain,vms,planner,voter,cpu.cores,cp
 const pages = {
   fleet: { title: 'Fleet', page: fleetPage },
   plans: { title: 'Plans', page: plansPage },
+  place: { title: 'Place', page: placePage },
   history: { title: 'History', page: historyPage },
   policies: { title: 'Policies', page: policiesPage },
   rules: { title: 'Rules', page: rulesPage },

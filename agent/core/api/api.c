@@ -40,6 +40,7 @@ void api_free(struct api *api)
     for (size_t i = 0; i < api->n; i++)
         call_done(&api->calls[i]);
     api_parts_done(&api->parts);
+    api_placements_free(api->placements);
     free(api->calls);
     free(api);
 }
@@ -242,6 +243,7 @@ static const struct route {
     {"POST", "/v1/plans/*/resume", PLANNER, NULL, API_VERB(RESUME)},
     {"POST", "/v1/plans/*/rollback", PLANNER, NULL, API_VERB(ROLLBACK)},
     {"POST", "/v1/migrations", PLANNER, NULL, API_VERB(MIGRATE)},
+    {"POST", "/v1/placements", PLANNER, NULL, 0},
     {"POST", "/v1/drills", PLANNER, NULL, API_VERB(DRILL)},
     {"GET", "/v1/fence", PLANNER, api_show_fence, 0},
     {"GET", "/v1/maintenance", PLANNER, api_show_maintenance, 0},
@@ -448,6 +450,8 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
             api_command(api, c, caller, &r, route->verbs);
         else if (route->show == NULL && strcmp(route->pattern, "/v1/alerts") == 0)
             api_alerts(api, c, caller, &r);
+        else if (route->show == NULL && strcmp(route->pattern, "/v1/placements") == 0)
+            api_placement(api, c, caller, &r);
         else if (route->show == NULL)
             api_token_use(api, c, caller, &r);
         else if (route->place == HERE)
@@ -609,11 +613,12 @@ static void advance(struct api *api, struct api_context *c, struct call *at)
 
 bool api_waits(const struct api *api)
 {
-    return api->n > 0;
+    return api->n > 0 || api_placements_wait(api);
 }
 
 void api_tick(struct api *api, struct api_context *c)
 {
+    api_placements_tick(api, c);
     /* From the end: what takes a place that became free was looked at or is new. */
     for (size_t i = api->n; i > 0; i--)
         if (i <= api->n)

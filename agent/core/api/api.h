@@ -34,6 +34,9 @@ struct api_context {
 
 #define API_TIMEOUT_MS 10000 /* a relayed or proposed call is answered with 504 after this */
 
+/* The shell sets this query on a placement request of a user who may not reserve capacity. */
+#define API_READ_ONLY "read_only=1"
+
 unsigned api_status_of(enum err_code code); /* of HTTP */
 const char *api_methods(const char *path);  /* that go with it: "GET, POST"; NULL: none does */
 
@@ -59,6 +62,8 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
  * answers for the agent that was asked. */
 void api_reply(struct api *api, struct api_context *c, const char *from, const Skein__Reply *reply);
 void api_proposed(struct api *api, struct api_context *c, uint64_t token, const struct err *err);
+void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
+                   const struct err *failure, const struct evaluated *evaluated);
 void api_tick(struct api *api, struct api_context *c);
 bool api_waits(const struct api *api); /* a call waits for api_tick or an answer */
 

@@ -63,7 +63,8 @@ struct api {
     struct api_parts parts;
     struct call *calls;
     size_t n, cap;
-    struct hush guesses; /* of tokens */
+    struct api_placements *placements; /* NULL until the first request */
+    struct hush guesses;               /* of tokens */
 };
 
 /* Calls are few: a list will do. */
@@ -177,6 +178,14 @@ void api_token_use(struct api *api, struct api_context *c, const struct caller *
 api_show api_show_alerts;
 void api_alerts(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r);
+
+/* ---- api/placements.c ---- */
+
+void api_placement(struct api *api, struct api_context *c, const struct caller *caller,
+                   const struct api_request *r);
+void api_placements_tick(struct api *api, struct api_context *c);
+bool api_placements_wait(const struct api *api);
+void api_placements_free(struct api_placements *p);
 
 /* ---- api/roll.c ---- */
 

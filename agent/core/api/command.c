@@ -5,6 +5,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
@@ -273,6 +274,19 @@ static bool has_just_left(const struct api_context *c, const char *uuid, const c
     return true;
 }
 
+static int check_start(const struct api_context *c, const char *name, struct err *err)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_START_REQUESTS))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support skein start yet; upgrade their agents");
+    if (host != NULL && host->capability != NULL &&
+        host->capability->speaks < VIEW_SPEAKS_START_REQUESTS)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the agent on %s cannot start VMs yet; upgrade it, or use --host", name);
+    return 0;
+}
+
 /* A request for a move is answered at once where it is plain that there will be no plan. */
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
@@ -283,6 +297,8 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return check_standing(c, &vote->order, err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
+    if (start_request_is(vote->parameters))
+        return check_start(c, vote->to, err);
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);
     if (vm == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",

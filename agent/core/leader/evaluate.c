@@ -109,6 +109,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     _cleanup_json_ json_t *doc = snapshot_make(view, state, s, e->seed);
     leader_guards(d, state, doc);
+    reservations_put(d->reservations, view, s->now.mono, doc);
     if (asked)
         leader_drop_back_off(doc);
     if (policy != NULL)

@@ -9,6 +9,7 @@ struct leader *leader_new(const struct node_conf *conf)
 {
     struct leader *d = xcalloc(1, sizeof *d);
     d->conf = conf;
+    d->reservations = reservations_new();
     leader_evaluators_new(d);
     snprintf(d->idle, sizeof d->idle, "no leader is known yet");
     return d;
@@ -26,6 +27,7 @@ void leader_free(struct leader *d)
     leader_roll_clear(d);
     json_decref(d->vm_hosts);
     json_decref(d->recovery.waiting);
+    reservations_free(d->reservations);
     free(d->runs);
     free(d->validations);
     free(d->proposals);

@@ -3,6 +3,7 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 
+#include "agent/core/fleet/reservations.h"
 #include "agent/core/leader/leader.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -207,8 +208,9 @@ struct leader {
     struct evaluator *evaluators;
     size_t n_evaluators, cap_evaluators;
     struct requests requests;
-    unsigned library; /* its generation when they were made; 0: none yet */
-    msec bulletin_at; /* mono */
+    struct reservations *reservations; /* for placements */
+    unsigned library;                  /* its generation when they were made; 0: none yet */
+    msec bulletin_at;                  /* mono */
     uint64_t told_index;
     struct leader_told *told; /* sorted by host */
     size_t n_told, cap_told;

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_plan.h"
+#include "agent/core/orders/start_request.h"
 
 #define FAILURES_MAX 3 /* a person waits for the answer */
 
@@ -158,11 +160,26 @@ static void ask_request(struct requests *r, struct evaluation *q, const struct s
                           why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
 }
 
+/* A start needs no search, so the leader makes the plan at once. Takes e. */
+static void plan_start(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, const Skein__RequestRecord *request,
+                       struct evaluation *e)
+{
+    struct evaluated answer = {0};
+    struct err err = {0};
+    int rc = leader_start_plan(d, s, view, request, e, &d->requests.q, &answer, &err);
+    leader_requests_heard(d, s, view, state, NULL, rc < 0 ? err.msg : NULL, &answer);
+    leader_question_forget(&d->requests.q);
+    free(answer.body);
+    evaluation_free(e);
+}
+
 void leader_requests_tick(struct leader *d, struct step *s, const struct view *view,
                           const struct state *state, bool fresh)
 {
     struct requests *r = &d->requests;
     const Skein__RequestRecord *request = next_request(d, s, state);
+    leader_start_hold(d, s, state);
     if (r->q.token != 0 || !fresh || s->now.mono < r->q.next)
         return;
     const Skein__HostAdmin *home = request == NULL ? next_return(d, s, state) : NULL;
@@ -181,7 +198,10 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
         ask_request(r, q, state, request);
     else
         ask_return(r, q, home);
-    leader_question_ask(&r->q, s, q);
+    if (request != NULL && start_request_is(request->parameters))
+        plan_start(d, s, view, state, request, q);
+    else
+        leader_question_ask(&r->q, s, q);
 }
 
 /* ---- the answer ---- */

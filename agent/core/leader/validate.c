@@ -11,6 +11,7 @@
 #include "agent/core/fleet/judge.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_plan.h"
 #include "planner/check/recheck.h"
 #include "planner/core/model/blocker.h"
 #include "proto/refusals.h"
@@ -288,6 +289,7 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     struct recheck_action *list = list_actions(d, state, p, &n);
     _cleanup_json_ json_t *snapshot = snapshot_make(view, state, s, 0);
     leader_drop_back_off(snapshot);
+    reservations_put(d->reservations, view, s->now.mono, snapshot);
     for (size_t i = 0; i < p->body->n_moves; i++)
         list[i].veto = json_string_value(json_object_get(vetoes, p->body->moves[i].id));
     int rc = plan_recheck(snapshot, &options, list, n, &err);
@@ -422,6 +424,15 @@ bool leader_validate(const struct drive *v)
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &misspelt) < 0) {
         hold_back(v, RECHECK_WAIT, misspelt.msg);
         return false;
+    }
+    if (m->type == PLAN_START && strcmp(v->p->body->class, "user") == 0) {
+        struct err why;
+        if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
+            return false;
+        if (leader_start_check(v, &why) < 0) {
+            hold_back(v, why.code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+            return false;
+        }
     }
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;

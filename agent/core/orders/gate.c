@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/orders/start_request.h"
 #include "proto/canon.h"
 
 static const struct command_verb verbs[] = {
@@ -24,7 +25,7 @@ static const char *const members[ARRAY_SIZE(verbs)] = {
     [GATE_APPROVE] = OF_PLAN " rollback",
     [GATE_REJECT] = OF_PLAN,
     [GATE_CANCEL] = OF_PLAN,
-    [GATE_MIGRATE] = "vm uuid to parameters",
+    [GATE_MIGRATE] = "vm uuid to parameters start source placement",
     [GATE_ORDER_REMOVE] = "order",
     [GATE_PAUSE] = OF_PLAN,
     [GATE_RESUME] = OF_PLAN,
@@ -80,6 +81,8 @@ static int read_request(const json_t *command, struct gate_vote *v, struct err *
         return -(int)err->code;
     if (!uuid_is_valid(v->uuid))
         return err_set(err, ERR_INVALID, "command: \"uuid\" is not a UUID");
+    if (start_request_in(command))
+        return start_request_read(command, v->parameters, err);
     return read_how(command, v, err);
 }
 
@@ -170,6 +173,8 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
 {
     if (wall >= v->expires_at || (v->roles & verbs[v->verb].roles) == 0)
         return false;
+    if (v->verb == GATE_MIGRATE && start_request_concerns(v->parameters, body))
+        return start_request_matches(v->parameters, v->uuid, v->to, body);
     if (v->verb == GATE_MIGRATE)
         return body->n_moves == 1 && strcmp(v->uuid, body->moves[0].uuid) == 0 &&
                strcmp(v->to, body->moves[0].to) == 0 &&

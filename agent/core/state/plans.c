@@ -1,4 +1,5 @@
 /* state/plans.c - plans enter the state and change; what a planner may make of one by its word. */
+#include "agent/core/orders/start_request.h"
 #include "agent/core/state/state_priv.h"
 
 void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char *reason)
@@ -105,8 +106,10 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return 0;
     if (r->drill && gate_is_drill(p->body, r->to))
         return 0;
-    if (r->drill || p->body->n_moves != 1 || strcmp(p->body->moves[0].uuid, r->uuid) != 0 ||
-        strcmp(p->body->moves[0].to, r->to) != 0)
+    if (start_request_matches(r->parameters, r->uuid, r->to, p->body))
+        return 0;
+    if (r->drill || start_request_concerns(r->parameters, p->body) || p->body->n_moves != 1 ||
+        strcmp(p->body->moves[0].uuid, r->uuid) != 0 || strcmp(p->body->moves[0].to, r->to) != 0)
         return err_set(err, ERR_DENIED, "plan %s does not match the request of %s", p->body->id,
                        r->vote->person);
     const struct migration_choice *how = &p->body->moves[0].how;

@@ -1,4 +1,5 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
+#include "agent/core/orders/start_request.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
 
@@ -49,7 +50,8 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
         set_text(v.digest, sizeof v.digest, other ? r->digest : p->body->digest);
         set_text(v.uuid, sizeof v.uuid, p->body->moves[0].uuid);
         set_text(v.to, sizeof v.to, p->body->moves[0].to);
-        set_how(&v, &p->body->moves[0].how);
+        if (!start_request_of(p->body, v.parameters))
+            set_how(&v, &p->body->moves[0].how);
         set_text(v.reason, sizeof v.reason, r->reason);
         set_text(v.ticket, sizeof v.ticket, r->ticket);
         struct err err;

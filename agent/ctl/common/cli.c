@@ -17,9 +17,9 @@
 static const struct {
     const char *name;
     enum cli_format format;
-} formats[] = {{"table", CLI_TABLE}, {"json", CLI_JSON}, {"wide", CLI_WIDE},
-               {"name", CLI_NAME},   {"html", CLI_HTML}, {"advice", CLI_ADVICE},
-               {"csv", CLI_CSV},     {"text", CLI_TABLE}};
+} formats[] = {{"table", CLI_TABLE}, {"json", CLI_JSON},  {"wide", CLI_WIDE},
+               {"name", CLI_NAME},   {"html", CLI_HTML},  {"advice", CLI_ADVICE},
+               {"csv", CLI_CSV},     {"text", CLI_TABLE}, {"uri", CLI_URI}};
 
 int cli_usage(const struct cli *cli, const char *fmt, ...)
 {

@@ -21,7 +21,8 @@ enum cli_format {
     CLI_NAME = 1 << 2,
     CLI_HTML = 1 << 3,
     CLI_ADVICE = 1 << 4,
-    CLI_CSV = 1 << 5
+    CLI_CSV = 1 << 5,
+    CLI_URI = 1 << 6
 };
 
 enum { CLI_GO = -1 }; /* cli_parse: go on; else the exit status */

@@ -39,6 +39,8 @@ int cmd_freeze(int argc, char **argv);
 int cmd_unfreeze(int argc, char **argv);
 int cmd_hold(int argc, char **argv);
 int cmd_except(int argc, char **argv);
+int cmd_place(int argc, char **argv);
+int cmd_start(int argc, char **argv);
 int cmd_migrate(int argc, char **argv);
 int cmd_context(int argc, char **argv);
 int cmd_user(int argc, char **argv);

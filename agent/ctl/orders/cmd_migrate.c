@@ -8,6 +8,7 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
@@ -18,11 +19,12 @@ static const char help[] =
     "usage: skein migrate --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
     "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
     "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
-    "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM HOST\n"
+    "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
     "       skein migrate --key FILE [...] --storage DISK=POOL VM\n"
     "\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
+    "Without HOST, the destination is the best host according to skein place.\n"
     "\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n"
     "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"
@@ -159,7 +161,8 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
 }
 
 static int request(const struct cli *cli, const struct sign_args *args, json_t *how,
-                   struct signer **signer, json_t **ret, struct err *err)
+                   const struct migration_choice *choice, struct signer **signer, json_t **ret,
+                   struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL;
     const json_t *vm = NULL;
@@ -169,6 +172,15 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         (rc = sign_open(cli, args, signer, err)) < 0)
         return rc;
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
+    _cleanup_(freep) char *chosen = NULL;
+    if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)
+        placement_warn_of_rules(cli, text_or(vm, "uuid", ""), to);
+    if (cli->n_operands == 1 && choice->mode != MIGRATE_STORAGE) {
+        if ((rc = placement_destination(cli, text_or(vm, "uuid", ""),
+                                        choice->storage != MIGRATE_STORAGE_NONE, &chosen, err)) < 0)
+            return rc;
+        to = chosen;
+    }
     json_t *command = json_pack("{s:s, s:s, s:s, s:s}", "type", "migrate", "vm",
                                 text_or(vm, "name", ""), "uuid", text_or(vm, "uuid", ""), "to", to);
     if (command == NULL)
@@ -209,16 +221,16 @@ int cmd_migrate(int argc, char **argv)
         return rc;
     if (how_read(&args, &how, &err) < 0 || losses_read(args.losses, &how, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
-    if ((cli.n_operands == 1) != (args.place != NULL))
+    if (cli.n_operands > 1 && args.place != NULL)
         return cli_usage(&cli,
-                         args.place != NULL
-                             ? "--storage keeps the VM on its host, so do not specify a destination"
-                             : "the destination host is missing");
+                         "--storage keeps the VM on its host, so do not specify a destination");
+    if (cli.n_operands == 1 && args.place == NULL && how.accepted != 0)
+        return cli_usage(&cli, "the destination host is missing, and --accept-loss requires one");
     _cleanup_json_ json_t *parameters = way_given(&args) || args.place != NULL || how.accepted != 0
                                             ? migration_request(&how)
                                             : NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(&cli, &sign, parameters, &signer, &answer, &err) < 0)
+    if (request(&cli, &sign, parameters, &how, &signer, &answer, &err) < 0)
         return cli_failed(&err);
     struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
     return self_approve_request(&approval, answer, &wait);

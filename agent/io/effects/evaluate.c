@@ -383,7 +383,8 @@ static void worker_ended(struct lane *l)
         introduced(l, &result);
     } else if (l->queue[0].evaluation->validate != NULL) {
         if (rc == 0)
-            canon_dump(result.pairs, &evaluated.refusals, NULL, &err);
+            canon_dump(result.pairs != NULL ? result.pairs : result.notes, &evaluated.refusals,
+                       NULL, &err);
         answer(l, &err, &evaluated);
     } else {
         if (rc == 0) /* again: a version may run well and not have been able to say what it is */
@@ -489,7 +490,7 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         .limits = {.lua_ms = l->ev->conf.lua_ms},
     };
     if (e->validate != NULL)
-        request.task = WORKER_VALIDATE;
+        request.task = strcmp(e->class, "placement") == 0 ? WORKER_PLACE : WORKER_VALIDATE;
     if ((rc = worker_start(&request, &l->worker, err)) < 0)
         return rc;
     uv_poll_init(l->ev->conf.loop, &l->poll, worker_fd(l->worker));

@@ -12,6 +12,8 @@
 
 static int keep_text(struct parser *p, const struct jnode *v, struct piece_text *ret)
 {
+    if (p->shared != NULL) /* no digest is made */
+        return 0;
     ret->at = p->canon.len;
     int rc = jnode_canon(v, &p->canon, p->c.err);
     ret->len = p->canon.len - ret->at;
@@ -397,25 +399,37 @@ static void parser_done(struct parser *p)
     intern_done(&p->c.strings);
 }
 
-static int parse_into(struct model *m, const char *text, size_t len, struct err *err)
+static int parse_into(struct model *m, const char *text, size_t len, struct model_shared *shared,
+                      struct err *err)
 {
     struct arena *arena = &m->arena;
     struct parser p = {.c = {.arena = arena, .strings = {.arena = arena}, .err = err}, .m = m};
     struct jread conf = {.streamed = streamed, .piece = on_piece, .ctx = &p};
+    p.shared = shared;
+    if (shared != NULL)
+        p.c.strings = shared->strings;
     int rc = jread_run(&conf, "snapshot", text, len, err);
+    if (shared != NULL)
+        model_share(&p);
     if (rc == 0)
         rc = check_members(&p);
     if (rc == 0)
         rc = model_resolve(&p);
-    if (rc == 0) {
+    if (rc == 0 && shared == NULL)
         make_digest(&p);
+    if (rc == 0)
         take_warnings(&p);
-    }
     parser_done(&p);
     return rc;
 }
 
 int model_parse(const char *text, size_t len, struct model **ret, struct err *err)
+{
+    return model_parse_shared(text, len, NULL, ret, err);
+}
+
+int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
+                       struct model **ret, struct err *err)
 {
     struct err local;
     _cleanup_(model_freep) struct model *m = xcalloc(1, sizeof *m);
@@ -424,7 +438,7 @@ int model_parse(const char *text, size_t len, struct model **ret, struct err *er
                                       .inflow_per_host = 1,
                                       .outflow_per_host = 2,
                                       .moves_per_hour = QUANTITY_UNKNOWN};
-    int rc = parse_into(m, text, len, err != NULL ? err : &local);
+    int rc = parse_into(m, text, len, shared, err != NULL ? err : &local);
     if (rc < 0)
         return rc;
     *ret = TAKE_PTR(m);

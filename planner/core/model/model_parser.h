@@ -15,9 +15,17 @@ struct member {
     char *key, *text; /* owned; text is the canonical value, NULL for the streamed ones */
 };
 
+/* The strings and rules that several documents have in common; see model_extend.h. */
+struct model_shared {
+    struct intern strings;
+    struct raw_rule *rules; /* those of the first document; owned */
+    size_t n_rules;
+};
+
 struct parser {
     struct fields_ctx c; /* first: callbacks get it */
     struct model *m;
+    struct model_shared *shared; /* or NULL */
     struct raw_host *hosts;
     size_t n_hosts, cap_hosts;
     struct raw_vm *vms;
@@ -34,5 +42,11 @@ struct parser {
 
 /* Everything was read: sorts hosts, VMs and rules into the model, and finds what names mean. */
 int model_resolve(struct parser *p);
+
+/* Like model_parse(). With `shared`, the model has no digest. */
+int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
+                       struct model **ret, struct err *err);
+/* Returns the string table to p->shared, and stores or supplies the rules. */
+void model_share(struct parser *p);
 
 #endif

@@ -1,5 +1,6 @@
 /* What the worker answers to each task. */
 #include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/evaluate/placement.h"
 #include "planner/worker/evaluate/testing.h"
 #include "planner/worker/evaluate/trial.h"
 #include "planner/worker/evaluate/validate.h"
@@ -61,6 +62,8 @@ static json_t *answer_task(const struct worker_request *req, struct sandbox_cloc
         return policy_trial(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
     case WORKER_VALIDATE:
         return policy_validate(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_PLACE:
+        return placement_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
     case WORKER_TEST:
         return testing_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
     }

@@ -25,6 +25,7 @@ enum worker_task {
     WORKER_CHECK,    /* load the policy only and describe it; no snapshot */
     WORKER_TEST,     /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
     WORKER_VALIDATE, /* does the policy still allow these moves? See validate.h */
+    WORKER_PLACE,    /* choose hosts for VMs; see placement.h */
 };
 
 struct fork_server;
@@ -51,7 +52,7 @@ struct worker_request {
     const char *test;                      /* WORKER_TEST: Lua source */
     size_t test_len;
     const char *test_name;
-    const char *moves; /* WORKER_VALIDATE: JSON */
+    const char *moves; /* WORKER_VALIDATE, WORKER_PLACE: JSON */
     struct worker_limits limits;
 };
 

@@ -151,7 +151,8 @@ static void test_migrate(void **unused _unused_)
     expect_error("migrate --key @olga.key web9 hv7", 1, "NOT_FOUND: there is no VM \"web9\"");
     expect_error("migrate --key @olga.key twin hv7", 1, "2 VMs are named twin");
     assert_int_equal(skein("migrate --key @olga.key " UUID_TWO " hv7"), 0);
-    expect_error("migrate --key @olga.key web1", 2, "the destination host is missing");
+    expect_error("migrate --key @olga.key --accept-loss snapshots web1", 2,
+                 "the destination host is missing");
     assert_int_equal(skein("migrate --key @olga.key --deadline 5m web1 hv7"), 0);
     _cleanup_json_ json_t *timed = posted_command("olga");
     assert_int_equal(number_at(timed, "parameters.deadline_s"), 300);

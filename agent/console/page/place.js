@@ -1,0 +1,78 @@
+/** A form that shows on which host a new VM would be placed. It reserves no capacity. */
+import { call } from './api.js'
+import { h } from './dom.js'
+import { sentence } from './format.js'
+import { attempt, card, hostLink, longTable } from './parts.js'
+
+/**
+ * @typedef {object} Placement
+ * @property {string | null} host
+ * @property {string[]} hosts
+ * @property {string} [message]
+ * @property {string[]} warnings
+ * @property {{host: string, cpu_percent: number, memory_percent: number, drawback?: string}[]} ranking
+ * @property {{host: string, code: string, message: string}[]} rejected
+ */
+
+/** The last result stays while the page is redrawn. @type {Placement | undefined} */
+let result
+
+/** "role=db, ha=shop" @param {string} text */
+function tagsOf(text) {
+  return Object.fromEntries(text.split(',').map((tag) => tag.trim()).filter((tag) => tag !== '').map((tag) => {
+    const at = tag.indexOf('=')
+    if (at < 1) throw new Error(`The tag "${tag}" must have the form KEY=VALUE, such as role=db.`)
+    return [tag.slice(0, at).trim(), tag.slice(at + 1).trim()]
+  }))
+}
+
+/** @param {HTMLFormElement} form */
+function requestOf(form) {
+  const data = new FormData(form)
+  /** @param {string} name */
+  const text = (name) => String(data.get(name) ?? '').trim()
+  /** @param {string} name */
+  const number = (name) => (text(name) === '' ? undefined : Number(text(name)))
+  return { vcpus: number('vcpus'), memory_mib: number('memory_mib'), count: number('count'), like: text('like') || undefined, tags: tagsOf(text('tags')), reserve_seconds: 0 }
+}
+
+/** @param {string} label @param {string} name @param {Record<string, string | number>} attributes */
+const field = (label, name, attributes) => h('label', {}, `${label} `, h('input', { name, ...attributes }))
+
+/** @param {Placement} placement */
+function show({ host, hosts, message, warnings, ranking, rejected }) {
+  return [
+    host === null ? h('p', { class: 'warning' }, sentence(message)) : h('p', {}, hosts.length > 1 ? `Hosts for the ${hosts.length} VMs: ` : 'Best host: ', h('b', {}, hosts.join(', '))),
+    h('ul', { class: 'warning' }, warnings.map((text) => h('li', {}, sentence(text)))),
+    ranking.length > 0 && longTable(['Host', 'Rank', 'CPU with the VM', 'Memory with the VM', 'Drawback'],
+      ranking.map((row, i) => [hostLink(row.host), i + 1, `${row.cpu_percent} %`, `${row.memory_percent} %`, row.drawback ?? '']), 'host'),
+    rejected.length > 0 && longTable(['Rejected host', 'Code', 'Reason'], rejected.map((row) => [hostLink(row.host), h('code', {}, row.code), row.message]), 'host')]
+}
+
+/** @param {import('./types.js').View} view */
+export function placePage(view) {
+  /** @param {Event} event */
+  function submit(event) {
+    event.preventDefault()
+    const form = /** @type {HTMLFormElement} */ (event.target)
+    void attempt(async () => {
+      result = undefined
+      try {
+        result = await call('/v1/placements', requestOf(form))
+      } finally {
+        view.redraw()
+      }
+      return ''
+    })
+  }
+  return [h('h1', {}, 'Place a VM'),
+    card('New VM', h('p', { class: 'small' }, 'Enter a size, or the name of a VM to use as a template. This form reserves no capacity and creates no VM.'),
+      h('form', { submit },
+        field('vCPUs', 'vcpus', { type: 'number', min: 1, max: 65536 }),
+        field('Memory in MiB', 'memory_mib', { type: 'number', min: 1, max: 2 ** 30 }),
+        field('Like VM', 'like', { size: 12 }),
+        field('Tags', 'tags', { placeholder: 'role=db, ha=shop' }),
+        field('Number of VMs', 'count', { type: 'number', min: 1, max: 256, value: 1 }),
+        h('button', { type: 'submit' }, 'Find a host'))),
+    result && card('Result', ...show(result))]
+}

@@ -1,0 +1,62 @@
+#include "agent/core/leader/placement.h"
+
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/leader_priv.h"
+
+struct reservations *leader_reservations(const struct leader *d)
+{
+    return d->reservations;
+}
+
+static bool has_reported(const struct leader *d, const struct view_host *host)
+{
+    return host != NULL && host->detail_mono != 0 && host->detail_mono >= d->trusted_since;
+}
+
+/* A host that has not reported its VMs to this leader would look empty. */
+static void hide_unreported(const struct leader *d, const struct view *view, json_t *snapshot)
+{
+    size_t i;
+    json_t *host;
+    json_array_foreach(json_object_get(snapshot, "hosts"), i, host)
+    {
+        const char *state = json_string_value(json_object_get(host, "state"));
+        if (state != NULL && strcmp(state, "up") == 0 &&
+            !has_reported(d, view_find(view, json_string_value(json_object_get(host, "name")))))
+            json_object_del(host, "state");
+    }
+}
+
+int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, char **ret, size_t *ret_len,
+                              struct err *err)
+{
+    size_t fresh, all;
+    bool enough = leader_data_fresh(d, s, view, state, &fresh, &all);
+    if (!enough || !leader_time_known(d, s) ||
+        (fresh < all && s->now.mono - d->began < LEADER_SEEN_MS))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "only %zu of %zu hosts have reported their VMs to the leader; try again",
+                       fresh, all);
+    _cleanup_json_ json_t *snapshot = snapshot_make(view, state, s, 0);
+    json_object_del(snapshot, "guards"); /* all active policies are consulted anyway */
+    leader_drop_back_off(snapshot);
+    snapshot_put_alerts(snapshot, state, NULL, &s->now);
+    hide_unreported(d, view, snapshot);
+    return canon_dump(snapshot, ret, ret_len, err);
+}
+
+json_t *leader_placement_policies(const struct leader *d, const struct state *state)
+{
+    json_t *list = json_array();
+    for (const struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {
+        char digest[HASH_HEX_SIZE];
+        size_t len;
+        const char *source =
+            e->in_shadow || e->implicit ? NULL : leader_source(d, e, state, &len, digest);
+        if (source != NULL)
+            json_array_append_new(
+                list, json_pack("{s:s, s:s%}", "name", e->policy, "source", source, len));
+    }
+    return list;
+}

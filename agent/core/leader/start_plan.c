@@ -1,0 +1,159 @@
+#include "agent/core/leader/start_plan.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "agent/core/leader/placement.h"
+#include "planner/core/place.h"
+#include "planner/core/plan/plan_doc.h"
+
+/* A reservation outlasts its plan by this time, in which the host reports the running VM. */
+#define HOLD_MS 10000
+
+/* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
+ * format, a new reference. */
+static int check_host(const struct leader *d, const struct step *s, const struct view *view,
+                      const char *snapshot, size_t len, const json_t *placement, const char *uuid,
+                      const char *host, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *request =
+        placement != NULL ? json_deep_copy(placement) : json_pack("{s:s}", "vm", uuid);
+    _cleanup_json_ json_t *reserved = reservations_current(d->reservations, view, s->now.mono);
+    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    _cleanup_(place_job_done) struct place_job job = {0};
+    int rc;
+    json_object_set_new(request, "host", json_string(host));
+    json_object_del(request, "count");
+    if ((rc = model_base_parse(snapshot, len, &base, err)) < 0 ||
+        (rc = place_job_init(base, request, reserved, &job, err)) < 0)
+        return rc;
+    if (job.kind == PLACE_EXISTS || job.kind == PLACE_MIGRATE) {
+        const struct model_vm *vm = &job.base->vms[job.existing];
+        return err_set(err, ERR_EXISTS, "VM %s already %s on %s", vm_label(vm),
+                       job.kind == PLACE_EXISTS ? "exists" : "runs",
+                       job.base->hosts[vm->host].name);
+    }
+    _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){0});
+    const json_t *why = json_array_get(json_object_get(answer, "rejected"), 0);
+    if (why != NULL)
+        return err_set(err, ERR_CAPACITY, "%s: %s", json_string_value(json_object_get(why, "code")),
+                       json_string_value(json_object_get(why, "message")));
+    *ret = json_incref(json_array_get(job.vms, 0));
+    return 0;
+}
+
+static int dump_snapshot(const json_t *doc, char **ret, size_t *ret_len, struct err *err)
+{
+    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
+    return canon_dump_sets(doc, sets, ret, ret_len, err);
+}
+
+static void add_shut_off(json_t *snapshot, json_t *vm, const char *host)
+{
+    json_t *copy = json_copy(vm);
+    json_object_set_new(copy, "host", json_string(host));
+    json_object_set_new(copy, "state", json_string("stopped"));
+    json_array_append_new(json_object_get(snapshot, "vms"), copy);
+}
+
+static int make_body(const struct model *m, const Skein__RequestRecord *request,
+                     const struct evaluation *e, const json_t *command, struct evaluated *ret,
+                     struct err *err)
+{
+    int vm = model_find_vm(m, request->uuid), to = model_find_host(m, request->to);
+    if (vm == MODEL_NONE || to == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "VM %s or host %s is not known", request->uuid,
+                       request->to);
+    const struct model_vm *v = &m->vms[vm];
+    json_t *source = json_object_get(command, "source");
+    int n = v->host != to ? 2 : 1;
+    struct planner_action actions[2] = {
+        {.type = PLAN_MIGRATE, .vm = vm, .from = v->host, .to = to, .how.mode = MIGRATE_OFFLINE},
+        {.type = PLAN_START, .vm = vm, .from = to, .to = to, .step = n - 1}};
+    snprintf(actions[0].reason, sizeof actions[0].reason,
+             "the definition moves to the host on which the VM starts");
+    snprintf(actions[1].reason, sizeof actions[1].reason,
+             "%s with %" PRId64 " vCPU%s and %" PRId64 " MiB",
+             source != NULL ? "define and start a new VM" : "start the VM", v->vcpus,
+             v->vcpus == 1 ? "" : "s", v->memory_mib);
+    _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
+    const struct planner_result result = {.actions = &actions[2 - n],
+                                          .n_actions = n,
+                                          .n_steps = n,
+                                          .stopped_by = "",
+                                          .before = none,
+                                          .after = none};
+    const struct plan_origin origin = {.class = e->class, .reason = e->reason, .seed = e->seed};
+    _cleanup_json_ json_t *body = NULL;
+    int rc = plan_body_new(m, &result, &origin, &body, err);
+    if (rc < 0)
+        return rc;
+    json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)n - 1);
+    json_t *start = json_array_get(json_object_get(step, "actions"), 0);
+    if (source != NULL) {
+        json_object_set(start, "definition", source);
+        json_object_set(start, "placement", json_object_get(command, "placement"));
+    }
+    return canon_dump(body, &ret->body, &ret->body_len, err);
+}
+
+int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
+                      const Skein__RequestRecord *request, const struct evaluation *e,
+                      struct question *q, struct evaluated *ret, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command signed_request = {0};
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_json_ json_t *doc = NULL, *vm = NULL;
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    int rc = command_open(d->conf->trust, d->conf->cluster_uuid, request->vote->envelope.data,
+                          request->vote->envelope.len, s->now.wall, &signed_request, err);
+    if (rc < 0 || (rc = canon_parse(e->snapshot, e->snapshot_len, "snapshot", &doc, err)) < 0)
+        return rc;
+    const json_t *placement = json_object_get(signed_request.command, "placement");
+    json_object_del(doc, "reservations"); /* check_host() counts them, without the VM's own */
+    if ((rc = dump_snapshot(doc, &text, &len, err)) < 0 ||
+        (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, err)) <
+            0)
+        return rc;
+    if (placement != NULL)
+        add_shut_off(doc, vm, request->to);
+    if ((rc = dump_snapshot(doc, &q->snapshot, &q->snapshot_len, err)) < 0 ||
+        (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
+        (rc = make_body(m, request, e, signed_request.command, ret, err)) < 0)
+        return rc;
+    q->seed = e->seed;
+    memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
+    reservations_add(d->reservations, view, request->to, vm, s->now.mono + HOLD_MS);
+    return 0;
+}
+
+int leader_start_check(const struct drive *v, struct err *err)
+{
+    const struct plan_move *move = v->i->move;
+    _cleanup_(freep) char *snapshot = NULL;
+    _cleanup_json_ json_t *vm = NULL;
+    _cleanup_json_ json_t *body =
+        json_loadb((const char *)v->p->put->body.data, v->p->put->body.len, 0, NULL);
+    const json_t *step = json_array_get(json_object_get(body, "steps"), move->step);
+    const json_t *action = json_array_get(json_object_get(step, "actions"), 0);
+    size_t len;
+    int rc = leader_placement_snapshot(v->d, v->s, v->view, v->state, &snapshot, &len, err);
+    if (rc < 0)
+        return rc;
+    return check_host(v->d, v->s, v->view, snapshot, len, json_object_get(action, "placement"),
+                      move->uuid, move->to, &vm, err);
+}
+
+void leader_start_hold(struct leader *d, const struct step *s, const struct state *state)
+{
+    struct plan *const *plans;
+    if (reservations_count(d->reservations) == 0)
+        return;
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan_body *body = plans[i]->body;
+        const struct plan_move *last = &body->moves[body->n_moves - 1];
+        if (!plan_state_ended(plans[i]->state) && last->type == PLAN_START)
+            reservations_renew(d->reservations, last->uuid, s->now.mono + HOLD_MS);
+    }
+}

@@ -1,0 +1,22 @@
+/* start_plan.h - the plan that answers a user's request to start a VM. Pure.
+ *
+ * The user has chosen the host, normally with a placement. The leader checks that host again when
+ * it makes the plan and before it permits the start, and reserves the capacity in between. */
+#ifndef SKEIN_AGENT_CORE_LEADER_START_PLAN_H
+#define SKEIN_AGENT_CORE_LEADER_START_PLAN_H
+
+#include "agent/core/leader/leader_priv.h"
+
+/* Takes e's snapshot into q, with a new VM added as shut off on its host, and returns the plan's
+ * body in ret->body. The caller frees the body. */
+int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
+                      const Skein__RequestRecord *request, const struct evaluation *e,
+                      struct question *q, struct evaluated *ret, struct err *err);
+
+/* Can the host still take the VM of this start action? */
+int leader_start_check(const struct drive *v, struct err *err);
+
+/* Renews the reservations of the start plans that have not ended. */
+void leader_start_hold(struct leader *d, const struct step *s, const struct state *state);
+
+#endif

@@ -1,0 +1,33 @@
+/* start_request.h - a user's request to start a VM. Pure.
+ *
+ * The request is a command of type "migrate" with "start": true, so it is authorised, approved and
+ * audited like a migration. For a new VM, the command also has "source", the domain XML, and
+ * "placement", the VM as POST /v1/placements describes it. The request's parameters are
+ * {"start":"DIGEST"}, with the SHA-256 of the XML, or with an empty digest for a defined VM. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_START_REQUEST_H
+#define SKEIN_AGENT_CORE_ORDERS_START_REQUEST_H
+
+#include <jansson.h>
+
+#include "agent/core/plan/plan.h"
+
+#define VIEW_SPEAKS_START_REQUESTS 13 /* see agent/core/fleet/view.h */
+#define START_PARAMETERS_SIZE (HASH_HEX_SIZE + 16)
+
+/* Does the command have any member of a start request? */
+bool start_request_in(const json_t *command);
+int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], struct err *err);
+
+/* parameters may be NULL. */
+bool start_request_is(const char *parameters);
+
+/* The parameters of the request that this plan answers. False if the plan is neither a single start
+ * nor an offline migration followed by the start of that VM. */
+bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
+
+/* If the request or the plan starts a VM: does the plan do exactly what was requested? */
+bool start_request_concerns(const char *parameters, const struct plan_body *body);
+bool start_request_matches(const char *parameters, const char *uuid, const char *to,
+                           const struct plan_body *body);
+
+#endif

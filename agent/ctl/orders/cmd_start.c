@@ -1,0 +1,98 @@
+/* skein start: a signed request to start a VM on the best host. */
+#include <stdio.h>
+
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/plan/placement.h"
+#include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+/* The XML travels in a signed command, which is encoded and limited to 192 KiB. */
+#define DEFINITION_MAX (96u << 10)
+
+static const char help[] =
+    "usage: skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
+    "       skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] --xml FILE\n"
+    "\n"
+    "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
+    "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
+    "the VM's disks must already exist. Requires the operator or admin role.\n"
+    "\n" SELF_APPROVAL_HELP
+    "  --xml FILE              the libvirt domain XML of a new VM (-: standard input)\n"
+    "  --host HOST             start the VM on this host, if the host can take it\n" SIGN_HELP
+        WAIT_HELP
+    "  -o json                 print the agent's response, or with --wait the finished plan\n"
+    "\n"
+    "Examples:\n"
+    "  skein start db2\n"
+    "  skein start --xml web9.xml --yes --wait\n";
+
+static int check_kind(const json_t *answer, struct err *err)
+{
+    const char *kind = text_or(answer, "kind", ""), *name = text_or(answer, "vm.name", "");
+    const char *host = text_or(answer, "vm.host", "");
+    if (strcmp(kind, "migrate") == 0)
+        return err_set(err, ERR_EXISTS, "VM %s is not shut off: it is active on %s", name, host);
+    if (strcmp(kind, "exists") == 0)
+        return err_set(err, ERR_EXISTS,
+                       "VM %s already exists on %s; start it by name, or give the new VM another "
+                       "name and UUID",
+                       name, host);
+    return 0;
+}
+
+/* Chooses the host, and returns the command to sign. */
+static int make_command(const struct cli *cli, const json_t *xml, const char *host, json_t **ret,
+                        struct err *err)
+{
+    const json_t *placement = json_at(xml, "request"), *source = json_at(xml, "definition");
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *request =
+        xml != NULL ? json_deep_copy(placement) : json_pack("{s:s}", "vm", cli->operands[0]);
+    int rc;
+    if (request == NULL ||
+        (host != NULL && json_object_set_new(request, "host", json_string(host)) < 0))
+        return err_set(err, ERR_INVALID, "the name of the VM or host is not valid UTF-8 text");
+    if (json_string_length(source) > DEFINITION_MAX)
+        return err_set(err, ERR_LIMIT, "the domain XML is larger than %u KiB",
+                       DEFINITION_MAX >> 10);
+    if ((rc = placement_ask(cli, request, &answer, err)) < 0 ||
+        (rc = check_kind(answer, err)) < 0 || (rc = placement_check(answer, true, err)) < 0)
+        return rc;
+    const json_t *vm = xml != NULL ? placement : json_at(answer, "vm");
+    *ret = json_pack("{s:s, s:b, s:s, s:s, s:s, s:O*, s:O*}", "type", "migrate", "start", true,
+                     "vm", text_or(vm, "name", ""), "uuid", text_or(vm, "uuid", ""), "to",
+                     text_at(answer, "host"), "source", source, "placement", placement);
+    return 0;
+}
+
+int cmd_start(int argc, char **argv)
+{
+    struct sign_args sign = {0};
+    struct wait_args wait = {0};
+    const char *file = NULL, *host = NULL;
+    const struct cli_option options[] = {SIGN_OPTIONS(sign),
+                                         WAIT_OPTION(wait),
+                                         {"xml", '\0', NULL, &file},
+                                         {"host", '\0', NULL, &host},
+                                         {0}};
+    struct cli cli = {.command = "start", .help = help, .formats = CLI_JSON};
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *xml = NULL, *answer = NULL;
+    json_t *command = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
+    if (rc != CLI_GO)
+        return rc;
+    if ((file != NULL) == (cli.n_operands == 1))
+        return cli_usage(&cli, "specify either a VM or --xml FILE");
+    if ((rc = wait_check(&cli, &wait)) != 0 || (rc = sign_check(&cli, &sign)) != 0)
+        return rc;
+    if ((file != NULL && placement_read_xml(file, &xml, &err) < 0) ||
+        sign_open(&cli, &sign, &signer, &err) < 0 ||
+        make_command(&cli, xml, host, &command, &err) < 0 ||
+        sign_post(&cli, signer, command, "/v1/migrations", &answer, &err) < 0)
+        return cli_failed(&err);
+    struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
+    return self_approve_request(&approval, answer, &wait);
+}

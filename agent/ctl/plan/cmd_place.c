@@ -1,0 +1,326 @@
+/* skein place: choose hosts for VMs. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
+#include "agent/ctl/plan/placement.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/place.h"
+#include "proto/canon.h"
+
+#define URI_DEFAULT "qemu+ssh://{host}/system"
+
+static const char help[] =
+    "usage: skein place --vcpus N --memory-mib N [--tag KEY=VALUE]... [OPTION]...\n"
+    "       skein place --like VM [OPTION]...\n"
+    "       skein place --xml FILE [OPTION]...\n"
+    "       skein place VM\n"
+    "\n"
+    "Choose the best host for a new VM, or for the existing VM that you name. The choice obeys\n"
+    "compatibility, capacity, placement rules, the N+1 reserve, temperatures and the active\n"
+    "policies. The command changes no VM, but reserves the capacity until the VM starts or the\n"
+    "reservation expires. The exit status is 1 if no host can take the VM.\n"
+    "\n"
+    "  --vcpus N            the number of vCPUs\n"
+    "  --memory-mib N       the memory in MiB\n"
+    "  --tag KEY=VALUE      a tag that rules and policies see; may be repeated\n"
+    "  --like VM            copy the size, tags and requirements of this VM\n"
+    "  --xml FILE           read the VM from libvirt domain XML (-: standard input)\n"
+    "  --name NAME          the new VM's name. If that VM exists or is reserved, its host is\n"
+    "                       returned. A group is named NAME-1, NAME-2 and so on\n"
+    "  --network NAME       require this network or bridge; may be repeated\n"
+    "  --pool NAME          require this storage pool; may be repeated\n"
+    "  --count N            place N identical VMs jointly: all or none (at most 256)\n"
+    "  --n-plus K           keep capacity for K host failures (default: as the cluster requires)\n"
+    "  --reserve TIME       how long the capacity is reserved (default: 60s, at most 30m)\n"
+    "  --dry-run            reserve nothing\n"
+    "  --ignore-policies    do not consult the policies\n"
+    "  --snapshot FILE      use this snapshot instead of the running cluster (-: standard input)\n"
+    "  --policy FILE        with --snapshot: also consult this policy; may be repeated\n"
+    "  --uri-template TEXT  the libvirt URI of a host (SKEIN_URI_TEMPLATE; default:\n"
+    "                       " URI_DEFAULT ")\n"
+    "  --terraform          act as a Terraform external data source: read the options as a JSON\n"
+    "                       object from standard input, and print {host, hosts, uri}\n"
+    "  -o FORMAT            name or uri: one line for each VM; wide: list all hosts;\n"
+    "                       json: {host, uri, hosts, ranking, rejected, warnings}\n"
+    "\n"
+    "In the table, CPU and MEMORY are the host's expected load with the VM.\n"
+    "\n"
+    "Examples:\n"
+    "  skein place --vcpus 4 --memory-mib 8192 --tag role=db --dry-run\n"
+    "  skein place --like web1 --count 3 -o name\n"
+    "  skein place --xml web9.xml -o uri\n"
+    "  skein place --snapshot now.json --like db1 --policy thermal_relief -o json\n";
+
+struct place_args {
+    const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
+    const char *tags[CLI_MANY_MAX + 1], *networks[CLI_MANY_MAX + 1], *pools[CLI_MANY_MAX + 1];
+    const char *policies[CLI_MANY_MAX + 1];
+    bool dry_run, ignore_policies, terraform;
+};
+
+/* ---- the request ---- */
+
+static int put_number(json_t *request, const char *key, const char *option, const char *text,
+                      long long least, long long most, struct err *err)
+{
+    char *end;
+    if (text == NULL)
+        return 0;
+    errno = 0;
+    long long n = strtoll(text, &end, 10);
+    if (end == text || *end != '\0' || errno != 0 || n < least || n > most)
+        return err_set(err, ERR_INVALID, "%s: \"%.64s\" is not a whole number from %lld to %lld",
+                       option, text, least, most);
+    return json_object_set_new(request, key, json_integer(n));
+}
+
+static int put_text(json_t *request, const char *key, const char *text, struct err *err)
+{
+    if (text != NULL && json_object_set_new(request, key, json_string(text)) < 0)
+        return err_set(err, ERR_INVALID, "the value of %s is not valid UTF-8", key);
+    return 0;
+}
+
+static int put_list(json_t *request, const char *key, const char *const *items, struct err *err)
+{
+    if (*items != NULL && json_object_get(request, key) == NULL)
+        json_object_set_new(request, key, json_array());
+    for (; *items != NULL; items++)
+        if (json_array_append_new(json_object_get(request, key), json_string(*items)) < 0)
+            return err_set(err, ERR_INVALID, "a name in %s is not valid UTF-8", key);
+    return 0;
+}
+
+static int put_tags(json_t *request, const char *const *tags, struct err *err)
+{
+    if (*tags != NULL && json_object_get(request, "tags") == NULL)
+        json_object_set_new(request, "tags", json_object());
+    for (; *tags != NULL; tags++) {
+        size_t n = strcspn(*tags, "=");
+        if (n == 0 || (*tags)[n] == '\0')
+            return err_set(err, ERR_INVALID,
+                           "--tag: \"%.64s\" must have the form KEY=VALUE, such as role=db", *tags);
+        _cleanup_(freep) char *key = xasprintf("%.*s", (int)n, *tags);
+        if (put_text(json_object_get(request, "tags"), key, *tags + n + 1, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* Adds the options to the request, which holds what the XML says. */
+static int put_options(const struct place_args *a, const char *vm, json_t *r, struct err *err)
+{
+    int64_t seconds = 0;
+    if (a->reserve != NULL && strcmp(a->reserve, "0") != 0 &&
+        duration_parse("--reserve", a->reserve, PLACE_RESERVE_MAX_S, &seconds, err) < 0)
+        return -(int)err->code;
+    if (a->dry_run || a->reserve != NULL)
+        json_object_set_new(r, "reserve_seconds", json_integer(a->dry_run ? 0 : seconds));
+    if (a->ignore_policies)
+        json_object_set_new(r, "ignore_policies", json_true());
+    if (a->name != NULL) /* the XML is only a template then */
+        json_object_del(r, "uuid");
+    if (put_number(r, "vcpus", "--vcpus", a->vcpus, 1, 65536, err) < 0 ||
+        put_number(r, "memory_mib", "--memory-mib", a->memory, 1, 1 << 30, err) < 0 ||
+        put_number(r, "count", "--count", a->count, 1, PLACE_COUNT_MAX, err) < 0 ||
+        put_number(r, "n_plus", "--n-plus", a->n_plus, 0, 4, err) < 0 ||
+        put_text(r, "vm", vm, err) < 0 || put_text(r, "like", a->like, err) < 0 ||
+        put_text(r, "name", a->name, err) < 0 || put_tags(r, a->tags, err) < 0 ||
+        put_list(r, "networks", a->networks, err) < 0 || put_list(r, "storage", a->pools, err) < 0)
+        return -(int)err->code;
+    return 0;
+}
+
+static const char *find_conflict(const struct place_args *a, const char *vm)
+{
+    if ((vm != NULL) + (a->like != NULL) + (a->xml != NULL) > 1)
+        return "specify only one of --like, --xml and an existing VM";
+    if (vm == NULL && a->like == NULL && a->xml == NULL && (a->vcpus == NULL || a->memory == NULL))
+        return "the VM is missing: specify --vcpus and --memory-mib, or --like, or --xml";
+    if (a->policies[0] != NULL && a->snapshot == NULL)
+        return "--policy requires --snapshot; a running cluster uses its active policies";
+    if (strstr(a->uri, "{host}") == NULL)
+        return "the URI template must contain {host}, as in " URI_DEFAULT;
+    return NULL;
+}
+
+/* ---- Terraform's external data source: string values in, string values out ---- */
+
+/* Splits "a=1, b=2" in place. */
+static void split(char *text, const char **list)
+{
+    char *rest = NULL;
+    size_t n = 0;
+    while (list[n] != NULL)
+        n++;
+    for (char *item = strtok_r(text, ",", &rest); item != NULL && n < CLI_MANY_MAX;
+         item = strtok_r(NULL, ",", &rest))
+        list[n++] = item + strspn(item, " ");
+}
+
+/* The options borrow their values from `strings`. */
+static int read_query(struct place_args *a, struct arena *strings, struct err *err)
+{
+    const struct {
+        const char *key, **value, **list;
+    } keys[] = {{"name", &a->name, NULL},         {"vcpus", &a->vcpus, NULL},
+                {"memory_mib", &a->memory, NULL}, {"like", &a->like, NULL},
+                {"xml", &a->xml, NULL},           {"count", &a->count, NULL},
+                {"n_plus", &a->n_plus, NULL},     {"reserve", &a->reserve, NULL},
+                {"tags", NULL, a->tags},          {"networks", NULL, a->networks},
+                {"pools", NULL, a->pools}};
+
+    _cleanup_json_ json_t *query = json_loadf(stdin, JSON_REJECT_DUPLICATES, NULL);
+    const char *key;
+    json_t *value;
+    if (!json_is_object(query))
+        return err_set(err, ERR_INVALID, "--terraform: standard input is not a JSON object");
+    json_object_foreach(query, key, value)
+    {
+        size_t i = 0;
+        while (i < ARRAY_SIZE(keys) && strcmp(keys[i].key, key) != 0)
+            i++;
+        if (i == ARRAY_SIZE(keys))
+            return err_set(err, ERR_INVALID,
+                           "the query has an unknown key \"%.64s\"; use name, vcpus, memory_mib, "
+                           "like, xml, count, n_plus, reserve, tags, networks or pools",
+                           key);
+        if (!json_is_string(value) && !json_is_null(value))
+            return err_set(err, ERR_INVALID, "the query's \"%s\" must be a string", key);
+        if (json_string_length(value) == 0)
+            continue;
+        char *text = arena_copy(strings, json_string_value(value), json_string_length(value));
+        if (keys[i].list != NULL)
+            split(text, keys[i].list);
+        else
+            *keys[i].value = text;
+    }
+    return 0;
+}
+
+/* ---- the response ---- */
+
+static char *uri_of(const char *template, const char *host)
+{
+    const char *at = strstr(template, "{host}");
+    return xasprintf("%.*s%s%s", (int)(at - template), template, host, at + strlen("{host}"));
+}
+
+static char *joined_hosts(const json_t *answer, const char *separator)
+{
+    const json_t *hosts = json_at(answer, "hosts");
+    struct buf text = {0};
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        buf_addf(&text, "%s%s", i > 0 ? separator : "",
+                 json_string_value(json_array_get(hosts, i)));
+    return buf_take(&text);
+}
+
+static void print_summary(const json_t *answer)
+{
+    _cleanup_json_ json_t *tidy = json_deep_copy(answer);
+    text_tidy_json(&tidy);
+    _cleanup_(freep) char *hosts = joined_hosts(tidy, ", ");
+    size_t n = json_array_size(json_at(tidy, "hosts"));
+    int64_t seconds = number_at(tidy, "reserved_seconds");
+    if (strcmp(text_or(tidy, "kind", ""), "exists") == 0)
+        printf("VM %s already exists on %s.\n", text_or(tidy, "vm.name", ""), hosts);
+    else if (n > 1)
+        printf("Hosts for the %zu VMs: %s. The ranking is for the first VM.\n", n, hosts);
+    else
+        printf("Best host: %s\n", hosts);
+    if (seconds > 0)
+        printf("The capacity is reserved for %lld s. Use --dry-run to reserve nothing.\n",
+               (long long)seconds);
+}
+
+static void print_for_scripts(const struct cli *cli, const struct place_args *a,
+                              const json_t *answer)
+{
+    const json_t *hosts = json_at(answer, "hosts");
+    if (a->terraform) {
+        _cleanup_(freep) char *all = joined_hosts(answer, ",");
+        _cleanup_json_ json_t *result =
+            json_pack("{s:s, s:s, s:s}", "host", text_at(answer, "host"), "uri",
+                      text_at(answer, "uri"), "hosts", all);
+        cli_print_json(result);
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        _cleanup_(freep) char *uri = uri_of(a->uri, host);
+        puts(cli->format == CLI_URI ? uri : host);
+    }
+}
+
+static int show(const struct cli *cli, const struct place_args *a, json_t *answer, struct err *err)
+{
+    bool for_scripts = a->terraform || cli->format == CLI_NAME || cli->format == CLI_URI;
+    const char *host = text_at(answer, "host");
+    _cleanup_(freep) char *uri = host != NULL ? uri_of(a->uri, host) : NULL;
+    json_object_set_new(answer, "uri", uri != NULL ? json_string(uri) : json_null());
+    int rc = placement_check(answer, for_scripts, err);
+    if (for_scripts && rc == 0) {
+        print_for_scripts(cli, a, answer);
+    } else if (!for_scripts && cli->format == CLI_JSON) {
+        cli_print_json(answer);
+    } else if (!for_scripts) {
+        if (rc == 0)
+            print_summary(answer);
+        placement_print_hosts(answer, cli->format == CLI_WIDE, stdout);
+        fflush(stdout);
+    }
+    return rc;
+}
+
+int cmd_place(int argc, char **argv)
+{
+    struct place_args a = {0};
+    const struct cli_option options[] = {
+        {"vcpus", '\0', NULL, &a.vcpus},
+        {"memory-mib", '\0', NULL, &a.memory},
+        {"tag", CLI_MANY, NULL, a.tags},
+        {"like", '\0', NULL, &a.like},
+        {"xml", '\0', NULL, &a.xml},
+        {"name", '\0', NULL, &a.name},
+        {"network", CLI_MANY, NULL, a.networks},
+        {"pool", CLI_MANY, NULL, a.pools},
+        {"count", '\0', NULL, &a.count},
+        {"n-plus", '\0', NULL, &a.n_plus},
+        {"reserve", '\0', NULL, &a.reserve},
+        {"dry-run", '\0', &a.dry_run, NULL},
+        {"ignore-policies", '\0', &a.ignore_policies, NULL},
+        {"snapshot", '\0', NULL, &a.snapshot},
+        {"policy", CLI_MANY, NULL, a.policies},
+        {"uri-template", '\0', NULL, &a.uri},
+        {"terraform", '\0', &a.terraform, NULL},
+        {0},
+    };
+    struct cli cli = {
+        .command = "place", .help = help, .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI};
+    _cleanup_(arena_done) struct arena strings = {0};
+    _cleanup_json_ json_t *xml = NULL, *answer = NULL;
+    struct err err = {0};
+    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
+    if (rc != CLI_GO)
+        return rc;
+    const char *vm = cli.n_operands > 0 ? cli.operands[0] : NULL;
+    const char *uri = getenv("SKEIN_URI_TEMPLATE");
+    if (a.uri == NULL)
+        a.uri = uri != NULL && uri[0] != '\0' ? uri : URI_DEFAULT;
+    if (a.terraform && read_query(&a, &strings, &err) < 0)
+        return cli_usage(&cli, "%s", err.msg);
+    if (find_conflict(&a, vm) != NULL)
+        return cli_usage(&cli, "%s", find_conflict(&a, vm));
+    if (a.xml != NULL && placement_read_xml(a.xml, &xml, &err) < 0)
+        return cli_failed(&err);
+    _cleanup_json_ json_t *request =
+        xml != NULL ? json_incref(json_object_get(xml, "request")) : json_object();
+    if (put_options(&a, vm, request, &err) < 0)
+        return cli_usage(&cli, "%s", err.msg);
+    rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, request, &answer, &err)
+                            : placement_ask(&cli, request, &answer, &err);
+    return rc < 0 || show(&cli, &a, answer, &err) < 0 ? cli_failed(&err) : 0;
+}

@@ -1,0 +1,201 @@
+#include "agent/ctl/plan/placement.h"
+
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "agent/survey/domain_file.h"
+#include "planner/core/place.h"
+#include "planner/worker/worker.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+#define SNAPSHOT_MAX ((size_t)1 << 30)
+#define HOSTS_SHOWN 20 /* of each list, without -o wide */
+
+static void warn(const char *text)
+{
+    _cleanup_json_ json_t *line = json_pack("[s]", text);
+    text_tidy_json(&line);
+    fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(line, 0)));
+}
+
+int placement_read_xml(const char *path, json_t **ret, struct err *err)
+{
+    int rc = domain_file_read(path, ret, err);
+    if (rc == 0 && json_object_get(*ret, "host_devices") != NULL)
+        warn("the VM uses a passed-through device, and Skein does not know which hosts have that "
+             "device; use a run-on rule to select these hosts");
+    return rc;
+}
+
+int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
+    int rc = cli_call(cli, "/v1/placements", body, ret, err);
+    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/placements") != NULL)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "the agent or the leader is too old to choose a host; upgrade the agents");
+    return rc;
+}
+
+/* The file's name without its directory and extension. */
+static int add_policy(json_t *list, const char *path, struct err *err)
+{
+    _cleanup_(freep) char *source = NULL;
+    size_t len;
+    int rc = policy_source_read(path, &source, &len, err);
+    if (rc < 0)
+        return rc;
+    const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+    json_t *policy =
+        json_pack("{s:s%, s:s%}", "name", name, strcspn(name, "."), "source", source, len);
+    if (policy == NULL)
+        return err_set(err, ERR_INVALID, "%s is not valid UTF-8", path);
+    return json_array_append_new(list, policy);
+}
+
+static int ask_worker(const char *text, size_t len, json_t *policies, const json_t *request,
+                      json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *task = json_pack("{s:O, s:O}", "request", request, "policies", policies);
+    _cleanup_(freep) char *moves = json_dumps(task, JSON_COMPACT);
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    const struct worker_request req = {.task = WORKER_PLACE,
+                                       .snapshot = text,
+                                       .snapshot_len = len,
+                                       .policy = "",
+                                       .policy_name = "placement",
+                                       .moves = moves};
+    int rc = worker_run(&req, &result, err);
+    if (rc < 0)
+        return rc;
+    *ret = json_incref(json_object_get(result.notes, "answer"));
+    return *ret != NULL ? 0 : err_set(err, ERR_POLICY, "the policy worker returned no placement");
+}
+
+int placement_ask_offline(const char *snapshot, const char *const *policies, const json_t *request,
+                          json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    _cleanup_(place_job_done) struct place_job job = {0};
+    size_t len;
+    int rc = file_read_text(strcmp(snapshot, "-") == 0 ? "/dev/stdin" : snapshot, SNAPSHOT_MAX,
+                            &text, &len, err);
+    if (rc < 0 || (rc = model_base_parse(text, len, &base, err)) < 0 ||
+        (rc = place_job_init(base, request, NULL, &job, err)) < 0)
+        return rc;
+    for (int i = 0; i < job.base->n_warnings && i < 5; i++)
+        if (strstr(job.base->warnings[i], "rules[") == NULL) /* a rule may await the new VM */
+            warn(job.base->warnings[i]);
+    const char *guards = job.base->guards_json;
+    _cleanup_json_ json_t *list = json_loads(guards != NULL ? guards : "[]", 0, NULL);
+    if (!json_is_array(list))
+        return err_set(err, ERR_INVALID, "snapshot: \"guards\" must be a list");
+    for (; *policies != NULL; policies++)
+        if ((rc = add_policy(list, *policies, err)) < 0)
+            return rc;
+    if (json_array_size(list) > 0 && !job.skip_policies)
+        return ask_worker(text, len, list, request, ret, err);
+    *ret = place_run(&job, &(struct place_policies){0});
+    return 0;
+}
+
+/* ---- output ---- */
+
+enum { COLUMN_RANK, COLUMN_HOST, COLUMN_CPU, COLUMN_MEMORY, COLUMN_REASON };
+
+static void set_percent(struct table *t, size_t column, const json_t *row, const char *key)
+{
+    _cleanup_(freep) char *text = xasprintf("%lld %%", (long long)number_at(row, key));
+    table_set(t, column, text);
+}
+
+void placement_print_hosts(const json_t *answer, bool all, FILE *to)
+{
+    static const struct table_column columns[] = {{.name = "RANK", .right = true},
+                                                  {.name = "HOST"},
+                                                  {.name = "CPU", .right = true},
+                                                  {.name = "MEMORY", .right = true},
+                                                  {.name = "REASON", .wrap = true}};
+    _cleanup_json_ json_t *tidy = json_deep_copy(answer);
+    text_tidy_json(&tidy);
+    const json_t *ranking = json_at(tidy, "ranking"), *rejected = json_at(tidy, "rejected");
+    size_t most = all ? SIZE_MAX : HOSTS_SHOWN, shown = 0;
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    for (size_t i = 0; i < MIN(json_array_size(ranking), most); i++, shown++) {
+        const json_t *row = json_array_get(ranking, i);
+        char number[TEXT_SIZE];
+        table_line(t);
+        table_set(t, COLUMN_RANK, text_number((int64_t)i + 1, number));
+        table_set(t, COLUMN_HOST, text_or(row, "host", ""));
+        set_percent(t, COLUMN_CPU, row, "cpu_percent");
+        set_percent(t, COLUMN_MEMORY, row, "memory_percent");
+        table_set(t, COLUMN_REASON, text_or(row, "drawback", ""));
+    }
+    for (size_t i = 0; i < MIN(json_array_size(rejected), most); i++, shown++) {
+        const json_t *row = json_array_get(rejected, i);
+        _cleanup_(freep) char *why =
+            xasprintf("%s: %s", text_or(row, "code", ""), text_or(row, "message", ""));
+        table_line(t);
+        table_set(t, COLUMN_RANK, "-");
+        table_set(t, COLUMN_HOST, text_or(row, "host", ""));
+        table_set(t, COLUMN_REASON, why);
+    }
+    table_print(t, to);
+    size_t total = json_array_size(ranking) + json_array_size(rejected);
+    if (shown < total)
+        fprintf(to, "%zu more hosts are not shown; skein place -o wide lists all hosts.\n",
+                total - shown);
+}
+
+int placement_check(const json_t *answer, bool explain, struct err *err)
+{
+    const json_t *warnings = json_at(answer, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        if (json_is_string(json_array_get(warnings, i)))
+            warn(json_string_value(json_array_get(warnings, i)));
+    if (text_at(answer, "host") != NULL)
+        return 0;
+    if (explain)
+        placement_print_hosts(answer, false, stderr);
+    return err_set(err, ERR_CAPACITY, "%s", text_or(answer, "message", "no host was found"));
+}
+
+int placement_destination(const struct cli *cli, const char *uuid, bool copy_storage, char **ret,
+                          struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *request = json_pack("{s:s, s:b, s:i}", "vm", uuid, "copy_storage",
+                                               copy_storage, "reserve_seconds", 0);
+    int rc = placement_ask(cli, request, &answer, err);
+    if (rc < 0 || (rc = placement_check(answer, true, err)) < 0)
+        return rc;
+    const json_t *ranking = json_at(answer, "ranking");
+    for (size_t i = 0; i < json_array_size(ranking); i++) { /* a shut-off VM's host may be first */
+        const char *host = text_or(json_array_get(ranking, i), "host", "");
+        if (strcmp(host, text_or(answer, "vm.host", "")) != 0) {
+            *ret = xstrdup(host);
+            return 0;
+        }
+    }
+    placement_print_hosts(answer, false, stderr);
+    return err_set(err, ERR_CAPACITY, "no other host can take %s",
+                   text_or(answer, "vm.name", uuid));
+}
+
+void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char *host)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *request = json_pack("{s:s, s:s, s:b, s:i}", "vm", uuid, "host", host,
+                                               "ignore_policies", true, "reserve_seconds", 0);
+    struct err err;
+    if (request == NULL || placement_ask(cli, request, &answer, &err) < 0)
+        return;
+    const json_t *why = json_array_get(json_at(answer, "rejected"), 0);
+    if (strncmp(text_or(why, "code", ""), "RULE_", strlen("RULE_")) != 0)
+        return;
+    _cleanup_(freep) char *text =
+        xasprintf("do not start the VM on %s: %s", host, text_or(why, "message", ""));
+    warn(text);
+}

@@ -1,0 +1,91 @@
+#include "agent/io/definition/xml_placement.h"
+
+#include "agent/io/definition/needs.h"
+#include "agent/io/definition/xml_priv.h"
+#include "proto/canon.h"
+
+/* libvirt fills in a missing UUID and vCPU count when a domain is defined. virt-v2v and
+ * hand-written XML rely on that. */
+static int complete(const char *text, const char *uuid, char **ret, struct err *err)
+{
+    _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
+    if (xml_parse("domain", text, "domain", &doc, err) < 0)
+        return -(int)err->code;
+    xmlNode *root = xmlDocGetRootElement(doc);
+    if (xml_child(root, "uuid") == NULL)
+        xmlNewTextChild(root, NULL, (const xmlChar *)"uuid", (const xmlChar *)uuid);
+    if (xml_child(root, "vcpu") == NULL)
+        xmlNewTextChild(root, NULL, (const xmlChar *)"vcpu", (const xmlChar *)"1");
+    xmlUnsetProp(root, (const xmlChar *)"id"); /* the XML of a running VM may serve as a template */
+    *ret = xml_dump(root);
+    return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "domain: the XML cannot be written");
+}
+
+static void put_text(json_t *o, const char *key, const char *text)
+{
+    if (text != NULL && text[0] != '\0')
+        json_object_set_new(o, key, json_string(text));
+}
+
+static void append(json_t *o, const char *key, const char *text)
+{
+    if (json_object_get(o, key) == NULL)
+        json_object_set_new(o, key, json_array());
+    json_array_append_new(json_object_get(o, key), json_string(text));
+}
+
+static void put_disks(json_t *request, const struct domain_xml *d)
+{
+    for (size_t i = 0; i < d->n_disks; i++) {
+        const struct domain_disk *disk = &d->disks[i];
+        if (disk->kind == DISK_VOLUME && disk->pool != NULL)
+            append(request, "storage", disk->pool);
+        else if (disk->path != NULL)
+            append(request, "disks", disk->path);
+    }
+}
+
+static json_t *request_of(const struct domain_xml *d, const struct vm_needs *needs)
+{
+    const Skein__VmDetail *vm = d->vm;
+    json_t *tags = json_object();
+    json_t *o = json_pack("{s:I, s:I, s:o}", "vcpus", (json_int_t)vm->vcpus, "memory_mib",
+                          (json_int_t)vm->memory_mib, "tags", tags);
+    put_text(o, "name", vm->name);
+    put_text(o, "uuid", vm->uuid);
+    put_text(o, "owner", vm->owner);
+    put_text(o, "arch", caps_run("x86_64", vm->arch) ? "x86_64" : vm->arch); /* also runs i686 */
+    put_text(o, "machine", vm->machine);
+    put_text(o, "cpu_model", vm->cpu_model);
+    if (vm->has_hugepages_kib)
+        json_object_set_new(o, "hugepages_kib", json_integer(vm->hugepages_kib));
+    for (size_t i = 0; i < vm->n_tags; i++)
+        json_object_set_new(tags, vm->tags[i]->key, json_string(vm->tags[i]->value));
+    for (size_t i = 0; i < vm->n_networks; i++)
+        append(o, "networks", vm->networks[i]);
+    for (size_t i = 0; i < vm->n_cpu_features; i++)
+        append(o, "cpu_features", vm->cpu_features[i]);
+    for (size_t i = 0; i < needs->n_lines; i++)
+        append(o, "needs", needs->lines[i]);
+    put_disks(o, d);
+    return o;
+}
+
+int xml_placement_read(const char *text, const char *uuid, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *definition = NULL;
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    _cleanup_(needs_done) struct vm_needs needs = {0};
+    int rc;
+    if ((rc = complete(text, uuid, &definition, err)) < 0 ||
+        (rc = domain_xml_parse(definition, &d, err)) < 0 ||
+        (rc = needs_xml_parse(definition, &needs, err)) < 0)
+        return rc;
+    *ret = json_pack("{s:o, s:s}", "request", request_of(&d, &needs), "definition", definition);
+    if (*ret == NULL)
+        return err_set(err, ERR_INVALID, "domain: the XML is not valid UTF-8");
+    for (size_t i = 0; i < d.vm->n_devices; i++)
+        if (strncmp(d.vm->devices[i]->type, "hostdev", strlen("hostdev")) == 0)
+            append(*ret, "host_devices", d.vm->devices[i]->type);
+    return 0;
+}

@@ -1,0 +1,13 @@
+/* domain_file.h - read a domain XML file with the agent's parser, which is in the libvirt module.
+ */
+#ifndef SKEIN_AGENT_SURVEY_DOMAIN_FILE_H
+#define SKEIN_AGENT_SURVEY_DOMAIN_FILE_H
+
+#include <jansson.h>
+
+#include "proto/base/err.h"
+
+/* The path "-" means standard input. *ret is as agent/io/definition/xml_placement.h describes. */
+int domain_file_read(const char *path, json_t **ret, struct err *err);
+
+#endif

@@ -1,0 +1,171 @@
+#include "planner/core/model/model_extend.h"
+
+#include "planner/core/model/model_parser.h"
+#include "proto/canon.h"
+
+struct model_base {
+    struct model *model;
+    struct model_shared shared;
+    struct arena strings;
+};
+
+void model_share(struct parser *p)
+{
+    struct model_shared *shared = p->shared;
+    shared->strings = p->c.strings;
+    p->c.strings = (struct intern){0};
+    if (shared->rules == NULL) {
+        shared->rules = xcalloc(p->n_rules + 1, sizeof *shared->rules);
+        for (; shared->n_rules < p->n_rules; shared->n_rules++)
+            shared->rules[shared->n_rules] = p->rules[shared->n_rules];
+        return;
+    }
+    ARRAY_RESERVE(p->rules, p->cap_rules, p->n_rules + shared->n_rules);
+    for (size_t i = 0; i < shared->n_rules; i++)
+        p->rules[p->n_rules++] = shared->rules[i];
+}
+
+int model_base_parse(const char *text, size_t len, struct model_base **ret, struct err *err)
+{
+    struct model_base *b = xcalloc(1, sizeof *b);
+    b->shared.strings.arena = &b->strings;
+    int rc = model_parse_shared(text, len, &b->shared, &b->model, err);
+    if (rc < 0)
+        model_base_free(b);
+    else
+        *ret = b;
+    return rc;
+}
+
+void model_base_free(struct model_base *b)
+{
+    if (b == NULL)
+        return;
+    model_free(b->model);
+    free(b->shared.rules);
+    intern_done(&b->shared.strings);
+    arena_done(&b->strings);
+    free(b);
+}
+
+const struct model *model_base_model(const struct model_base *b)
+{
+    return b->model;
+}
+
+/* A snapshot that has only the added VMs. The parser sorts VMs by UUID, so `priority` carries each
+ * VM's position in the list through the parser. */
+static char *staging_snapshot(const json_t *vms)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        json_t *vm = json_copy(json_array_get(vms, i));
+        if (json_object_get(vm, "uuid") == NULL)
+            json_object_set_new(vm, "uuid", json_sprintf("~%zu", i));
+        json_object_set_new(vm, "host", json_string(MODEL_STAGING_HOST));
+        json_object_set_new(vm, "state", json_string("running"));
+        json_object_set_new(vm, "priority", json_integer((json_int_t)i));
+        json_array_append_new(list, vm);
+    }
+    _cleanup_json_ json_t *doc =
+        json_pack("{s:s, s:[{s:s, s:s}], s:o}", "schema", "skein.snapshot/1", "hosts", "name",
+                  MODEL_STAGING_HOST, "state", "maintenance", "vms", list);
+    return json_dumps(doc, JSON_COMPACT);
+}
+
+static void *grown(struct arena *a, const void *items, int n, int more, size_t size)
+{
+    void *to = arena_array(a, (size_t)n + (size_t)more, size);
+    if (n > 0)
+        memcpy(to, items, (size_t)n * size);
+    return to;
+}
+
+static const struct raw_rule *find_raw_rule(const struct model_base *b, const char *name)
+{
+    for (size_t i = 0; i < b->shared.n_rules; i++)
+        if (b->shared.rules[i].rule.name == name)
+            return &b->shared.rules[i];
+    return NULL;
+}
+
+/* The members of a depends-on rule are ordered, and the rule is empty without the first member.
+ * The rule is therefore resolved again as a whole. */
+static void resolve_dependency(struct model *m, const struct model *added, const int *position,
+                               const struct model_base *b, struct model_rule *r)
+{
+    const struct raw_rule *raw = find_raw_rule(b, r->name);
+    bool affected = false;
+    for (int i = 0; raw != NULL && i < raw->n_vm_names; i++)
+        affected = affected || model_find_vm(added, raw->vm_names[i]) != MODEL_NONE;
+    if (!affected)
+        return;
+    r->vms = arena_array(&m->arena, (size_t)raw->n_vm_names, sizeof *r->vms);
+    r->n_vms = 0;
+    for (int i = 0; i < raw->n_vm_names && (i == 0 || r->n_vms > 0); i++) {
+        int v = model_find_vm(added, raw->vm_names[i]);
+        v = v != MODEL_NONE ? position[v] : model_find_vm(b->model, raw->vm_names[i]);
+        if (v != MODEL_NONE)
+            r->vms[r->n_vms++] = v;
+    }
+}
+
+static void join_rules(struct model *m, const struct model *added, const int *position,
+                       const struct model_base *b)
+{
+    for (int i = 0, k = 0; i < m->n_rules; i++) { /* both lists are sorted by name */
+        struct model_rule *r = &m->rules[i];
+        while (k < added->n_rules && strcmp(added->rules[k].name, r->name) < 0)
+            k++;
+        if (k == added->n_rules || strcmp(added->rules[k].name, r->name) != 0)
+            continue;
+        const struct model_rule *more = &added->rules[k];
+        if (r->type == RULE_DEPENDS_ON) {
+            resolve_dependency(m, added, position, b, r);
+        } else if (more->n_vms > 0) {
+            r->vms = grown(&m->arena, r->vms, r->n_vms, more->n_vms, sizeof *r->vms);
+            for (int j = 0; j < more->n_vms; j++)
+                r->vms[r->n_vms++] = position[more->vms[j]];
+        }
+    }
+}
+
+static void append_vms(struct model *m, const struct model *added, const json_t *vms, int *position)
+{
+    int first = m->n_vms, staging = m->n_hosts - 1;
+    m->vms = grown(&m->arena, m->vms, m->n_vms, added->n_vms, sizeof *m->vms);
+    m->n_vms += added->n_vms;
+    for (int v = 0; v < added->n_vms; v++) {
+        int i = (int)added->vms[v].priority;
+        const json_t *priority = json_object_get(json_array_get(vms, (size_t)i), "priority");
+        struct model_vm *vm = &m->vms[position[v] = first + i];
+        *vm = added->vms[v];
+        vm->host = vm->home = staging;
+        vm->priority = json_is_integer(priority) ? json_integer_value(priority) : 50;
+        vm->keep_rule = MODEL_NONE;
+        vm->n_namesakes = 0;
+        m->hosts[staging].vms[i] = first + i;
+    }
+}
+
+int model_extend(struct model_base *b, const json_t *vms, struct model **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = staging_snapshot(vms);
+    _cleanup_(model_freep) struct model *added = NULL;
+    if (text == NULL)
+        return err_set(err, ERR_INVALID, "the VM's description cannot be encoded as JSON");
+    int rc = model_parse_shared(text, strlen(text), &b->shared, &added, err);
+    if (rc < 0)
+        return rc;
+    _cleanup_(freep) int *position = xcalloc((size_t)added->n_vms + 1, sizeof *position);
+    struct model *m = xmemdup(b->model, sizeof *m);
+    m->arena = added->arena;
+    added->arena = (struct arena){0};
+    m->hosts = grown(&m->arena, m->hosts, m->n_hosts, 1, sizeof *m->hosts);
+    m->hosts[m->n_hosts++] = added->hosts[0];
+    m->rules = grown(&m->arena, m->rules, m->n_rules, 0, sizeof *m->rules);
+    append_vms(m, added, vms, position);
+    join_rules(m, added, position, b);
+    *ret = m;
+    return 0;
+}

@@ -1,0 +1,570 @@
+/* place.c - the search for hosts, and its explanation. The VMs of a group are placed one after
+ * another, and the search backtracks if a later VM finds no host. */
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+
+#include "planner/core/constraints/physical_memory.h"
+#include "planner/core/constraints/survive.h"
+#include "planner/core/place_priv.h"
+#include "planner/core/solve.h"
+#include "proto/canon.h"
+
+/* A host this close to its maximum CPU temperature takes no VM, as in the shipped policies. */
+#define HOT_MARGIN_CELSIUS 8
+/* Hosts that backtracking may examine, in addition to one pass for each VM. */
+#define BACKTRACK_EFFORT 100000
+/* An N+k check packs the VMs of every host. In a larger cluster than this, only the best
+ * N_PLUS_RANKS hosts of the ranking are checked, and the search stops after N_PLUS_FAILURES. */
+#define SMALL_CLUSTER 100
+#define N_PLUS_RANKS 3
+#define N_PLUS_FAILURES 64
+/* A few percent of CPU load are not worth migrating the definition of a shut-off VM. */
+#define HOME_BONUS 0.05
+
+struct candidate {
+    int host;
+    int64_t must_violations; /* in the whole cluster: a placement may repair a violation */
+    int objections;          /* of policies that do not guard */
+    int64_t should_cost;
+    double cost;
+    bool repeated; /* an earlier request for this VM got this host */
+};
+
+struct search {
+    struct placing x;
+    struct survive *survive; /* NULL: N+k is not required */
+    int64_t n_plus;
+    int64_t *violations_before; /* [rule] */
+    int *banned;                /* [host] 1 + the depth at which the host failed; 0: none */
+    int *path, *best_path;      /* [n_vms] hosts */
+    int best_depth;
+    int64_t effort, n_plus_failures; /* left */
+};
+
+/* A message that was cut within a UTF-8 character loses that character. */
+static json_t *text_json(const char *text)
+{
+    json_t *value;
+    for (size_t n = strlen(text); (value = json_stringn(text, n)) == NULL;)
+        n--;
+    return value;
+}
+
+/* ---- changing the placement ---- */
+
+/* host MODEL_NONE takes the VM back. */
+static void put(struct placing *x, int vm, int host)
+{
+    const struct model_vm *v = &x->m->vms[vm];
+    int there = host != MODEL_NONE ? host : x->s->at[vm], sign = host != MODEL_NONE ? 1 : -1;
+    x->added_cores[there] += sign * known_or_zero(v->cpu_used_cores);
+    x->added_mib[there] += sign * known_or_zero(v->memory_mib);
+    state_put(x->s, vm, host);
+    if (x->policies->moved != NULL)
+        x->policies->moved(x->policies->ctx, vm, host != MODEL_NONE ? host : v->host);
+}
+
+static int64_t unplaced_members(const struct state *s, const struct inst_rule *r)
+{
+    const struct inst_set *set = &s->in->sets[r->set];
+    int64_t n = 0;
+    for (int i = 0; i < set->n; i++)
+        n += s->at[set->members[i]] < 0;
+    return n;
+}
+
+/* The domains that a spread rule lacks only because it has too few running members. */
+static int64_t spread_shortfall(const struct state *s, const struct inst_rule *r, int arriving)
+{
+    if (r->kind != INST_SPREAD)
+        return 0;
+    int64_t running = s->in->sets[r->set].n - unplaced_members(s, r) + arriving;
+    return MAX(r->minimum - running, (int64_t)0);
+}
+
+/* Sets how many violations each rule may have after the next VM has been placed. */
+static void set_allowed_violations(struct search *q)
+{
+    struct state *s = q->x.s;
+    s->n_worse = 0;
+    for (int i = 0; i < s->in->n_rules; i++) {
+        const struct inst_rule *r = &s->in->rules[i];
+        bool waits = r->kind == INST_SPREAD && unplaced_members(s, r) > 0;
+        s->violations_before[i] = q->violations_before[i] + (waits ? spread_shortfall(s, r, 1) : 0);
+        s->n_worse += r->hard && s->violations[i] > s->violations_before[i];
+    }
+}
+
+/* ---- one host ---- */
+
+static bool refuse(struct planner_verdict *ret, const char *code, const struct fit_refusal *why)
+{
+    if (ret != NULL) {
+        ret->reject = true;
+        snprintf(ret->code, sizeof ret->code, "%s", code);
+        snprintf(ret->message, sizeof ret->message, "%s", why->message);
+        snprintf(ret->reason, sizeof ret->reason, "%s", why->relax);
+    }
+    return true;
+}
+
+static bool is_hot(const struct model_host *h, struct fit_refusal *why)
+{
+    bool cpu = h->cpu_celsius != QUANTITY_UNKNOWN && h->cpu_max_celsius != QUANTITY_UNKNOWN &&
+               h->cpu_celsius >= h->cpu_max_celsius - (milli)HOT_MARGIN_CELSIUS * 1000;
+    bool inlet = h->inlet_celsius != QUANTITY_UNKNOWN && h->inlet_max_celsius != QUANTITY_UNKNOWN &&
+                 h->inlet_celsius >= h->inlet_max_celsius;
+    if (!cpu && !inlet)
+        return false;
+    fit_refuse(why, FIT_LOAD, "the %s temperature of %s is %.1f °C, and its maximum is %.1f °C",
+               cpu ? "CPU" : "inlet", h->name,
+               (double)(cpu ? h->cpu_celsius : h->inlet_celsius) / 1000,
+               (double)(cpu ? h->cpu_max_celsius : h->inlet_max_celsius) / 1000);
+    fit_relax(why, FIT_LOAD, NULL, QUANTITY_UNKNOWN, NULL, "cool %s", h->name);
+    return true;
+}
+
+/* A VM that is being migrated counts on its source, but must not be met on its destination. */
+static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
+                                    struct fit_refusal *why)
+{
+    const struct state *s = x->s;
+    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
+        const struct inst_set *set = &s->in->sets[s->vm_set[i]];
+        int rule = s->set_rule[s->set_rule_first[s->vm_set[i]]];
+        if (rule < 0 || !s->in->rules[rule].hard || s->in->rules[rule].kind != INST_APART)
+            continue;
+        for (int k = 0; k < set->n; k++) {
+            const struct model_vm *other = &x->m->vms[set->members[k]];
+            const int *domain = s->in->domain[set->scope];
+            if (other->in_flight_to != MODEL_NONE && domain[other->in_flight_to] == domain[host])
+                return fit_refuse(why, FIT_RULE_ANTI_AFFINITY,
+                                  "rule %s keeps %s apart from %s, which is migrating to %s",
+                                  x->m->rules[s->in->rules[rule].origin].name,
+                                  vm_label(&x->m->vms[vm]), vm_label(other),
+                                  x->m->hosts[other->in_flight_to].name);
+        }
+    }
+    return FIT_OK;
+}
+
+/* A shut-off VM starts on another host only if its definition can be migrated there. */
+static enum fit_code check_relocation(const struct place_job *job, int host,
+                                      struct fit_refusal *why)
+{
+    const struct model_vm *vm = &job->base->vms[job->existing];
+    if (vm->manager != NULL || vm->in_flight)
+        return fit_offline(job->base, job->existing, host, why);
+    if (host == vm->host)
+        return FIT_OK;
+    for (int i = 0; i < vm->n_devices; i++)
+        if (!vm->devices[i].migratable)
+            return fit_refuse(why, FIT_DEVICE, "%s uses a device of %s: %s", vm_label(vm),
+                              job->base->hosts[vm->host].name, vm->devices[i].type);
+    return fit_offline(job->base, job->existing, host, why);
+}
+
+/* Migrations copy a disk to any local pool, but a new VM's definition names its pool. */
+static enum fit_code check_new(const struct placing *x, int vm, int host, struct fit_refusal *why)
+{
+    const struct model_host *h = &x->m->hosts[host];
+    const struct model_vm *v = &x->m->vms[vm];
+    if (x->job->arch != NULL && h->arch != NULL && strcmp(x->job->arch, h->arch) != 0)
+        return fit_refuse(why, FIT_ARCH, "%s is %s, but %s needs %s", h->name, h->arch, vm_label(v),
+                          x->job->arch);
+    for (int i = 0; i < v->storage.n && h->storage_known && h->state == HOST_UP; i++) {
+        bool found = fit_mount(&x->m->hosts[v->host], v->storage.items[i]) != NULL;
+        for (int k = 0; k < h->n_storage; k++)
+            found = found || h->storage[k].name == v->storage.items[i];
+        if (!found)
+            return fit_refuse(why, FIT_STORAGE, "%s lacks storage %s, which %s needs", h->name,
+                              v->storage.items[i], vm_label(v));
+    }
+    return FIT_OK;
+}
+
+static enum fit_code check_resident(const struct placing *x, int vm, int host,
+                                    struct fit_refusal *why)
+{
+    if (x->added_mib[host] == 0 || x->m->hosts[host].used_mib == QUANTITY_UNKNOWN)
+        return FIT_OK;
+    struct model_host later = x->m->hosts[host];
+    later.used_mib += x->added_mib[host];
+    return physical_check_resident(&x->m->vms[vm], &later, why);
+}
+
+/* Everything but N+k. ret may be NULL; ret->reason receives the remedy. */
+static bool rejects(struct placing *x, int vm, int host, struct planner_verdict *ret)
+{
+    struct fit_refusal storage;
+    struct fit_refusal *why = ret != NULL ? &storage : NULL;
+    char code[64];
+    enum fit_code c = FIT_OK;
+    if (x->job->kind == PLACE_START)
+        c = check_relocation(x->job, host, why);
+    else if (x->job->kind == PLACE_NEW)
+        c = check_new(x, vm, host, why);
+    if (c == FIT_OK)
+        c = lower_explain(x->l, x->s, vm, host, code, why);
+    if (c == FIT_OK)
+        c = check_arrivals(x, vm, host, why);
+    if (c == FIT_OK)
+        c = check_resident(x, vm, host, why);
+    if (c != FIT_OK)
+        return refuse(ret, fit_code_name(c), why);
+    if (is_hot(&x->m->hosts[host], why))
+        return refuse(ret, "NO_HEADROOM", why);
+    if (x->policies->judge == NULL)
+        return false;
+    struct planner_verdict verdict = {0};
+    x->policies->judge(x->policies->ctx, vm, host, &verdict);
+    if (verdict.reject && ret != NULL)
+        *ret = verdict;
+    return verdict.reject;
+}
+
+static struct candidate assess(struct placing *x, int vm, int host)
+{
+    const struct place_job *job = x->job;
+    struct candidate c = {.host = host,
+                          .objections = place_terms_object(x, vm, host, NULL),
+                          .cost = place_cost(x, vm, host),
+                          .repeated = job->kind != PLACE_MIGRATE &&
+                                      job->previous_host[vm - job->first] == host};
+    state_put(x->s, vm, host);
+    c.must_violations = x->s->hard_violations;
+    c.should_cost = x->s->cost + lower_wishes(x->l, vm, host);
+    state_put(x->s, vm, MODEL_NONE);
+    if (job->kind == PLACE_START && job->base->vms[job->existing].host == host)
+        c.cost -= HOME_BONUS;
+    return c;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct candidate *p = a, *q = b;
+    if (p->must_violations != q->must_violations)
+        return p->must_violations < q->must_violations ? -1 : 1;
+    if (p->repeated != q->repeated)
+        return p->repeated ? -1 : 1;
+    if (p->objections != q->objections)
+        return p->objections - q->objections;
+    if (p->should_cost != q->should_cost)
+        return p->should_cost < q->should_cost ? -1 : 1;
+    if (p->cost != q->cost)
+        return p->cost < q->cost ? -1 : 1;
+    return p->host - q->host;
+}
+
+static json_t *rejection_json(const struct placing *x, int host, const struct planner_verdict *v)
+{
+    json_t *o = json_pack("{s:s, s:o, s:o}", "host", x->m->hosts[host].name, "code",
+                          text_json(v->code), "message", text_json(v->message));
+    if (v->reason[0] != '\0')
+        json_object_set_new(o, "relax", text_json(v->reason));
+    return o;
+}
+
+/* Fills ret with the hosts that pass, the best first. `rejected`, if given, gets the others. */
+static int rank(struct search *q, int vm, struct candidate *ret, json_t *rejected)
+{
+    struct placing *x = &q->x;
+    int n = 0;
+    set_allowed_violations(q);
+    place_costs_update(x);
+    for (int h = 0; h < x->n_hosts; h++) {
+        struct planner_verdict v;
+        v.reason[0] = '\0';
+        if (q->banned[h] > 0 || (x->job->only_host != MODEL_NONE && h != x->job->only_host))
+            continue;
+        if (!rejects(x, vm, h, rejected != NULL ? &v : NULL))
+            ret[n++] = assess(x, vm, h);
+        else if (rejected != NULL)
+            json_array_append_new(rejected, rejection_json(x, h, &v));
+    }
+    q->effort -= x->n_hosts;
+    qsort(ret, (size_t)n, sizeof *ret, by_rank);
+    return n;
+}
+
+/* ---- the search ---- */
+
+static bool keeps_n_plus(struct search *q)
+{
+    if (q->survive == NULL)
+        return true;
+    bool kept = q->n_plus_failures > 0 && survive_step(q->survive);
+    q->n_plus_failures -= !kept;
+    return kept;
+}
+
+/* The VMs of a group are interchangeable. A host that failed for one VM is therefore not tried for
+ * the later VMs of the same branch. */
+static bool place_from(struct search *q, int depth)
+{
+    struct placing *x = &q->x;
+    if (depth > q->best_depth) {
+        q->best_depth = depth;
+        memcpy(q->best_path, q->path, (size_t)depth * sizeof *q->path);
+    }
+    if (depth == x->n_vms)
+        return true;
+    _cleanup_(freep) struct candidate *list = xcalloc((size_t)x->n_hosts + 1, sizeof *list);
+    int vm = x->vms[depth], n = rank(q, vm, list, NULL);
+    bool done = false;
+    for (int i = 0; i < n && !done && q->effort > 0; i++) {
+        q->path[depth] = list[i].host;
+        put(x, vm, list[i].host);
+        done = keeps_n_plus(q) && place_from(q, depth + 1);
+        put(x, vm, MODEL_NONE);
+        q->banned[list[i].host] = depth + 1;
+    }
+    for (int h = 0; h < x->n_hosts; h++)
+        if (q->banned[h] == depth + 1)
+            q->banned[h] = 0;
+    return done;
+}
+
+/* ---- the explanation ---- */
+
+/* The first should rule that the VM would break on the host, or NULL. */
+static const char *broken_should_rule(struct placing *x, int vm, int host)
+{
+    const struct lower *l = x->l;
+    const char *name = NULL;
+    for (int i = l->wish_rule_first[vm]; i < l->wish_rule_first[vm + 1]; i++)
+        if (x->m->rules[l->wish_rule[i]].type != RULE_KEEP &&
+            lower_rule_forbids(l, l->wish_rule[i], host))
+            return x->m->rules[l->wish_rule[i]].name;
+    state_put(x->s, vm, host);
+    for (int i = 0; i < l->in.n_rules && name == NULL; i++)
+        if (!l->in.rules[i].hard && x->s->violations[i] > x->s->violations_before[i])
+            name = x->m->rules[l->in.rules[i].origin].name;
+    state_put(x->s, vm, MODEL_NONE);
+    return name;
+}
+
+/* Why the host is a poor choice; a new reference, or NULL. */
+static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c, int64_t cost_now)
+{
+    struct planner_verdict v = {0};
+    if (c->objections > 0 && place_terms_object(x, vm, c->host, &v) > 0)
+        return text_json(v.message);
+    const char *rule = c->should_cost > cost_now ? broken_should_rule(x, vm, c->host) : NULL;
+    return rule != NULL ? json_sprintf("the should rule %s would be broken", rule) : NULL;
+}
+
+static json_t *rank_json(struct placing *x, int vm, const struct candidate *c)
+{
+    return json_pack("{s:s, s:I, s:I, s:o*}", "host", x->m->hosts[c->host].name, "cpu_percent",
+                     (json_int_t)llround(100 * place_cpu_after(x, vm, c->host)), "memory_percent",
+                     (json_int_t)llround(100 * place_memory_after(x, vm, c->host)), "drawback",
+                     drawback_of(x, vm, c, x->s->cost));
+}
+
+/* Does the host fail in a way that only shows with the VM on it? */
+static bool fails_later(struct search *q, int vm, int host, bool check_n_plus, bool passed_over,
+                        struct planner_verdict *ret)
+{
+    struct fit_refusal why;
+    put(&q->x, vm, host);
+    bool kept = !check_n_plus || keeps_n_plus(q);
+    put(&q->x, vm, MODEL_NONE);
+    if (!kept) {
+        lower_refuse_n_plus(q->x.l, vm, host, q->n_plus, &why);
+        return refuse(ret, fit_code_name(FIT_N_PLUS), &why);
+    }
+    if (!passed_over)
+        return false;
+    fit_refuse(&why, FIT_NO_HOST, "with one VM on %s, the rest of the group does not fit",
+               q->x.m->hosts[host].name);
+    why.relax[0] = '\0';
+    return refuse(ret, fit_code_name(FIT_NO_HOST), &why);
+}
+
+/* Adds "ranking" and "rejected" for the VM. chosen is its host, or MODEL_NONE. */
+static void explain(struct search *q, int vm, int chosen, json_t *answer)
+{
+    struct placing *x = &q->x;
+    _cleanup_(freep) struct candidate *list = xcalloc((size_t)x->n_hosts + 1, sizeof *list);
+    json_t *ranking = json_array(), *rejected = json_array();
+    int n = rank(q, vm, list, rejected), checks = x->n_hosts <= SMALL_CLUSTER ? n : N_PLUS_RANKS;
+    bool before_chosen = true;
+    for (int i = 0; i < n; i++) {
+        struct planner_verdict v;
+        bool is_chosen = list[i].host == chosen;
+        before_chosen = before_chosen && !is_chosen;
+        /* A single VM that passed rank() can only have been passed over for N+k. */
+        q->n_plus_failures = before_chosen && x->n_vms == 1 ? 0 : 1;
+        bool check = !is_chosen && q->survive != NULL && (q->n_plus_failures == 0 || checks-- > 0);
+        if ((check || before_chosen) && fails_later(q, vm, list[i].host, check, before_chosen, &v))
+            json_array_append_new(rejected, rejection_json(x, list[i].host, &v));
+        else
+            json_array_append_new(ranking, rank_json(x, vm, &list[i]));
+    }
+    json_object_set_new(answer, "ranking", ranking);
+    json_object_set_new(answer, "rejected", rejected);
+}
+
+static void answer_placed(struct search *q, json_t *answer)
+{
+    struct placing *x = &q->x;
+    json_t *hosts = json_object_get(answer, "hosts");
+    explain(q, x->vms[0], q->best_path[0], answer);
+    json_object_set_new(answer, "host", json_string(x->m->hosts[q->best_path[0]].name));
+    for (int i = 0; i < x->n_vms; i++) {
+        int vm = x->vms[i], host = q->best_path[i];
+        set_allowed_violations(q);
+        struct candidate c = assess(x, vm, host);
+        _cleanup_json_ json_t *drawback = drawback_of(x, vm, &c, x->s->cost);
+        if (drawback != NULL && json_array_size(x->job->warnings) < 16)
+            json_array_append_new(x->job->warnings,
+                                  json_sprintf("%s is the last resort for %s: %s",
+                                               x->m->hosts[host].name, vm_label(&x->m->vms[vm]),
+                                               json_string_value(drawback)));
+        put(x, vm, host);
+        if (i < x->job->count)
+            json_array_append_new(hosts, json_string(x->m->hosts[host].name));
+    }
+}
+
+static void answer_refused(struct search *q, json_t *answer)
+{
+    struct placing *x = &q->x;
+    for (int i = 0; i < q->best_depth; i++)
+        put(x, x->vms[i], q->best_path[i]);
+    explain(q, x->vms[q->best_depth], MODEL_NONE, answer);
+    json_object_set_new(answer, "message",
+                        q->best_depth == 0
+                            ? json_sprintf("no host can take %s", vm_label(&x->m->vms[x->vms[0]]))
+                            : json_sprintf("only %d of the %d VMs fit", q->best_depth, x->n_vms));
+}
+
+/* ---- the whole ---- */
+
+/* A cluster that has already lost its N+k reserve keeps as much of the reserve as it has. */
+static void require_n_plus(struct search *q)
+{
+    struct placing *x = &q->x;
+    json_int_t guarded = json_integer_value(json_object_get(x->policies->terms, "n_plus"));
+    int64_t asked = x->job->n_plus != QUANTITY_UNKNOWN ? x->job->n_plus
+                                                       : MAX(x->m->limits.n_plus, (int64_t)guarded);
+    q->n_plus = MIN(asked, (int64_t)x->n_hosts);
+    if (q->n_plus <= 0)
+        return;
+    if (x->job->kind != PLACE_MIGRATE) { /* a plan's steps are held to a stricter test */
+        q->survive = survive_look(x->l, x->s, (int)q->n_plus);
+        if (x->n_hosts > q->n_plus && survive_step(q->survive))
+            return;
+        survive_free(TAKE_PTR(q->survive));
+    }
+    q->n_plus = survive_most(x->l, x->s, MIN(asked, (int64_t)x->n_hosts - 1));
+    if (q->n_plus > 0)
+        q->survive = survive_new(x->l, x->s, (int)q->n_plus);
+    if (q->n_plus < asked)
+        json_array_append_new(x->job->warnings,
+                              json_sprintf("the cluster already lacks its N+%" PRId64
+                                           " reserve, so the placement does not preserve it",
+                                           asked));
+}
+
+/* Puts the reserved VMs on their hosts, records the violations, and lifts the VMs to place. */
+static void prepare(struct search *q)
+{
+    struct placing *x = &q->x;
+    const struct place_job *job = x->job;
+    struct state *s = x->s;
+    place_costs_init(x);
+    place_terms_index(x);
+    for (int i = 0; i < job->n_reserved; i++)
+        put(x, job->base->n_vms + i, job->reserved_host[i]);
+    for (int i = 0; i < s->in->n_rules; i++) {
+        const struct inst_rule *r = &s->in->rules[i];
+        q->violations_before[i] = MAX(s->violations[i] - spread_shortfall(s, r, 0), (int64_t)0);
+    }
+    require_n_plus(q);
+    for (int i = 0; job->kind == PLACE_MIGRATE && i < x->n_vms; i++)
+        state_put(s, x->vms[i], MODEL_NONE);
+}
+
+static void search(struct place_job *job, const struct place_policies *policies, json_t *answer)
+{
+    const struct model *m = job->model;
+    struct planner_problem p = {.model = m,
+                                .mode = PLANNER_MOVES,
+                                .now = m->taken_at,
+                                .override_holds = true,
+                                .copy_storage = job->kind != PLACE_MIGRATE || job->copy_storage,
+                                .should = PLANNER_SHOULD_WEIGH,
+                                .weights = {.soft_rule = 1000}};
+    struct verdicts none;
+    verdicts_init(&none, &p);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);
+    for (int v = job->base->n_vms; v < m->n_vms; v++)
+        l->in.initial[v] = MODEL_NONE;
+    _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
+    _cleanup_(freep) int *vms = xcalloc((size_t)job->count, sizeof *vms);
+    for (int i = 0; i < job->count; i++)
+        vms[i] = job->first + i;
+    size_t hosts = (size_t)m->n_hosts;
+    struct search q = {.x = {.job = job,
+                             .policies = policies,
+                             .m = m,
+                             .n_hosts = job->base->n_hosts,
+                             .l = l,
+                             .s = s,
+                             .vms = vms,
+                             .n_vms = job->count,
+                             .added_cores = xcalloc(hosts, sizeof(milli)),
+                             .added_mib = xcalloc(hosts, sizeof(int64_t)),
+                             .other_cores = xcalloc(hosts, sizeof(milli))},
+                       .violations_before = xcalloc((size_t)l->in.n_rules + 1, sizeof(int64_t)),
+                       .banned = xcalloc(hosts, sizeof(int))};
+    if (job->kind == PLACE_MIGRATE) /* VMs with a must affinity migrate together */
+        q.x.vms = solve_block(l, job->existing, &q.x.n_vms);
+    q.path = xcalloc((size_t)q.x.n_vms, sizeof *q.path);
+    q.best_path = xcalloc((size_t)q.x.n_vms, sizeof *q.best_path);
+    q.effort = BACKTRACK_EFFORT + (int64_t)q.x.n_vms * m->n_hosts;
+    q.n_plus_failures = q.x.n_hosts <= SMALL_CLUSTER ? 20 * N_PLUS_FAILURES : N_PLUS_FAILURES;
+    prepare(&q);
+    if (place_from(&q, 0))
+        answer_placed(&q, answer);
+    else
+        answer_refused(&q, answer);
+    json_object_set_new(answer, "n_plus", json_integer(MAX(q.n_plus, (int64_t)0)));
+    survive_free(q.survive);
+    void *const owned[] = {
+        q.x.added_cores,    q.x.added_mib,       q.x.other_cores, q.x.first_objection,
+        q.x.next_objection, q.violations_before, q.banned,        q.path,
+        q.best_path};
+    for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
+        free(owned[i]);
+    verdicts_done(&none);
+}
+
+json_t *place_run(struct place_job *job, const struct place_policies *policies)
+{
+    static const char *const kinds[] = {[PLACE_NEW] = "new",
+                                        [PLACE_START] = "start",
+                                        [PLACE_MIGRATE] = "migrate",
+                                        [PLACE_EXISTS] = "exists"};
+    json_t *answer = json_pack("{s:s, s:n, s:[], s:[], s:[], s:O}", "kind", kinds[job->kind],
+                               "host", "hosts", "ranking", "rejected", "warnings", job->warnings);
+    if (job->existing != MODEL_NONE) {
+        const struct model_vm *vm = &job->base->vms[job->existing];
+        const char *host = job->base->hosts[vm->host].name;
+        json_object_set_new(
+            answer, "vm",
+            json_pack("{s:s, s:s, s:s}", "name", vm_label(vm), "uuid", vm->id, "host", host));
+        if (job->kind == PLACE_EXISTS) {
+            json_object_set_new(answer, "host", json_string(host));
+            json_object_set_new(answer, "hosts", json_pack("[s]", host));
+            return answer;
+        }
+    }
+    json_array_extend(job->warnings, json_object_get(policies->terms, "warnings"));
+    place_terms_add_rules(job, policies->terms);
+    search(job, policies, answer);
+    return answer;
+}

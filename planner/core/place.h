@@ -1,0 +1,73 @@
+/* place.h - choose hosts for new VMs, for a shut-off VM, or for a running VM. Pure.
+ *
+ * A request becomes a job (place_job.c). place_run() then checks every host with the constraints
+ * that all plans obey, and ranks the hosts that pass (place_cost.c). The active policies reach the
+ * search as data, the "terms", which planner/worker/evaluate/placement.c computes. */
+#ifndef SKEIN_PLANNER_CORE_PLACE_H
+#define SKEIN_PLANNER_CORE_PLACE_H
+
+#include <jansson.h>
+
+#include "planner/core/constraints/problem.h"
+#include "planner/core/model/model_extend.h"
+
+#define PLACE_COUNT_MAX 256 /* VMs in one request */
+#define PLACE_RESERVE_DEFAULT_S 60
+#define PLACE_RESERVE_MAX_S 1800
+
+enum place_kind {
+    PLACE_NEW,     /* VMs that do not exist yet */
+    PLACE_START,   /* a VM that is shut off */
+    PLACE_MIGRATE, /* a running VM, which must leave its host */
+    PLACE_EXISTS,  /* the request names a new VM, but the VM already exists */
+};
+
+struct place_job {
+    const struct model *base;
+    struct model *model; /* base, the staging host, the reserved VMs and the new VMs */
+    enum place_kind kind;
+    int existing;       /* the base's VM that the request is about, or MODEL_NONE */
+    int only_host;      /* no other host is considered; or MODEL_NONE */
+    int first, count;   /* the model's VMs to place; with PLACE_MIGRATE only `existing` */
+    int n_reserved;     /* the reserved VMs follow the base's VMs ... */
+    int *reserved_host; /* ... and have these hosts */
+    int *previous_host; /* [count] where each VM was reserved before, or MODEL_NONE */
+    json_t *vms;        /* the VMs to place, as a reservation stores them */
+    json_t *warnings;   /* [text] */
+    const char *arch;   /* the VM needs this architecture; NULL: any. Borrowed from the request */
+    int64_t n_plus;     /* QUANTITY_UNKNOWN: that of the snapshot and the policies */
+    int64_t reserve_s;  /* 0: reserve nothing */
+    bool copy_storage;  /* PLACE_MIGRATE: local disks may be copied */
+    bool skip_policies;
+};
+
+/* request: the body of POST /v1/placements. reserved: [{"host", "vm"}], or NULL. The request's own
+ * earlier reservations, which have the same name or UUID, do not count. *ret begins zeroed, and
+ * needs place_job_done() in every case. */
+int place_job_init(struct model_base *base, const json_t *request, const json_t *reserved,
+                   struct place_job *ret, struct err *err);
+void place_job_done(struct place_job *job);
+
+/* Do the two VMs of reservations have the same UUID, or the same name from their requests? */
+bool place_same_vm(const json_t *a, const json_t *b);
+
+/* The policies' part in a placement.
+ *
+ * terms: {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
+ *         "objections": [{"host": index, "policy", "message"}],
+ *         "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}]}
+ * An objection or an exceeded limit makes a host the last resort. */
+struct place_policies {
+    const json_t *terms; /* or NULL */
+    /* The filters of guards, which reject hosts; both may be NULL. `moved` reports that
+     * a VM is now on a host, which is its original host if the search takes the VM back. */
+    void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
+    void (*moved)(void *ctx, int vm, int host);
+    void *ctx;
+};
+
+/* Returns the response of POST /v1/placements, a new reference. Its "host" is null if the VMs do
+ * not fit. Call this function once for each job. */
+json_t *place_run(struct place_job *job, const struct place_policies *policies);
+
+#endif

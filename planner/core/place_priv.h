@@ -1,0 +1,56 @@
+/* place_priv.h - the state that the files of a placement share. */
+#ifndef SKEIN_PLANNER_CORE_PLACE_PRIV_H
+#define SKEIN_PLANNER_CORE_PLACE_PRIV_H
+
+#include "planner/core/constraints/lower.h"
+#include "planner/core/place.h"
+
+#define PLACE_SIZE_CLASSES 24 /* of VM memory, in powers of two */
+
+/* The cluster's VMs of similar size, which stand for the VMs that will be requested next. */
+struct place_size_class {
+    int64_t vms, memory_mib, vcpus;
+    double slot_cost; /* of losing the capacity for one more VM of this class */
+};
+
+struct placing {
+    struct place_job *job;
+    const struct place_policies *policies;
+    const struct model *m;
+    int n_hosts; /* without the staging host */
+    struct lower *l;
+    struct state *s;
+    const int *vms; /* the VMs to place, in order */
+    int n_vms;
+    milli *added_cores; /* [host] expected use of the reserved VMs and those placed so far */
+    int64_t *added_mib; /* [host] likewise */
+    milli *other_cores; /* [host] measured use that does not come from VMs */
+
+    int *first_objection, *next_objection; /* [host], [objection]: lists that end with -1 */
+
+    struct place_size_class classes[PLACE_SIZE_CLASSES];
+    int n_classes;
+    double packing; /* from 0, spread the load, to 1, pack the hosts */
+    double mean_host_mib;
+};
+
+/* ---- place_cost.c ---- */
+
+void place_costs_init(struct placing *x);
+/* Call before place_cost() whenever the placement has changed. */
+void place_costs_update(struct placing *x);
+/* The cost of putting the VM, which is on no host, on this host. Lower is better. */
+double place_cost(const struct placing *x, int vm, int host);
+/* The host's CPU use and committed memory with the VM on it; 1 is full. */
+double place_cpu_after(const struct placing *x, int vm, int host);
+double place_memory_after(const struct placing *x, int vm, int host);
+
+/* ---- place_terms.c ---- */
+
+/* Adds the policies' tag rules to the job's model. Call before the model is lowered. */
+void place_terms_add_rules(struct place_job *job, const json_t *terms);
+void place_terms_index(struct placing *x);
+/* Counts the policies' objections to the VM on the host. ret, if given, receives the first one. */
+int place_terms_object(const struct placing *x, int vm, int host, struct planner_verdict *ret);
+
+#endif

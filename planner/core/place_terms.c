@@ -1,0 +1,109 @@
+/* place_terms.c - apply the policies' terms (place.h) to a placement. The terms come from the
+ * policy worker, so any field may be missing or wrong. */
+#include <stdio.h>
+
+#include "planner/core/place_priv.h"
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+static void add_rule(struct model *m, const json_t *term)
+{
+    const char *tag = text_of(term, "tag"), *value = text_of(term, "value");
+    _cleanup_(freep) char *name = xasprintf("%s=%s", tag, value);
+    bool together = strcmp(text_of(term, "type"), rule_type_name(RULE_AFFINITY)) == 0;
+    json_int_t weight = json_integer_value(json_object_get(term, "weight"));
+    struct model_rule *r = &m->rules[m->n_rules++];
+    *r = (struct model_rule){.name = arena_copy(&m->arena, name, strlen(name)),
+                             .type = together ? RULE_AFFINITY : RULE_ANTI_AFFINITY,
+                             .weight = MIN(MAX(weight, (json_int_t)0), (json_int_t)1000000000),
+                             .scope = strcmp(text_of(term, "scope"), "host") == 0 ? SCOPE_HOST
+                                                                                  : SCOPE_DOMAIN,
+                             .level = QUANTITY_UNKNOWN,
+                             .vms = arena_array(&m->arena, (size_t)m->n_vms, sizeof *r->vms),
+                             .minimum = QUANTITY_UNKNOWN,
+                             .maximum = QUANTITY_UNKNOWN};
+    for (int v = 0; v < m->n_vms; v++) {
+        const char *has = model_tag(&m->vms[v].tags, tag);
+        if (has != NULL && strcmp(has, value) == 0)
+            r->vms[r->n_vms++] = v;
+    }
+}
+
+void place_terms_add_rules(struct place_job *job, const json_t *terms)
+{
+    struct model *m = job->model;
+    const json_t *list = json_object_get(terms, "rules");
+    size_t n = MIN(json_array_size(list), (size_t)64);
+    struct model_rule *rules = arena_array(&m->arena, (size_t)m->n_rules + n, sizeof *rules);
+    for (int i = 0; i < m->n_rules; i++)
+        rules[i] = m->rules[i];
+    m->rules = rules;
+    for (size_t i = 0; i < n; i++)
+        add_rule(m, json_array_get(list, i));
+}
+
+void place_terms_index(struct placing *x)
+{
+    const json_t *list = json_object_get(x->policies->terms, "objections");
+    x->first_objection = xcalloc((size_t)x->n_hosts + 1, sizeof *x->first_objection);
+    x->next_objection = xcalloc(json_array_size(list) + 1, sizeof *x->next_objection);
+    for (int h = 0; h < x->n_hosts; h++)
+        x->first_objection[h] = -1;
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        json_int_t host = json_integer_value(json_object_get(json_array_get(list, i), "host"));
+        if (host < 0 || host >= x->n_hosts)
+            continue;
+        x->next_objection[i] = x->first_objection[host];
+        x->first_objection[host] = (int)i;
+    }
+}
+
+static void object(const json_t *term, const char *message, struct planner_verdict *ret)
+{
+    ret->reject = true;
+    snprintf(ret->message, sizeof ret->message, "policy %.40s: %.200s", text_of(term, "policy"),
+             message);
+}
+
+static bool exceeds_limit(const struct placing *x, const json_t *term, int vm, int host,
+                          struct planner_verdict *ret)
+{
+    const json_t *room = json_array_get(json_object_get(term, "room"), (size_t)host);
+    bool cpu = strcmp(text_of(term, "of"), "cpu") == 0;
+    int64_t added = cpu ? x->added_cores[host] : sat_mul(x->added_mib[host], 1000);
+    int64_t load = cpu ? known_or_zero(x->m->vms[vm].cpu_used_cores)
+                       : sat_mul(known_or_zero(x->m->vms[vm].memory_mib), 1000);
+    int64_t left = sat_sub(json_integer_value(room), added);
+    if (!json_is_integer(room) || MAX(load, (int64_t)1) <= left)
+        return false;
+    if (ret == NULL)
+        return true;
+    struct fit_refusal why;
+    struct planner_limit limit = {.load = xcalloc((size_t)vm + 1, sizeof *limit.load)};
+    limit.load[vm] = load;
+    snprintf(limit.name, sizeof limit.name, "%s", cpu ? "CPU" : "memory");
+    snprintf(limit.unit, sizeof limit.unit, "%s", cpu ? "cores" : "MiB");
+    lower_refuse_limit(x->m, &limit, vm, host, MAX(left, (int64_t)0), &why);
+    free(limit.load);
+    object(term, why.message, ret);
+    return true;
+}
+
+int place_terms_object(const struct placing *x, int vm, int host, struct planner_verdict *ret)
+{
+    const json_t *objections = json_object_get(x->policies->terms, "objections");
+    const json_t *limits = json_object_get(x->policies->terms, "limits");
+    int n = 0;
+    for (int i = x->first_objection[host]; i >= 0; i = x->next_objection[i]) {
+        const json_t *term = json_array_get(objections, (size_t)i);
+        if (n++ == 0 && ret != NULL)
+            object(term, text_of(term, "message"), ret);
+    }
+    for (size_t i = 0; i < json_array_size(limits); i++)
+        n += exceeds_limit(x, json_array_get(limits, i), vm, host, n == 0 ? ret : NULL);
+    return n;
+}

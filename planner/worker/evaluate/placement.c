@@ -1,0 +1,254 @@
+#include "planner/worker/evaluate/placement.h"
+
+#include <stdio.h>
+
+#include "planner/core/constraints/lower.h"
+#include "planner/core/place.h"
+#include "planner/worker/evaluate/evaluate_priv.h"
+#include "proto/canon.h"
+
+struct consulted {
+    struct worker_request req;
+    struct evaluation e;
+    const char *name;
+    char *file;
+    bool binding; /* it guards, and has a filter */
+};
+
+struct consultation {
+    const struct worker_request *req;
+    struct sandbox_clock *clock;
+    struct place_job job;
+    struct model model; /* the job's, without the guards that each evaluation would load again */
+    struct consulted *policies;
+    size_t n_policies;
+    json_t *terms;
+};
+
+static json_t *clean_json(const char *text)
+{
+    _cleanup_(freep) char *clean = sandbox_clean_text(text, strlen(text));
+    return json_string(clean);
+}
+
+static void add_term(struct consultation *c, const char *list, json_t *term)
+{
+    json_array_append_new(json_object_get(c->terms, list), term);
+}
+
+static void warn_failed(struct consultation *c, const struct consulted *p, const char *why)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("policy %s failed, so the placement ignores it: %s", p->name, why);
+    add_term(c, "warnings", clean_json(text));
+}
+
+static int take_rules(struct consultation *c, struct consulted *p, struct err *err)
+{
+    struct tag_rule rules[TAG_RULES_MAX];
+    int n, rc = hook_rules(&p->e.hooks, rules, &n, err);
+    for (int i = 0; rc == 0 && i < n; i++) {
+        const char *value = model_tag(&c->model.vms[c->job.first].tags, rules[i].tag);
+        if (value == NULL || value[0] == '\0')
+            continue;
+        _cleanup_json_ json_t *rule =
+            json_pack("{s:o, s:o, s:s, s:s, s:I}", "tag", clean_json(rules[i].tag), "value",
+                      clean_json(value), "type", rule_type_name(rules[i].type), "scope",
+                      rules[i].scope == SCOPE_HOST ? "host" : "failure_domain", "weight",
+                      (json_int_t)rules[i].weight);
+        const json_t *known = json_object_get(c->terms, "rules");
+        size_t k = 0;
+        while (k < json_array_size(known) && !json_equal(json_array_get(known, k), rule))
+            k++;
+        if (k == json_array_size(known))
+            add_term(c, "rules", json_incref(rule));
+    }
+    return rc;
+}
+
+/* "cpu" or "memory" if a VM's load follows from its size, otherwise NULL. */
+static const char *sized_resource(const struct planner_limit *limit)
+{
+    if (strcmp(limit->name, "CPU") == 0)
+        return "cpu";
+    return strncmp(limit->name, "memory", strlen("memory")) == 0 ? "memory" : NULL;
+}
+
+static void take_limits(struct consultation *c, const struct consulted *p)
+{
+    for (const struct planner_limit *l = p->e.limits; l < p->e.limits + p->e.n_limits; l++) {
+        if (sized_resource(l) == NULL)
+            continue;
+        json_t *room = json_array();
+        for (int h = 0; h < c->job.base->n_hosts; h++)
+            json_array_append_new(room, l->room[h] == QUANTITY_UNKNOWN ? json_null()
+                                                                       : json_integer(l->room[h]));
+        add_term(c, "limits",
+                 json_pack("{s:o, s:s, s:o}", "policy", clean_json(p->name), "of",
+                           sized_resource(l), "room", room));
+    }
+}
+
+/* A missing measurement is no objection: a new VM has none, and a host may lack a sensor. */
+static bool objects(struct consultation *c, struct consulted *p, int host,
+                    struct planner_verdict *ret)
+{
+    struct evaluation *e = &p->e;
+    int vm = c->job.first;
+    if (e->excluded != NULL && e->excluded[host].reject) {
+        *ret = e->excluded[host];
+        return strncmp(ret->code, "UNKNOWN", strlen("UNKNOWN")) != 0;
+    }
+    for (const struct planner_limit *l = e->limits; l < e->limits + e->n_limits; l++) {
+        struct fit_refusal why;
+        if (sized_resource(l) != NULL || l->room[host] == QUANTITY_UNKNOWN ||
+            MAX(known_or_zero(l->load[vm]), (int64_t)1) <= l->room[host])
+            continue;
+        lower_refuse_limit(e->model, l, vm, host, l->room[host], &why);
+        if (l->room[host] <= 0)
+            snprintf(why.message, sizeof why.message, "%s has reached its limit (%s, %s)",
+                     e->model->hosts[host].name, l->code, l->unit);
+        memcpy(ret->message, why.message, sizeof ret->message);
+        return true;
+    }
+    if (p->binding || !e->policy.has[HOOK_FILTER])
+        return false;
+    hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, ret);
+    return ret->reject;
+}
+
+static void take_objections(struct consultation *c, struct consulted *p)
+{
+    for (int h = 0; h < c->job.base->n_hosts; h++) {
+        struct planner_verdict v = {0};
+        if (c->model.hosts[h].state != HOST_UP || h == c->model.vms[c->job.first].host ||
+            !objects(c, p, h, &v))
+            continue;
+        if (strcmp(v.code, fit_code_name(FIT_POLICY_ERROR)) == 0) {
+            warn_failed(c, p, v.message);
+            return;
+        }
+        add_term(c, "objections",
+                 json_pack("{s:i, s:o, s:o}", "host", h, "policy", clean_json(p->name), "message",
+                           clean_json(v.message)));
+    }
+}
+
+static int consult(struct consultation *c, struct consulted *p, struct err *err)
+{
+    struct evaluation *e = &p->e;
+    int rc = evaluation_load(e, err);
+    if (rc < 0)
+        return rc;
+    bool in_scope = policy_in_scope(&e->policy, &c->model.vms[c->job.first]);
+    p->binding = e->policy.guards && e->policy.has[HOOK_FILTER] && in_scope;
+    if ((rc = evaluation_prepare_may_move(e, err)) < 0 || (rc = take_rules(c, p, err)) < 0)
+        return rc;
+    json_t *n_plus = json_object_get(c->terms, "n_plus");
+    if (e->policy.guards && e->objective.n_plus > json_integer_value(n_plus))
+        json_integer_set(n_plus, e->objective.n_plus);
+    if (!in_scope)
+        return 0;
+    take_limits(c, p);
+    for (int i = 0; !p->binding && i < c->job.n_reserved; i++)
+        api_place(e->api, c->job.base->n_vms + i, c->job.reserved_host[i]);
+    take_objections(c, p);
+    return 0;
+}
+
+/* All policies share Lua's clock. Guards come last and may use all remaining time. The others
+ * share half of the time, so that one slow policy cannot starve the rest. */
+static int consult_all(struct consultation *c, const json_t *list, bool guards, struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
+        const char *source = json_string_value(json_object_get(json_array_get(list, i), "source"));
+        if (name == NULL || source == NULL || (strstr(source, "guards") != NULL) != guards)
+            continue;
+        struct consulted *p = &c->policies[c->n_policies++];
+        p->name = name;
+        p->file = xasprintf("%.48s.lua", name);
+        p->req = *c->req;
+        p->req.policy = source;
+        p->req.policy_len = strlen(source);
+        p->req.policy_name = p->file;
+        if (!guards && c->clock != NULL)
+            p->req.limits.lua_ms = c->clock->used_ns / 1000000 +
+                                   c->req->limits.lua_ms / (2 * (msec)json_array_size(list));
+        p->e = (struct evaluation){.req = &p->req, .clock = c->clock, .model = &c->model};
+        if (consult(c, p, err) == 0)
+            continue;
+        if (p->binding)
+            return err_wrap(err, "policy %s guards placements, but failed", name);
+        warn_failed(c, p, err->msg);
+    }
+    return 0;
+}
+
+static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
+{
+    struct consultation *c = ctx;
+    for (struct consulted *p = c->policies; p < c->policies + c->n_policies; p++) {
+        struct planner_verdict v;
+        if (!p->binding)
+            continue;
+        hook_judge(&p->e.hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, &v);
+        if (!v.reject)
+            continue;
+        *ret = v;
+        sandbox_text(ret->message, sizeof ret->message, "policy %.40s: %.200s", p->name, v.message);
+        return;
+    }
+}
+
+static void moved(void *ctx, int vm, int host)
+{
+    struct consultation *c = ctx;
+    for (struct consulted *p = c->policies; p < c->policies + c->n_policies; p++)
+        if (p->binding)
+            api_place(p->e.api, vm, host);
+}
+
+static void consultation_done(struct consultation *c)
+{
+    for (size_t i = 0; i < c->n_policies; i++) {
+        evaluation_done(&c->policies[i].e);
+        free(c->policies[i].file);
+    }
+    free(c->policies);
+    json_decref(c->terms);
+    place_job_done(&c->job);
+}
+
+int placement_run(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
+                  struct err *err)
+{
+    _cleanup_json_ json_t *task = NULL;
+    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    _cleanup_(consultation_done) struct consultation c = {.req = req, .clock = clock};
+    int rc;
+    if (req->moves == NULL || req->snapshot == NULL)
+        return err_set(err, ERR_INVALID, "the request describes no placement");
+    if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0 ||
+        (rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||
+        (rc = place_job_init(base, json_object_get(task, "request"),
+                             json_object_get(task, "reserved"), &c.job, err)) < 0)
+        return rc;
+    const json_t *list = c.job.kind != PLACE_EXISTS ? json_object_get(task, "policies") : NULL;
+    c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings", "rules",
+                        "objections", "limits");
+    c.policies = xcalloc(json_array_size(list) + 1, sizeof *c.policies);
+    if (list != NULL)
+        c.model = *c.job.model;
+    c.model.guards_json = NULL;
+    if ((rc = consult_all(&c, list, false, err)) < 0 || (rc = consult_all(&c, list, true, err)) < 0)
+        return rc;
+    bool reusable = c.job.kind == PLACE_NEW;
+    for (size_t i = 0; i < c.n_policies; i++)
+        reusable = reusable && !c.policies[i].binding;
+    const struct place_policies policies = {
+        .terms = c.terms, .judge = judge, .moved = moved, .ctx = &c};
+    *ret = json_pack("{s:{s:o, s:O, s:b}}", "notes", "answer", place_run(&c.job, &policies),
+                     "terms", c.terms, "reusable", reusable);
+    return 0;
+}

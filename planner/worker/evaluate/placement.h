@@ -1,0 +1,19 @@
+/* placement.h - a placement that consults the active policies. Inside the worker only.
+ *
+ * As in a plan, only the filter of a guard is binding. The limits, exclusions and filters of all
+ * other policies mark hosts from which a policy would move VMs away, so these hosts rank last. */
+#ifndef SKEIN_PLANNER_WORKER_EVALUATE_PLACEMENT_H
+#define SKEIN_PLANNER_WORKER_EVALUATE_PLACEMENT_H
+
+#include <jansson.h>
+
+#include "planner/worker/evaluate/task.h"
+#include "proto/base/err.h"
+
+/* req->moves is {"request", "reserved", "policies": [{"name", "source"}]}; see
+ * planner/core/place.h. Returns {"notes": {"answer", "terms", "reusable"}}. If "reusable" is true,
+ * the terms alone suffice to place further VMs with the same tags on this snapshot. */
+int placement_run(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
+                  struct err *err);
+
+#endif

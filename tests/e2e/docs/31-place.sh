@@ -1,0 +1,81 @@
+#!/usr/bin/env bash
+# The guide to placing and starting VMs on simulated hosts, with real virt-install (on libvirt's test driver) and Ansible;
+# and 50 concurrent placements. With SKEIN_TERRAFORM_PLUGINS, a directory that has the provider "external", real Terraform runs too.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/sim.sh"
+. "$E2E/lib/guide.sh"
+
+jq -n '{schema: "skein.snapshot/1", cluster: "dc1", taken_at: "2026-11-22T12:00:00Z", seed: 1,
+    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", arch: "x86_64", cpu: {cores: 16, used_cores: 1, overcommit: 4, model: "EPYC-Milan"},
+        temperature: {inlet_celsius: 24, cpu_celsius: 45, cpu_max_celsius: 90},
+        memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
+        storage: [{name: "vms", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2", "q35"]}],
+    vms: [["web1", "hv2", "running"], ["db1", "hv1", "running"], ["db2", "hv1", "stopped"]] | to_entries | map({name: .value[0],
+        host: .value[1], state: .value[2], uuid: "00000000-0000-4000-8000-00000000000\(.key)",
+        tags: (if .key > 0 then {role: "db"} else {} end), persistent: true, vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2,
+        memory_used_mib: 300, dirty_mib_s: 2, wset_mib: 50, storage: ["vms"], networks: ["br0"], machine: "pc-q35-7.2"})}' >"$SIM_FOLDER/fleet.json"
+chmod 644 "$SIM_FOLDER/fleet.json"
+check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --policies thermal_relief --https
+check "and knows its VMs" wait_until 30 guests_known 2
+echo hv1 >"$WORK/eye"
+
+cluster=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}
+cp -r "$REPO/deploy/ansible/lookup_plugins" "${0%.sh}.d/imported.xml" "$SIM_FOLDER"
+for host in hv1 hv2 hv3 hv4; do cp "${0%.sh}.d/node.xml" "$SIM_FOLDER/$host.xml"; done
+chmod -R a+rX "$SIM_FOLDER"/{lookup_plugins,*.xml}
+terminal() {
+    (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_KEY="$PEOPLE/admin.key" HOME="$SIM_FOLDER" \
+        LC_ALL=C.UTF-8 SKEIN_SOCKET="$cluster/hosts/hv4/agent.sock" SKEIN_URI_TEMPLATE="test://$SIM_FOLDER/{host}.xml" \
+        LIBVIRT_DEFAULT_URI="test://$SIM_FOLDER/hv1.xml" CHECKPOINT_DISABLE=1 bash -c "$1")
+}
+check "self-approval is allowed" terminal \
+    "skein roster set --directory '$cluster/pki' --one-person yes && skein cert publish --directory '$cluster/pki'"
+check "a rule keeps the databases apart" terminal 'skein rule add --type anti-affinity --select role=db db-apart'
+
+runs() { world | jq -e --arg vm "$1" '.guests[] | select(.name == $vm and .running == 1)'; }
+runs_away_from() { runs "$1" && [ "$(guest_host "$1")" != "$2" ]; }
+distinct_hosts() { [ "$("${@:2}" | grep -x 'hv[2-4]' | sort -u | wc -l)" = "$1" ]; }
+
+open_pages docs/31-place.sh how-to/place-vm.md
+check "a rule rejects a host" prints "RULE_ANTI_AFFINITY: rule db-apart" step "--tag role=db"
+check "a group is spread" distinct_hosts 3 step "--count 3"
+check "a snapshot is enough" prints "Best host: hv" step "--snapshot"
+check "a start that would break the rule is refused" exits 1 terminal 'skein start db2 --host hv1'
+check "a shut-off VM starts" step "skein start db2"
+check "on another host than db1" runs_away_from db2 hv1
+check "a running VM is not started again" wait_until 10 prints "is not shut off" terminal 'skein start db2 --host hv1 2>&1 || :'
+check "a new VM is defined and started" step "skein start --xml"
+check "and runs" runs web2
+check "a migration chooses its destination" step "skein migrate web1"
+check "and the VM has moved" runs_away_from web1 hv2
+check "virt-install creates a VM" prints "Domain creation completed" step "virt-install --connect"
+check "Ansible gets a host" prints "Create db3 on hv" step "ansible-playbook"
+check "Terraform's protocol has a URI" prints '"uri": "test://' step "--terraform"
+if [ -n "${SKEIN_TERRAFORM_PLUGINS-}" ]; then
+    check "Terraform gets a URI" prints 'uri = "test://' terminal \
+        "terraform init -plugin-dir='$SKEIN_TERRAFORM_PLUGINS' && terraform apply -auto-approve -no-color"
+fi
+check "the XML of virt-v2v is placed" prints "Best host: hv" step "imported.xml"
+check "every block has run" all_steps_run
+
+status_over_https() { # USER SECONDS
+    curl -s -o /dev/null -w '%{http_code}' --noproxy '*' --cacert "$cluster/pki/machines.pem" --cert "$PEOPLE/$1.pem" --key "$PEOPLE/$1.key" \
+        --resolve "hv4:$(grep -o '127[0-9.]*:7443' "$cluster/hosts/hv4/agent.conf" | awk -F: '{ print $2 ":" $1 }')" \
+        -H 'Content-Type: application/json' -d '{"like": "web1", "reserve_seconds": '"$2}" https://hv4:7443/v1/placements
+}
+check "a viewer may ask" prints 200 status_over_https viewer 0
+check "but may not reserve" prints 403 status_over_https viewer 1
+check "an operator may reserve" prints 200 status_over_https operator 1
+
+# Each host has capacity for two VMs of 24 GiB, and the rule allows one database on each.
+race() {
+    terminal "for i in \$(seq 50); do skein place $1 -o name 2>/dev/null & done; wait" | sort | uniq -c | awk '{ printf "%s ", $1 } END { print "." }'
+}
+check "50 concurrent requests break no rule" prints "1 ." race "--vcpus 1 --memory-mib 256 --tag role=db"
+check "and leave no host for another database" exits 1 terminal 'skein place --like db1'
+check "50 concurrent requests overbook no host" prints "2 2 2 2 ." race "--vcpus 1 --memory-mib 24576"
+# shellcheck disable=SC2016 # expanded by the terminal
+check "all remaining memory is reserved" terminal 'for mib in 8192 2048 512; do while skein place --vcpus 1 --memory-mib $mib -o name; do :; done; done'
+other=$(hosts_named | grep -vx "$(guest_host web1)" | head -n 1)
+check "a migration respects the reservations" prints "MEMORY" terminal "skein migrate web1 $other 2>&1 || :"

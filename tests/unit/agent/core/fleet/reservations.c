@@ -1,0 +1,81 @@
+/* A reservation ends when its time is up, or when its VM runs. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/core/fleet/reservations.h"
+#include "proto/canon.h"
+
+/* Host a runs the first n of these VMs, which all have the same size. */
+static void report(struct view *view, size_t n)
+{
+    static char *const names[] = {"old", "named", "other"};
+    static char *const uuids[] = {"00000000-0000-4000-8000-000000000001",
+                                  "00000000-0000-4000-8000-000000000002",
+                                  "00000000-0000-4000-8000-000000000003"};
+    Skein__VmDetail vms[3], *list[3];
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    for (size_t i = 0; i < n; i++) {
+        skein__vm_detail__init(list[i] = &vms[i]);
+        vms[i].name = names[i];
+        vms[i].uuid = uuids[i];
+        vms[i].has_state = vms[i].has_vcpus = vms[i].has_memory_mib = 1;
+        vms[i].state = SKEIN__VM_STATE__VM_RUNNING;
+        vms[i].vcpus = 1;
+        vms[i].memory_mib = 512;
+    }
+    summary.host = "a";
+    summary.has_sequence = 1;
+    summary.sequence = n;
+    detail.summary = &summary;
+    detail.vms = list;
+    detail.n_vms = n;
+    view_detail(view, &detail, (struct moment){.mono = (msec)n, .wall = (msec)n}, true);
+}
+
+static void reserve(struct reservations *r, const struct view *view, const char *name)
+{
+    _cleanup_json_ json_t *vm =
+        json_pack("{s:s*, s:i, s:i}", "name", name, "vcpus", 1, "memory_mib", 512);
+    reservations_add(r, view, "a", vm, 1000);
+}
+
+static size_t held(struct reservations *r, const struct view *view, msec now)
+{
+    _cleanup_json_ json_t *snapshot = json_object();
+    reservations_put(r, view, now, snapshot);
+    return json_array_size(json_object_get(snapshot, "reservations"));
+}
+
+static void test_each_vm_ends_one_reservation(void **state)
+{
+    (void)state;
+    struct view *view = view_new();
+    struct reservations *r = reservations_new();
+    report(view, 1);
+    reserve(r, view, NULL);
+    reserve(r, view, NULL);
+    reserve(r, view, "named");
+    reserve(r, view, "named");
+    assert_int_equal(held(r, view, 0), 3);
+    report(view, 2);
+    assert_int_equal(held(r, view, 0), 2);
+    report(view, 3);
+    assert_int_equal(held(r, view, 999), 1);
+    assert_int_equal(held(r, view, 1000), 0);
+    assert_int_equal(reservations_count(r), 3); /* a cached snapshot lacks the two new VMs */
+    reservations_prune(r, view, 0);
+    assert_int_equal(reservations_count(r), 1);
+    reservations_free(r);
+    view_free(view);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_vm_ends_one_reservation)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
