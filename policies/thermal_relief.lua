@@ -103,16 +103,25 @@ local function destination_celsius(c, host)
     return host.temp.cpu and host.temp.cpu + math.max(rise(c, host), 0)
 end
 
-local function heat_limit(c, ceiling, comfort)
-    return { unit = "°C", code = "NO_HEADROOM", comfort = comfort, load = function(vm) return vm.heat end,
-             advice = comfort and "change the parameters limit, below_max and margin" or "lower the parameter margin",
-             room = function(h) return ceiling(h) - c.params.margin - (destination_celsius(c, h) or math.huge) end }
+-- vm.heat is too high if the source is cooled poorly. A critical host's VMs are limited by the destination's estimate.
+local function heat_limits(c)
+    local function room(h, ceiling) return ceiling - c.params.margin - (destination_celsius(c, h) or math.huge) end
+    local function hottest(h) return h.temp.cpu_max or limit_of(c, h) end
+    local function heat(vm) return vm.heat end
+    return {
+        { unit = "°C", code = "NO_HEADROOM", comfort = true, load = heat, room = function(h) return room(h, limit_of(c, h)) end,
+          advice = "change the parameters limit, below_max and margin" },
+        { unit = "°C", code = "NO_HEADROOM", optional = true, load = heat,
+          room = function(h) return h.state == "standby" and room(h, hottest(h)) or nil end },
+        { of = "temp", code = "NO_HEADROOM", optional = true, advice = "lower the parameter margin",
+          max = function(h) return math.max(hottest(h) - c.params.margin - math.max(rise(c, h), 0), 0) end },
+        { of = "cpu", max = CPU_LIMIT, code = "CPU_LIMIT", optional = true, comfort = true },
+    }
 end
 
 function P.objective(c)
     local _, typical = c.hosts:where{ state = "up" }:min("heat")
     local urgent = c.hosts:where(is_critical)
-    local function hottest(h) return h.temp.cpu_max or limit_of(c, h) end
     local moves = 4 * #(sources or c.hosts) + (urgent:sum(function(h) return #h.vms end) or 0)
     return {
         max_moves = c.params.max_moves > 0 and c.params.max_moves or moves,
@@ -125,10 +134,7 @@ function P.objective(c)
             load = function(vm) return vm.heat end,
             relief = function(h) return math.max(h.temp.cpu + rise(c, h) - limit_of(c, h) + c.params.relief_margin, 0) end,
         },
-        limits = { heat_limit(c, function(h) return limit_of(c, h) end, true),
-                   heat_limit(c, hottest, false),
-                   { of = "temp", max = hottest, code = "NO_HEADROOM", optional = true }, -- if the destination cools poorly
-                   { of = "cpu", max = CPU_LIMIT, code = "CPU_LIMIT", optional = true, comfort = true } },
+        limits = heat_limits(c),
         exclude = function(h)
             if destination_celsius(c, h) then return nil end
             return reject("UNKNOWN_TEMPERATURE", "the temperature of %s is not known", h.name)

@@ -291,3 +291,10 @@ test("a critical host gets more than four moves", function()
     critical{ vms = vms }:run()
     expect.moves(7)
 end)
+
+test("the only VM of a critical host leaves, although all of that host's heat is attributed to it", function()
+    local cool = { temperature = { cpu_celsius = 45, cpu_max_celsius = 90 } }
+    given(fleet(2, 1)):with{ hosts = { h1 = { temperature = { cpu_celsius = 105, cpu_max_celsius = 90 } }, h2 = cool } }
+        :unchecked():run() -- the checks would add the source's estimate to h2
+    expect.move("vm1"):to("h2")
+end)
