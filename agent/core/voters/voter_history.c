@@ -277,10 +277,13 @@ Skein__VoterGroups *voter_history_root(const struct voter_group *configured,
             continue;
         Skein__VoterGroups *root = voter_history_new(&g);
         adopt(root, said->groups[i], &g, false, judge);
-        if (voter_history_vouched(root, &g)) {
-            voter_history_follow(root, said, judge);
+        bool vouched = voter_history_vouched(root, &g);
+        bool majority = last(root)->n_vouchers > g.n / 2;
+        size_t successors = vouched || majority ? voter_history_follow(root, said, judge) : 0;
+        /* A founding voter's certificate may have been revoked since. A successor proves that the
+         * first group was established, so a majority of its vouchers is then enough. */
+        if (vouched || successors > 0)
             return root;
-        }
         voter_history_free(root);
     }
     return NULL;

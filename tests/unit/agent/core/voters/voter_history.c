@@ -163,6 +163,22 @@ static void a_configuration_is_enough_to_begin(void **state _unused_)
     voter_history_free(said);
 }
 
+static void a_revoked_founder_does_not_keep_new_hosts_out(void **state _unused_)
+{
+    struct voter_group g = founded(), configured = first_group("a", "b", "c");
+    Skein__VoterGroups *said = voter_history_new(&g);
+    vouch(said, "a");
+    vouch(said, "b");
+    voter_history_vouch(said, "c", (const uint8_t *)"revoked", 7);
+    assert_null(voter_history_root(&configured, said, &judge));
+    GO_ON(said, "d", "c", "a", "b");
+    Skein__VoterGroups *root = voter_history_root(&configured, said, &judge);
+    assert_non_null(root);
+    assert_int_equal(newest(root), 2);
+    voter_history_free(root);
+    voter_history_free(said);
+}
+
 static void words_are_gathered(void **state _unused_)
 {
     struct voter_group g = founded();
@@ -218,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_single_liar_is_not_followed),
         cmocka_unit_test(what_may_not_follow_is_not_followed),
         cmocka_unit_test(a_configuration_is_enough_to_begin),
+        cmocka_unit_test(a_revoked_founder_does_not_keep_new_hosts_out),
         cmocka_unit_test(words_are_gathered),
         cmocka_unit_test(what_is_read_is_what_was_written),
     };
