@@ -77,7 +77,8 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         const Skein__VmRecord *record = record_of(s, vm);
         if (record == NULL)
             continue;
-        if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED))
+        if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED) &&
+            record->n_holders == 0)
             s->ha->vms[vm].shutdown_noticed = true;
         if (record->state == HA_RECORD(RUNNING)) /* a report that was under way */
             s->ha->vms[vm].shutdown_noticed = false;

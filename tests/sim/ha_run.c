@@ -206,6 +206,8 @@ static void play_faults(struct sim *s)
     faults_make(s);
     s->rates.power = s->rates.bad_fate = 0;
     s->ha->start_failures = sometimes(s, 20000);
+    for (int i = sim_chance(s, 30000) ? s->n_hosts : 0; i > 0; i--)
+        break_bmc(s, false);
     if (miswired) {
         rates = (struct ha_rates){.bmc = 2000};
         s->rates = (struct sim_rates){.crash = 2000};
@@ -221,12 +223,23 @@ static void play_faults(struct sim *s)
 
 /* ---- the recovery ---- */
 
+/* The Raft model cannot finish a change of voters without the hosts that have applied it. */
+static bool has_quorum_without(const struct sim *s, int host)
+{
+    int voters[SIM_HOSTS_MAX];
+    size_t n = electors_list(s, voters), able = 0;
+    for (size_t i = 0; i < n; i++)
+        able += voters[i] != host && electors_know(s, &s->hosts[voters[i]]) &&
+                !s->hosts[voters[i]].fresh;
+    return able > n / 2;
+}
+
 /* One host that is off stays off. Its VMs need a proof. */
 static int end_faults(struct sim *s)
 {
     int dead = -1;
     for (int i = 0; i < s->n_hosts; i++)
-        if (s->ha->hosts[i].off && (dead < 0 || sim_chance(s, 50000)))
+        if (s->ha->hosts[i].off && has_quorum_without(s, i) && (dead < 0 || sim_chance(s, 50000)))
             dead = i;
     faults_end(s);
     s->people_rest = true;

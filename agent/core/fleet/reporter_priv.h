@@ -20,6 +20,9 @@ struct local_vm {
     Skein__HostSigned *definition; /* owned; NULL: it could not be read */
     msec read_again_at;            /* mono; not before */
 
+    bool recorded_as_running;
+    uint64_t doubted_in; /* the number of observations that had begun when that was revoked */
+
     msec ungated_since; /* mono: since when it waits for the start gate; 0: it does not */
     msec offered_at;    /* mono: when its definition was last sent */
 };

@@ -379,12 +379,24 @@ static void add_report(Skein__HostStatement *m, const Skein__VmReport *report)
     m->vms[m->n_vms++] = (Skein__VmReport *)codec_copy(&report->base);
 }
 
+/* When the other host of a migration is proven lost, the voters ask again whether the VM runs here.
+ * An observation from before that moment cannot answer the question. */
+static bool is_in_doubt(const struct reporter *r, const struct step *s, struct local_vm *vm,
+                        const Skein__VmRecord *record)
+{
+    const Skein__VmHolder *holder = record != NULL ? ha_holder(record, s->conf->host) : NULL;
+    if (vm->recorded_as_running && holder != NULL && !holder->runs)
+        vm->doubted_in = r->begun;
+    vm->recorded_as_running = holder != NULL && holder->runs;
+    return r->observed <= vm->doubted_in;
+}
+
 static void report_present(struct reporter *r, const struct step *s, struct local_vm *vm,
                            size_t *definition_bytes, Skein__HostStatement *m)
 {
     const Skein__VmRecord *record = reporter_record(r, vm->uuid);
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
-    if (!is_active(vm->presence) && is_claimed(r, vm->uuid))
+    if (is_in_doubt(r, s, vm, record) || (!is_active(vm->presence) && is_claimed(r, vm->uuid)))
         return;
     report.uuid = vm->uuid;
     report.name = vm->detail->name;

@@ -40,6 +40,11 @@ json_t *leader_objections(const struct leader *d _unused_, const struct step *s 
     return json_array();
 }
 
+const char *leader_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
+{
+    return NULL;
+}
+
 const char *leader_idle_reason(const struct leader *d _unused_)
 {
     return "nothing is hot";
