@@ -195,6 +195,8 @@ void action_free(struct action *a)
 
 static Skein__ActionState told_state(const struct action *a)
 {
+    if (a->state == EXEC_SETTLE && a->type == PLAN_START) /* only this host has to be observed */
+        return SKEIN__ACTION_STATE__ACTION_RUNNING;
     if (a->state != EXEC_UNDONE)
         return states[a->state].told;
     enum err_code code = err_from_name(action_text(a->record->code));

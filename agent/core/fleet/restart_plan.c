@@ -110,14 +110,17 @@ void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t
 struct search {
     struct model *m;
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
+    bool *overruled;        /* [n_vms] the policies left it without a host */
     int *sources;           /* the stand-ins */
     int n_sources;
+    bool asks_policies;
 };
 
 static void search_done(struct search *x)
 {
     model_free(x->m);
     free(x->of);
+    free(x->overruled);
     free(x->sources);
 }
 
@@ -135,6 +138,7 @@ static int search_init(struct search *x, const char *snapshot, size_t len, struc
     if (model_parse(snapshot, len, &x->m, err) < 0)
         return -(int)err->code;
     x->of = xcalloc((size_t)x->m->n_vms + 1, sizeof(struct restart_vm *));
+    x->overruled = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->overruled);
     x->sources = xcalloc((size_t)x->m->n_hosts + 1, sizeof *x->sources);
     for (size_t i = 0; i < n; i++) {
         int v = model_find_vm(x->m, vms[i].record->uuid);
@@ -152,7 +156,10 @@ static int search_init(struct search *x, const char *snapshot, size_t len, struc
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
-    const char *why = x->of[vm] != NULL ? text_of(x->of[vm]->excluded, x->m->hosts[host].name) : "";
+    const struct restart_vm *r = x->of[vm];
+    const char *why = r != NULL ? text_of(r->excluded, x->m->hosts[host].name) : "";
+    if (why[0] == '\0' && r != NULL && x->asks_policies && !x->overruled[vm])
+        why = text_of(r->unwanted, x->m->hosts[host].name);
     *ret = (struct planner_verdict){.reject = why[0] != '\0'};
     if (!ret->reject)
         return;
@@ -175,12 +182,45 @@ static int search_run(struct search *x, struct planner_result **ret, struct err 
     return planner_run(&problem, ret, err);
 }
 
+/* Marks the VMs that plain starts and other does not. Returns true if there are any. */
+static bool overrule_for_missing(struct search *x, const struct planner_result *plain,
+                                 const struct planner_result *other)
+{
+    _cleanup_(freep) bool *starts = xcalloc((size_t)x->m->n_vms + 1, sizeof *starts);
+    bool any = false;
+    for (int i = 0; i < other->n_actions; i++)
+        starts[other->actions[i].vm] = true;
+    for (int i = 0; i < plain->n_actions; i++)
+        if (!starts[plain->actions[i].vm])
+            x->overruled[plain->actions[i].vm] = any = true;
+    return any;
+}
+
+/* Replaces *r with a result that follows the policies, if that result starts the same VMs. */
+static void follow_policies(struct search *x, struct planner_result **r)
+{
+    struct err err;
+    for (int v = 0; v < x->m->n_vms; v++)
+        x->asks_policies = x->asks_policies || (x->of[v] != NULL && x->of[v]->unwanted != NULL);
+    for (int attempt = 0; attempt < 2 && x->asks_policies; attempt++) {
+        _cleanup_(planner_result_freep) struct planner_result *other = NULL;
+        if (search_run(x, &other, &err) < 0 || overrule_for_missing(x, *r, other))
+            continue;
+        planner_result_free(*r);
+        *r = TAKE_PTR(other);
+        break;
+    }
+    x->asks_policies = false;
+}
+
 /* Returns the number of VMs that have no host. */
 static size_t take_result(const struct search *x, const struct planner_result *r)
 {
     size_t left = 0;
-    for (int i = 0; i < r->n_actions; i++)
+    for (int i = 0; i < r->n_actions; i++) {
         x->of[r->actions[i].vm]->host = xstrdup(x->m->hosts[r->actions[i].to].name);
+        x->of[r->actions[i].vm]->chosen = true;
+    }
     for (int i = r->n_refusals; i-- > 0;) {
         const struct planner_refusal *refusal = &r->refusals[i];
         if (refusal->vm != MODEL_NONE && x->of[refusal->vm] != NULL)
@@ -229,6 +269,7 @@ int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms,
         return 0;
     if (search_run(&x, &r, err) < 0)
         return -(int)err->code;
+    follow_policies(&x, &r);
     int left = (int)take_result(&x, r);
     return find_hosts_to_wake(&x, r->n_actions, r->n_actions + left, unwakeable, wake, err);
 }

@@ -1,7 +1,8 @@
 /* restart_plan.h - chooses the hosts on which interrupted VMs restart. Pure.
  *
- * The search runs in the agent and calls no policy, so a failing policy cannot block a restart. It
- * keeps capacity and must rules, gives up N+1, and places the VMs by priority. */
+ * The search runs in the agent, so a failing policy cannot block a restart. It keeps capacity and
+ * must rules, gives up N+1, and places the VMs by priority. It avoids the hosts that policies
+ * refuse only if that leaves no further VM without a host. */
 #ifndef SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
 #define SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
 
@@ -15,9 +16,11 @@ struct restart_vm {
     /* NULL: a host is to be chosen, and is stored here if there is one. Otherwise the VM takes
      * capacity on that host. Owned. */
     char *host;
-    bool planned;     /* an earlier plan starts it */
-    json_t *excluded; /* {host: reason}; owned, or NULL */
-    struct err why;   /* set if no host can take it */
+    bool planned;           /* an earlier plan starts it */
+    bool chosen;            /* the search has chosen host */
+    const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
+    json_t *excluded;       /* {host: reason}; owned, or NULL */
+    struct err why;         /* set if no host can take it */
 };
 
 /* Adds the VMs to the snapshot, in place of any copies that it has. */

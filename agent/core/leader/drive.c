@@ -14,6 +14,8 @@
 #define NEEDS_OPERATOR SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR
 #define UNDECIDED LEADER_UNDECIDED
 
+#define RESTART_RESEND_MS 500
+
 /* ---- runs ---- */
 
 struct run *leader_run(struct leader *d, const char *plan, const char *action)
@@ -132,7 +134,8 @@ static void ask_source(const struct drive *v)
     struct run *r = v->run;
     if (v->s->now.mono < r->next_ask)
         return;
-    r->next_ask = v->s->now.mono + LEADER_RESEND_MS;
+    bool is_urgent = v->i->move->definition_digest != NULL && plan_item_state(v->i) == PERMITTED;
+    r->next_ask = v->s->now.mono + (is_urgent ? RESTART_RESEND_MS : LEADER_RESEND_MS);
     bool start = plan_item_state(v->i) == PERMITTED && !r->stop &&
                  v->s->now.wall < (msec)v->i->permit->expires_at_ms &&
                  v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;

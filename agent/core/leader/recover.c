@@ -34,6 +34,7 @@ struct round {
     struct step *s;
     const struct view *view;
     const struct state *state;
+    json_t *vetoes;           /* of the policies; owned; NULL: they have not been asked */
     struct attempt *attempts; /* sorted by UUID; wake actions come first */
     size_t n_attempts, cap_attempts;
     struct restart_vm *vms;
@@ -49,6 +50,7 @@ static void round_done(struct round *r)
     }
     free(r->vms);
     free(r->attempts);
+    json_decref(r->vetoes);
 }
 
 /* ---- earlier attempts ---- */
@@ -192,6 +194,7 @@ static void add_due_vms(struct round *r)
         if (vm == NULL)
             continue;
         vm->excluded = hosts_to_avoid(r, down[i]);
+        vm->unwanted = json_object_get(r->vetoes, down[i]->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down[i]->host);
     }
@@ -332,6 +335,7 @@ static int make_plan(struct round *r, struct err *err)
     _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
     _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q.seed);
     _cleanup_json_ json_t *unwakeable = hosts_with_wake(r, false), *wake = json_array();
+    leader_guards(r->d, r->state, snapshot);
     leader_drop_back_off(snapshot);
     close_old_hosts(r, snapshot);
     restart_plan_prepare(snapshot, r->vms, r->n_vms);
@@ -340,6 +344,9 @@ static int make_plan(struct round *r, struct err *err)
         return -(int)err->code;
     hash_domain(SNAPSHOT_SCHEMA, q.snapshot, q.snapshot_len, hash);
     hash_hex(hash, q.snapshot_digest);
+    if (r->vetoes == NULL &&
+        leader_recovery_ask(r->d, r->s, r->view, r->state, &q, r->vms, r->n_vms))
+        return 0;
     _cleanup_json_ json_t *actions = list_actions(r, wake);
     return json_array_size(actions) > 0 ? propose(r, &q, actions, err) : 0;
 }
@@ -381,8 +388,11 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     bool is_time = s->now.mono >= d->recovery.next;
     if (ha_consent(state_ha(state)) == NULL || ha_down_vms(state_ha(state), &down) == 0) {
         json_decref(TAKE_PTR(d->recovery.waiting));
+        json_decref(TAKE_PTR(d->recovery.vetoes));
         return;
     }
+    if (!is_time && d->recovery.vetoes != NULL)
+        return;
     if ((!is_time && d->recovery.index == state_index(state)) || leader_busy(d, KEY) ||
         !leader_knows_fleet(d, s, view))
         return;
@@ -391,6 +401,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     if (!is_time && !has_news(&r))
         return;
     d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
+    r.vetoes = TAKE_PTR(d->recovery.vetoes);
     add_due_vms(&r);
     if (r.n_vms > 0 && admin_freeze(state_admin(state), s->now.wall) != NULL) {
         err_set(&err, ERR_DENIED, "the cluster is frozen; to restart the VM, run: skein unfreeze");

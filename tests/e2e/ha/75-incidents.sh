@@ -11,7 +11,14 @@ set -eu
 confirm() { wait_until 10 admin ha confirm "$1" --yes; }
 is_off() { ! lab exec "$1" true 2>/dev/null; }
 is_recorded() { vm_has "$1" '.availability == "running" or (.protected | not)'; }
+host_is() { skein_on "$ASK" hosts -o json | jq -e --arg host "$1" --arg state "$2" '.hosts[] | select(.name == $host) | .state == $state'; }
 no_loss() { skein_on "$ASK" ha status -o json | jq -e 'all(.hosts[]; .loss == null and .reachable)'; }
+
+approve_next() {
+    wait_until 30 plan_waits hv1
+    # shellcheck disable=SC2046
+    skein_on hv1 plan approve "$(cat "$WORK/plan")" --yes $(as approver)
+}
 
 # Incident 6: a host's storage stalls, and its network fails too. Neither is a proof.
 stalled_storage() {
@@ -66,7 +73,7 @@ dying_leader() {
         victim=$(host_of once1)
         [ "$victim" = hv1 ] && ASK=hv2 || ASK=hv1
         fail_host "$victim"
-        leader=$(planner_seen_by $ASK)
+        leader=$(planner_seen_by "$ASK")
         confirm "$victim"
         sleep $delay
         lab kill "$leader" agent
@@ -85,7 +92,7 @@ too_little_capacity() {
     witnessed low1 hv3 --meta priority=10 --tag size=large
     witnessed high1 hv3 --meta priority=90 --tag size=large
     wait_until 10 are_protected low1 high1
-    admin rule add --type at-most --select size=large --maximum 1 large
+    admin rule add --type anti-affinity --select size=large apart
     admin cordon hv2
     fail_host hv3
     confirm hv3
@@ -112,6 +119,54 @@ failing_starts() {
     lab exec hv2 rm /etc/libvirt/hooks/qemu.d/90-refuse
     check "incident 22: it starts on the host that has been repaired" eval 'wait_until 15 booted 2 fails1 && guest_is fails1 hv2'
     lab exec hv1 rm /etc/libvirt/hooks/qemu.d/90-refuse
+}
+
+# restarts_under_policy NAME FILTER HOST_PATTERN: two VMs restart while a policy with this filter is active.
+restarts_under_policy() {
+    cat >"$WORK/$1.lua" <<END
+local P = policy { name = "$1", api = 1 }
+function P.trigger(c) return false, "it only filters" end
+function P.filter(c, vm, host) $2 end
+return P
+END
+    admin policy promote "$WORK/$1.lua" --yes
+    witnessed "$1-1" hv3
+    witnessed "$1-2" hv3
+    wait_until 10 are_protected "$1"-{1,2}
+    fail_host hv3
+    confirm hv3
+    check "policy $1: the VMs restart" wait_until 10 booted 2 "$1"-{1,2}
+    check "policy $1: they run on $3" wait_until 5 recovery_has "all(.moves[]; .to | test(\"$3\"))"
+    admin policy revert "$1" --yes
+}
+steering_policy() { restarts_under_policy steers 'if host.name == "hv1" then return reject("KEPT_FREE", "hv1 is kept free") end' hv2; }
+hanging_policy() { restarts_under_policy hangs 'while vm.name:find("hangs") do end' 'hv[12]'; }
+
+# The only host that may take the VM is in standby. It is no voter either. This incident needs a lab of its own.
+standby_host() {
+    lab down
+    agents_of_own 4 'power = { driver = "command"; command = "/run/power/command"; };'
+    wait_until 10 admin ha enable --yes
+    witnessed wakes1 hv3
+    wait_until 10 are_protected wakes1
+    wait_until 20 admin drill hv4 --yes
+    approve_next
+    wait_until 30 plan_is "$(cat "$WORK/plan")" SUCCEEDED hv1
+    cat >"$WORK/rest.lua" <<'END'
+local P = policy { name = "rest", api = 1, goal = "consolidate" }
+function P.sources(c) return c.hosts:where(function(h) return h.state == "up" and h.power.can_wake and #h.vms == 0 end) end
+function P.trigger(c) return #P.sources(c) > 0, "a host is empty" end
+return P
+END
+    admin policy promote "$WORK/rest.lua" --yes
+    approve_next
+    wait_until 20 host_is hv4 standby
+    admin policy revert rest --yes
+    admin rule add --type run-on --vms wakes1 --hosts hv3,hv4 near
+    fail_host hv3
+    confirm hv3
+    check "a standby host is woken for a VM that no other host may take" wait_until 30 booted 2 wakes1
+    check "the VM runs there" guest_is wakes1 hv4
 }
 
 # Incident 23: the whole site loses power, and one host never returns.
@@ -164,7 +219,7 @@ destination_dies() {
 # postcopy_breaks NAME FROM TO: hv3 dies after the switch to post-copy.
 postcopy_breaks() {
     begin_migration "$@" --postcopy --postcopy-bandwidth 1
-    virsh_on "$2" migrate-postcopy "$1"
+    wait_until 10 virsh_on "$2" migrate-postcopy "$1"
     sleep 1
     fail_host hv3
     confirm hv3
@@ -175,7 +230,8 @@ postcopy_destination_dies() { postcopy_breaks split2 hv2 hv3; }
 
 incidents=site_power_loss
 [ "${SKEIN_TEST_FORM-}" != nightly ] || incidents="stalled_storage held_lock local_tpm dying_leader too_little_capacity failing_starts
-    source_dies destination_dies postcopy_source_dies postcopy_destination_dies site_power_loss"
+    source_dies destination_dies postcopy_source_dies postcopy_destination_dies steering_policy hanging_policy site_power_loss
+    standby_host"
 
 agents_of_own 3
 wait_until 10 admin ha enable --yes

@@ -94,6 +94,21 @@ static void a_vm_that_is_starting_counts_for_rules_and_capacity(void **state)
     assert_int_equal(json_array_size(f.wake), 0);
 }
 
+static void policies_steer_restarts_but_block_none(void **state)
+{
+    (void)state;
+    _cleanup_(fleet_done) struct fleet f;
+    _cleanup_json_ json_t *one = json_pack("{s:s}", "hv1", "no");
+    _cleanup_json_ json_t *both = json_pack("{s:s, s:s}", "hv1", "no", "hv2", "no");
+    fleet_init(&f);
+    f.vms[0].unwanted = f.vms[2].unwanted = one;
+    f.vms[1].unwanted = both;
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "up"), "");
+    assert_string_equal(f.vms[0].host, "hv2");
+    assert_string_equal(f.vms[1].host, "hv1");
+    assert_string_equal(f.vms[2].host, "hv2");
+}
+
 /* Takes extra, whose members are added to a start action. */
 static int read_plan(const char *class, json_t *extra, struct plan **ret, struct err *err)
 {
@@ -143,6 +158,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest),
         cmocka_unit_test(a_vm_that_is_starting_counts_for_rules_and_capacity),
+        cmocka_unit_test(policies_steer_restarts_but_block_none),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
         cmocka_unit_test(a_recovery_plan_only_restarts_recorded_vms),
     };

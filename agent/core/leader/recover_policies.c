@@ -1,0 +1,107 @@
+/* leader/recover_policies.c - asks the active policies which hosts they refuse for the VMs that are
+ * about to restart. A policy that fails or is late has no say. */
+#include "agent/core/fleet/restart_plan.h"
+#include "agent/core/leader/leader_priv.h"
+
+#define ANSWER_MS 500  /* the longest delay that policies can add to a restart */
+#define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
+
+static bool is_candidate(const struct view_host *h)
+{
+    return !h->gone && h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_UP;
+}
+
+/* As planner/worker/evaluate/validate.h describes them. An action's ID is "UUID HOST". Returns NULL
+ * if there is no choice to make. */
+static char *pairs_text(const struct view *view, const struct restart_vm *vms, size_t n,
+                        size_t *ret_hosts)
+{
+    _cleanup_json_ json_t *list = json_array();
+    *ret_hosts = 0;
+    for (size_t k = 0; k < view_count(view); k++)
+        *ret_hosts += is_candidate(view_at(view, k));
+    for (size_t i = 0; i<n && * ret_hosts> 1 && json_array_size(list) < PAIRS_MAX; i++)
+        for (size_t k = 0; vms[i].chosen && k < view_count(view); k++) {
+            const char *uuid = vms[i].record->uuid, *host = view_at(view, k)->name;
+            if (is_candidate(view_at(view, k)))
+                json_array_append_new(
+                    list, json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host, "action",
+                                    json_sprintf("%s %s", uuid, host), "alone", true));
+        }
+    return json_array_size(list) > 0 ? json_dumps(list, JSON_COMPACT) : NULL;
+}
+
+bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
+                         const struct state *state, const struct question *q,
+                         const struct restart_vm *vms, size_t n)
+{
+    struct leader_recovery *r = &d->recovery;
+    _cleanup_(freep) char *pairs = pairs_text(view, vms, n, &r->n_hosts);
+    r->n_asked = 0;
+    for (size_t i = 0; pairs != NULL && i < d->n_evaluators && r->n_asked < ARRAY_SIZE(r->asked);
+         i++) {
+        const struct evaluator *policy = &d->evaluators[i];
+        char digest[HASH_HEX_SIZE];
+        size_t len;
+        const char *source = leader_source(d, policy, state, &len, digest);
+        if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0)
+            continue;
+        struct evaluation *e = xcalloc(1, sizeof *e);
+        *e = (struct evaluation){.snapshot = xmemdup(q->snapshot, q->snapshot_len),
+                                 .snapshot_len = q->snapshot_len,
+                                 .policy = xstrdup(policy->policy),
+                                 .source = xmemdup(source, len),
+                                 .source_len = len,
+                                 .validate = xstrdup(pairs),
+                                 .class = "user",
+                                 .at = moment_world(&s->now),
+                                 .seed = q->seed};
+        memcpy(e->snapshot_digest, q->snapshot_digest, sizeof e->snapshot_digest);
+        r->asked[r->n_asked++] = effect_evaluate(s, OWNER_LEADER, e);
+    }
+    if (r->n_asked == 0)
+        return false;
+    r->vetoes = json_object();
+    r->next = s->now.mono + ANSWER_MS;
+    return true;
+}
+
+static void add_veto(json_t *vetoes, const json_t *refusal)
+{
+    const char *action = json_string_value(json_object_get(refusal, "action"));
+    if (action == NULL || strlen(action) <= UUID_SIZE)
+        return;
+    json_t *hosts = json_object_getn(vetoes, action, UUID_SIZE - 1);
+    if (hosts == NULL &&
+        json_object_setn_new(vetoes, action, UUID_SIZE - 1, hosts = json_object()) < 0)
+        return;
+    json_object_set_new(hosts, action + UUID_SIZE, json_string("a policy refuses this host"));
+}
+
+bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer)
+{
+    struct leader_recovery *r = &d->recovery;
+    size_t i = 0;
+    while (i < r->n_asked && r->asked[i] != token)
+        i++;
+    if (i == r->n_asked || r->vetoes == NULL)
+        return false;
+    r->asked[i] = r->asked[--r->n_asked];
+    if (r->n_asked == 0)
+        r->next = 0;
+    _cleanup_json_ json_t *refusals =
+        answer != NULL && answer->refusals != NULL ? json_loads(answer->refusals, 0, NULL) : NULL;
+    _cleanup_json_ json_t *vetoes = json_object();
+    for (size_t k = 0; k < json_array_size(refusals); k++)
+        add_veto(vetoes, json_array_get(refusals, k));
+    const char *uuid;
+    json_t *hosts;
+    void *next;
+    json_object_foreach_safe(vetoes, next, uuid, hosts)
+    {
+        if (json_object_size(hosts) >= r->n_hosts) /* it must not outweigh the other policies */
+            json_object_del(vetoes, uuid);
+    }
+    json_object_update_recursive(r->vetoes, vetoes);
+    return true;
+}
