@@ -57,6 +57,24 @@ static void audit_overrides(struct agent *a)
     globfree(&found);
 }
 
+static void report_deferred(struct agent *a)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern =
+        start_gate_path(a->config->state_dir, START_GATE_DEFERRED, "*");
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++) {
+        Skein__ApiCall call = SKEIN__API_CALL__INIT;
+        call.method = (char *)"deferred";
+        call.path = strrchr(found.gl_pathv[i], '/') + 1 + strlen(START_GATE_DEFERRED);
+        if (uuid_is_valid(call.path))
+            agent_step(
+                a, &(struct event){.kind = EVENT_API, .token = START_GATE_TOKEN, .call = &call});
+    }
+    globfree(&found);
+}
+
+/* Any line that is not a question says that the hook has left files for the agent. */
 static void line_received(struct gate_caller *c)
 {
     struct gate_socket *g = c->socket;
@@ -64,6 +82,7 @@ static void line_received(struct gate_caller *c)
     char kind[16], listed[16], uuid[UUID_SIZE];
     if (sscanf(c->line, "%15s %15s %36s", kind, listed, uuid) != 3 || !uuid_is_valid(uuid)) {
         audit_overrides(g->agent);
+        report_deferred(g->agent);
         hang_up(c);
         return;
     }
@@ -117,11 +136,14 @@ struct gate_socket *gate_socket_open(struct agent *a)
     uv_pipe_init(&a->loop, &g->pipe, 0);
     g->pipe.data = g;
     g->agent = a;
-    audit_overrides(a);
     unlink(path);
     int rc = strlen(path) < sizeof((struct sockaddr_un){0}).sun_path ? uv_pipe_bind(&g->pipe, path)
                                                                      : UV_ENAMETOOLONG;
-    if (rc == 0 && (rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected)) == 0)
+    if (rc == 0)
+        rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected);
+    audit_overrides(a);
+    report_deferred(a);
+    if (rc == 0)
         return g;
     log_warn("the start gate cannot listen on %s: %s", path, uv_strerror(rc));
     gate_socket_close(g);

@@ -9,6 +9,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/fleet/reporter.h"
+#include "agent/core/ha/protection.h"
 
 int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,
                    const struct plan_move *move, const Skein__StartAction *start,
@@ -43,6 +44,7 @@ void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t finge
     a->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
     a->move.autostart = d->vm->autostart;
     a->move.console_password = d->console_password;
+    a->move.how.accepted = ha_accepts_fresh_nvram(d->vm) ? inventory_bit(ITEM_NVRAM) : 0;
     a->restart.fingerprint = fingerprint;
 }
 

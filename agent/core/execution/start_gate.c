@@ -2,10 +2,11 @@
 
 #include <stdio.h>
 
+#include "agent/core/execution/boot_starts.h"
 #include "agent/core/execution/obsolete.h"
 
 #define PROTECTED_TIMEOUT 10000 /* outlasts an election */
-#define OTHER_TIMEOUT 2000      /* the longest delay of an unprotected VM's start */
+#define OTHER_TIMEOUT 2000 /* for unprotected VMs, and until the agent has reached the voters */
 #define STORE_RETRY 5000
 #define STORE_CHECK 60000 /* a hook that was deleted is installed again */
 #define LIST_EVERY 250
@@ -21,6 +22,7 @@ struct start_gate {
     const struct state *state;
     struct reporter *reporter;
     struct obsolete *obsolete;
+    struct boot_starts boot;
     struct request *requests;
     size_t n, cap;
 
@@ -47,6 +49,7 @@ void start_gate_free(struct start_gate *g)
     if (g == NULL)
         return;
     obsolete_free(g->obsolete);
+    free(g->boot.vms);
     free(g->requests);
     free(g->own);
     free(g->stored);
@@ -72,21 +75,26 @@ static bool is_known_as_protected(const struct start_gate *g, const char *uuid)
 void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
                     const Skein__ApiCall *call, bool has_leader)
 {
+    if (strcmp(call->method, "deferred") == 0) {
+        boot_starts_add(&g->boot, call->path);
+        return;
+    }
     bool disabled = reporter_is_synced(g->reporter) && reporter_consent(g->reporter) == NULL;
     bool protect = strcmp(call->query, "listed") == 0 || is_known_as_protected(g, call->path);
     if (!protect && (disabled || !has_leader)) {
         answer(s, token, call->path, NULL);
         return;
     }
+    msec timeout = protect && reporter_is_synced(g->reporter) ? PROTECTED_TIMEOUT : OTHER_TIMEOUT;
     bool incoming = strcmp(call->method, "incoming") == 0;
     ARRAY_RESERVE(g->requests, g->cap, g->n + 1);
     struct request *r = &g->requests[g->n++];
-    *r = (struct request){
-        .token = token,
-        .claim = reporter_claim(g->reporter, s, call->path,
-                                incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
-        .protect = protect,
-        .deadline_mono = s->now.mono + (protect ? PROTECTED_TIMEOUT : OTHER_TIMEOUT)};
+    *r = (struct request){.token = token,
+                          .claim =
+                              reporter_claim(g->reporter, s, call->path,
+                                             incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
+                          .protect = protect,
+                          .deadline_mono = s->now.mono + timeout};
     snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
 }
 
@@ -173,17 +181,19 @@ void start_gate_tick(struct start_gate *g, struct step *s)
             g->requests[i] = g->requests[--g->n];
     keep_list_stored(g, s);
     obsolete_tick(g->obsolete, s);
+    if (reporter_is_synced(g->reporter))
+        boot_starts_tick(&g->boot, s, g->reporter);
 }
 
 void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result *result)
 {
     if (result->job == g->job)
         list_stored(g, s, &result->err);
-    else
+    else if (!boot_starts_hv(&g->boot, s, result))
         obsolete_hv(g->obsolete, s, result);
 }
 
 bool start_gate_waits(const struct start_gate *g)
 {
-    return g->n > 0 || obsolete_waits(g->obsolete);
+    return g->n > 0 || g->boot.n > 0 || obsolete_waits(g->obsolete);
 }

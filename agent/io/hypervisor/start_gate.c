@@ -2,10 +2,12 @@
 #include "agent/io/hypervisor/start_gate.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/io/host/boot.h"
 #include "proto/base/util.h"
 #include "tls/pki/file.h"
 
@@ -26,7 +28,8 @@ static void add_quoted(struct buf *b, const char *word)
     buf_adds(b, "'");
 }
 
-/* A failure in any later phase, such as "reconnect", would make libvirt kill a running VM. */
+/* A failure in any later phase, such as "reconnect", would make libvirt kill a running VM.
+ * libvirtd's AppArmor profile runs env unconfined, but no programs from /usr/local. */
 static char *hook_script(const char *program, const char *state_dir)
 {
     struct buf b = {0};
@@ -36,7 +39,8 @@ static char *hook_script(const char *program, const char *state_dir)
                  "case $2 in prepare | migrate) ;; *) exit 0 ;; esac\n"
                  "agent=");
     add_quoted(&b, program);
-    buf_adds(&b, "\n[ -x \"$agent\" ] || exit 0\nexec \"$agent\" " START_GATE_ARGUMENT " ");
+    buf_adds(&b, "\n[ -x \"$agent\" ] || exit 0\nexec /usr/bin/env \"$agent\" " START_GATE_ARGUMENT
+                 " ");
     add_quoted(&b, state_dir);
     buf_adds(&b, " \"$1\" \"$2\"\n");
     return buf_take(&b);
@@ -84,6 +88,29 @@ static int install_hook(const char *state_dir, struct err *err)
     return file_exists(marker) ? 0 : reload_libvirt(marker, err);
 }
 
+bool start_gate_is_booting(const char *state_dir)
+{
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", "boot"), *text = NULL;
+    return file_read(path, SMALL_FILE_MAX, &text, NULL, NULL) == 0 &&
+           strtoull(text, NULL, 10) != boot_identity();
+}
+
+/* The agent has already read the deferred starts. */
+static int end_boot(const char *state_dir, struct err *err)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", "boot");
+    _cleanup_(freep) char *pattern = start_gate_path(state_dir, START_GATE_DEFERRED, "*");
+    _cleanup_(freep) char *text = xasprintf("%llu\n", (unsigned long long)boot_identity());
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++)
+        unlink(found.gl_pathv[i]);
+    globfree(&found);
+    if (file_exists(path) && !start_gate_is_booting(state_dir))
+        return 0;
+    return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
 {
     _cleanup_(freep) char *directory = start_gate_path(state_dir, "", "");
@@ -91,15 +118,14 @@ int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
     if (uuids == NULL) {
         if (file_exists(list) && unlink(START_GATE_HOOK) != 0 && errno != ENOENT)
             return err_set(err, ERR_IO, "cannot remove " START_GATE_HOOK ": %s", strerror(errno));
-        unlink(list);
-        return 0;
+        return unlink(list) == 0 ? end_boot(state_dir, err) : 0;
     }
     bool same =
         file_read(list, strlen(uuids), &stored, NULL, NULL) == 0 && strcmp(stored, uuids) == 0;
     if (!same && (file_make_directory(directory, 0700, err) < 0 ||
                   file_write(list, uuids, strlen(uuids), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0))
         return -(int)err->code;
-    return install_hook(state_dir, err);
+    return end_boot(state_dir, err) < 0 ? -(int)err->code : install_hook(state_dir, err);
 }
 
 int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err)

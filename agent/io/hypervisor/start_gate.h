@@ -17,6 +17,9 @@
 #define START_GATE_SOCKET "start-gate.sock"
 #define START_GATE_DIRECTORY "start-gate"
 #define START_GATE_USED "used-" /* prefix of the overrides that are not in the audit log yet */
+#define START_GATE_DEFERRED                                                                        \
+    "deferred-" /* prefix of the starts that were refused during the boot                          \
+                 */
 
 /* The hook sends one line, "KIND LISTED UUID". The agent answers START_GATE_YES, or the reason. */
 #define START_GATE_YES "yes"
@@ -29,6 +32,9 @@ int start_gate_override(const char *state_dir, const char *vm, const char *user,
 
 /* Call this first in main(). It does not return if libvirt started this process as the hook. */
 void start_gate_main_if_asked(int argc, char **argv);
+
+/* True until the agent has reached the voters and stored a list since the host booted. */
+bool start_gate_is_booting(const char *state_dir);
 
 /* STATE_DIR/start-gate/PREFIXNAME, to be freed. */
 char *start_gate_path(const char *state_dir, const char *prefix, const char *name);

@@ -44,9 +44,9 @@ static bool take_marker(const char *path, time_t max_age_s, struct stat *ret)
     return stat(path, ret) == 0 && unlink(path) == 0 && time(NULL) - ret->st_mtime <= max_age_s;
 }
 
-static void note_incoming(const struct gate_vm *vm)
+static void put_marker(const struct gate_vm *vm, const char *prefix)
 {
-    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "incoming-", vm->uuid);
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, prefix, vm->uuid);
     unlink(path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0)
@@ -120,7 +120,7 @@ static bool use_override(const struct gate_vm *vm, const char *name_or_uuid)
     syslog(LOG_AUTH | LOG_WARNING, "%s overrode Skein's start gate for VM %s", user, vm->name);
     if (text != NULL)
         file_write(record, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, NULL);
-    ask_agent(vm->state_dir, "audit\n", 1, answer, sizeof answer);
+    ask_agent(vm->state_dir, "files\n", 1, answer, sizeof answer);
     return true;
 }
 
@@ -136,12 +136,21 @@ static int prepare(const struct gate_vm *vm)
                               answer, sizeof answer);
     if (answered ? strcmp(answer, START_GATE_YES) == 0 : !listed)
         return 0;
+    bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
+    if (deferred) {
+        char ignored[8];
+        put_marker(vm, START_GATE_DEFERRED);
+        ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
+    }
     fprintf(stderr,
-            "Skein's start gate refuses VM %s: %s. See skein ha status. If you are certain that "
+            "Skein's start gate refuses VM %s: %s. %sSee skein ha status. If you are certain that "
             "the VM runs on no other host, run as root: skein-agent --override-start-gate %s\n",
             vm->name,
             answered ? answer
                      : "the VM is protected, and skein-agent is not responding on this host",
+            deferred ? "Skein will start the VM when it reaches the voters, if the VM still "
+                       "belongs to this host. "
+                     : "",
             vm->uuid);
     return 1;
 }
@@ -157,6 +166,6 @@ void start_gate_main_if_asked(int argc, char **argv)
     }
     if (strcmp(argv[4], "prepare") == 0)
         exit(prepare(&vm));
-    note_incoming(&vm);
+    put_marker(&vm, "incoming-");
     exit(0);
 }

@@ -2,7 +2,6 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "agent/core/ha/protection.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host.h"
@@ -28,12 +27,12 @@ static int check_shared_disk(const struct host_pools *pools, const struct domain
 
 /* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared
  * disk holds other data. */
-static int check_restart(virConnectPtr conn, const char *text, struct domain_xml *d,
-                         struct err *err)
+static int check_restart(virConnectPtr conn, const char *text, inventory_set accepted,
+                         struct domain_xml *d, struct err *err)
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     _cleanup_(freep) char *nvram = state_nvram_path(text);
-    const char *const files[] = {d->tpm, ha_accepts_fresh_nvram(d->vm) ? NULL : nvram};
+    const char *const files[] = {d->tpm, inventory_has(accepted, ITEM_NVRAM) ? NULL : nvram};
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         if (files[i] != NULL && access(files[i], F_OK) != 0)
             return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
@@ -63,7 +62,8 @@ static int describe(virConnectPtr conn, const struct hv_job *job, struct hv_resu
     }
     const char *text = defined != NULL ? defined : job->definition;
     if (domain_xml_parse(text, &d, err) < 0 ||
-        (job->move.restarts && defined == NULL && check_restart(conn, text, &d, err) < 0))
+        (job->move.restarts && defined == NULL &&
+         check_restart(conn, text, job->move.how.accepted, &d, err) < 0))
         return -(int)err->code;
     ret->vm = TAKE_PTR(d.vm);
     return 0;

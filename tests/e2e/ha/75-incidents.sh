@@ -10,7 +10,7 @@ set -eu
 
 confirm() { wait_until 10 admin ha confirm "$1" --yes; }
 is_off() { ! lab exec "$1" true 2>/dev/null; }
-is_recorded() { vm_has "$1" '.availability == "running" or (.protected | not)'; }
+is_recorded() { vm_has "$1" '.availability != "down" or (.protected | not)'; }
 host_is() { skein_on "$ASK" hosts -o json | jq -e --arg host "$1" --arg state "$2" '.hosts[] | select(.name == $host) | .state == $state'; }
 no_loss() { skein_on "$ASK" ha status -o json | jq -e 'all(.hosts[]; .loss == null and .reachable)'; }
 
@@ -171,13 +171,21 @@ END
 
 # Incident 23: the whole site loses power, and one host never returns.
 site_power_loss() {
-    local host
+    local host guest
     for host in hv1 hv2 hv3; do
         witnessed "on-$host" $host
         virsh_on $host autostart "on-$host"
     done
     witnessed manual1 hv1
-    wait_until 10 are_protected on-hv{1,2,3} manual1
+    witnessed auto1 hv2
+    witnessed off1 hv2
+    wait_until 10 are_protected on-hv{1,2,3} manual1 auto1 off1
+    wait_until 10 booted 1 on-hv{1,2,3} manual1 auto1 off1
+    virsh_on hv2 autostart auto1
+    for guest in auto1 off1; do
+        virsh_on hv2 destroy $guest
+        wait_until 10 vm_has $guest '.availability == "stopped"'
+    done
     for host in hv3 hv1 hv2; do
         lab kill $host power --silent
     done
@@ -186,6 +194,7 @@ site_power_loss() {
     lab start hv1 power
     check "incident 23: each host starts its own VMs" wait_until 20 booted 2 on-hv1 on-hv2 manual1
     check "incident 23: they stay on their hosts" eval 'guest_is on-hv1 hv1 && guest_is on-hv2 hv2 && guest_is manual1 hv1'
+    check "a VM that was shut off starts only if it has the autostart flag" eval 'wait_until 10 booted 2 auto1 && booted 1 off1'
     check "incident 23: the missing host's VM waits for a proof" booted 1 on-hv3
     confirm hv3
     check "incident 23: it starts after the confirmation" wait_until 10 booted 2 on-hv3
