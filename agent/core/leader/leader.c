@@ -28,6 +28,7 @@ void leader_free(struct leader *d)
     json_decref(d->vm_hosts);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
+    json_decref(d->recovery.vetoes);
     free(d->runs);
     free(d->validations);
     free(d->proposals);

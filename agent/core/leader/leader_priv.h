@@ -183,6 +183,10 @@ struct leader_roll {
 
 /* Of the VMs that are to be restarted. */
 struct leader_recovery {
+    uint64_t asked[16]; /* tokens of the policies that have not answered yet */
+    size_t n_asked;
+    size_t n_hosts;   /* about which they were asked */
+    json_t *vetoes;   /* {UUID: {host: reason}}; owned; NULL: the policies have not been asked */
     msec next;        /* mono: when the waiting VMs are planned again */
     uint64_t index;   /* of the state, at the last look */
     msec hurried_at;  /* mono: since then, the leader has made ... */
@@ -433,6 +437,16 @@ bool leader_knows_fleet(const struct leader *d, const struct step *s, const stru
 
 void leader_recover(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state);
+
+/* ---- leader/recover_policies.c ---- */
+
+struct restart_vm;
+/* True if it has asked a policy. The answers are in d->recovery.vetoes at d->recovery.next. */
+bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
+                         const struct state *state, const struct question *q,
+                         const struct restart_vm *vms, size_t n);
+/* True if the evaluation with this token was such a question. */
+bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer);
 
 /* ---- leader/tell.c ---- */
 

@@ -16,10 +16,10 @@
 /* In the agent's state directory. */
 #define START_GATE_SOCKET "start-gate.sock"
 #define START_GATE_DIRECTORY "start-gate"
-#define START_GATE_USED "used-" /* prefix of the overrides that are not in the audit log yet */
-#define START_GATE_DEFERRED                                                                        \
-    "deferred-" /* prefix of the starts that were refused during the boot                          \
-                 */
+/* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
+ * were refused during the boot. */
+#define START_GATE_USED "used-"
+#define START_GATE_DEFERRED "deferred-"
 
 /* The hook sends one line, "KIND LISTED UUID". The agent answers START_GATE_YES, or the reason. */
 #define START_GATE_YES "yes"

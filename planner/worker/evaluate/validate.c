@@ -72,7 +72,8 @@ static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, i
     struct planner_result plan = {.actions = actions};
     struct planner_move m;
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (find_move(e->model, json_array_get(list, i), &m))
+        if (json_object_get(json_array_get(list, i), "alone") == NULL &&
+            find_move(e->model, json_array_get(list, i), &m))
             actions[plan.n_actions++] =
                 (struct planner_action){.type = PLAN_MIGRATE, .vm = m.vm, .to = m.to};
     return rule_changes_json(e->model, &plan);
@@ -139,6 +140,9 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         bool later = json_is_true(json_object_get(json_array_get(list, i), "later"));
         if (judged && (rc = policy_refuses(&e, moves, n, later, &v, err)) < 0)
             return rc;
+        bool alone = json_is_true(json_object_get(json_array_get(list, i), "alone"));
+        if (alone && !v.reject)
+            continue;
         if (action != NULL && !v.reject)
             tag_rules_refuse(e.model, first_tag_rule, changes, moves[n], &v);
         if (!v.reject) {
