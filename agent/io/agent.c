@@ -52,6 +52,7 @@
 #define RESIGN_LOOK_MS 10    /* a handing over takes a few milliseconds */
 #define LEAVE_MS 100         /* what was handed to ZeroMQ is in the kernel by then */
 #define TRIM_AFTER_MS 10000  /* by then the first observation, links and an election are over */
+#define TIDY_SOON_MS 3000    /* by then the links of a revoked host are closed */
 #define TRIM_EVERY_MS 60000  /* what bursts (links, plans, callers) left free goes back */
 #define MIGRATE_THREADS 1000 /* started on demand; the core enforces limits.outflow_per_host */
 #define LARGE_BLOCK (128 << 10)
@@ -127,6 +128,12 @@ static void tidy(uv_timer_t *timer)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
     agent_keep_hosts(a);
     malloc_trim(0);
+}
+
+void agent_tidy_soon(struct agent *a)
+{
+    if (!a->stopping && uv_is_active((uv_handle_t *)&a->trim))
+        uv_timer_start(&a->trim, tidy, TIDY_SOON_MS, TRIM_EVERY_MS);
 }
 
 static void hypervisor_done(void *arg, struct hv_result *result)

@@ -114,6 +114,8 @@ void agent_roll_stop(struct agent *a);
 /* At the start; and every now and then. */
 void agent_recall_hosts(struct agent *a);
 void agent_keep_hosts(struct agent *a);
+/* Runs the periodic housekeeping early, so that a revoked host is forgotten within seconds. */
+void agent_tidy_soon(struct agent *a);
 
 /* Opens the exporter, the notifier and the renewer, if they are configured and not open. */
 int agent_open_senders(struct agent *a, struct err *err);

@@ -68,6 +68,7 @@ static void roots_followed(void *arg)
                      roster->signer.key);
     }
     a->roster_followed = roster->version;
+    agent_tidy_soon(a);
     performer_take(a->performer, step.now.wall, &effects);
     if (use_files(arg, &err) < 0)
         log_err(&err,

@@ -17,6 +17,7 @@
 #define WAIT_S 300
 #define WAIT_REACHABLE_S 60
 #define WAIT_MAX_S 86400
+#define RETRIES 5
 
 #define SIGNER_HELP                                                                                \
     "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n" \
@@ -131,6 +132,11 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
     size_t i;
     const json_t *host;
     int rc = cli_get(cli, "/v1/hosts", &doc, err);
+    /* An agent refuses HTTPS requests for a moment while it replaces its certificate. */
+    for (int n = 0; n < RETRIES && (rc == -ERR_UNAVAILABLE || rc == -ERR_IO); n++) {
+        sleep(1);
+        rc = cli_get(cli, "/v1/hosts", &doc, err);
+    }
     if (rc < 0)
         return rc;
     json_array_foreach(json_object_get(doc, "hosts"), i, host)

@@ -389,6 +389,7 @@ static int carry_out(struct removal *r, struct err *err)
     printf("revoked %u certificate%s\n", revoked, revoked == 1 ? "" : "s");
     if ((rc = cert_publish(&r->cli, r->directory, r->host, stdout, err)) < 0)
         return rc;
+    fflush(stdout);
     bool gone = (r->votes && !r->replaceable) ||
                 wait_until_gone(r, "/v1/hosts", "hosts", "name", FORGET_WAIT_S);
     /* A later host of the same name must not start in maintenance mode. */

@@ -26,6 +26,7 @@ check "they have the packages" together "desk $HOSTS hv4" installed
 bare() { on "$1" dpkg --purge skein-agent skein; }
 check "but for hv3 and hv4" together "hv3 hv4" bare
 check "a guest runs on hv1" machines guest hv1 web1
+for host in hv2 hv3; do machines heat $host 30; done # a hot host's only VM is charged with all of its heat
 
 # ---- hosts that serve somebody else already, by certificates of another authority: in the usual places, and in their own
 
@@ -149,6 +150,7 @@ check "and is the configured issuer" on hv4 grep 'from = . "192.0.2.2:7444"' /et
 check "a host can join after a founding voter was revoked" prints "hosts    4 up" desk 'skein setup --yes hv1'
 check "it knows the leader" wait_until 20 healthy hv1
 check "and takes the guest" moves hv1
+check "the context follows a replacement of the root CAs" desk 'skein cert rotate-root && skein user list'
 forget_guests() { on "$1" sh -c 'for vm in web2 off1; do virsh destroy $vm; virsh undefine $vm; done 2>&1; :'; }
 check "the other guests are deleted" together "$HOSTS hv4" forget_guests
 
