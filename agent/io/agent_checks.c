@@ -1,26 +1,33 @@
 /* agent_checks.c - what this host reports to the leader (HostChecks): its settings, the users'
  * certificates that it has seen, and problems with receivers, issuers and the revocation list. */
 #include "agent/core/base/health_report.h"
+#include "agent/core/fleet/quorum.h"
+#include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/trust_store.h"
+#include "agent/io/consensus/voter_groups.h"
 #include "agent/io/integrations/notifier.h"
 #include "proto/canon.h"
 
 #define REPORT_MS 3000 /* as often as the host is observed */
 #define FILES_MS 60000 /* between two readings of the certificates */
+#define LAG_MS 30000   /* in which a host normally learns of new voters or settings */
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
 
 struct agent_checks {
     uv_timer_t timer;
     bool started;
-    msec files_read_at;  /* wall; 0: they must be read again */
-    msec crl_expires_at; /* 0: not soon */
-    json_t *users;       /* the name to [not before, not after] of the newest certificate */
+    msec files_read_at;      /* wall; 0: they must be read again */
+    msec voucher_checked_at; /* likewise */
+    msec changed_at;         /* mono; of agent_checks_again */
+    msec crl_expires_at;     /* 0: not soon */
+    json_t *users;           /* the name to [not before, not after] of the newest certificate */
+    json_t *behind;          /* what lags on which host, and since when (mono) */
 };
 
 void agent_checks_user(const struct agent *a, const struct api_client *user)
@@ -68,6 +75,66 @@ static void report_crl(const struct agent_checks *c, msec wall, Skein__HostCheck
                   at);
 }
 
+/* Notes that a host lags in some respect. True once that has lasted too long to be a delay. */
+static bool lags(const struct agent *a, json_t *behind, const char *respect, const char *host)
+{
+    _cleanup_(freep) char *key = xasprintf("%s %s", respect, host);
+    const json_t *known = json_object_get(a->checks->behind, key);
+    msec now = clock_since_power(), since = known != NULL ? json_integer_value(known) : now;
+    json_object_set_new(behind, key, json_integer(since));
+    return now - since >= LAG_MS;
+}
+
+static void report_host(const struct agent *a, const struct view_host *h, json_t *behind,
+                        Skein__HostChecks *checks)
+{
+    const Skein__HostChecks *theirs = h->capability != NULL ? h->capability->checks : NULL;
+    uint64_t version = (uint64_t)settings_changed_at(state_settings(node_state(a->node)));
+    if (h->summary->has_voters && h->summary->voters < a->node_conf->group.number &&
+        lags(a, behind, "voters", h->name))
+        health_report(
+            checks, CHECK_VOTERS_UNKNOWN, h->name,
+            "host %s cannot verify the current voters, so no VM can migrate to or from it",
+            h->name);
+    /* A host without a hypervisor sends no new reports. */
+    if (theirs == NULL || !h->summary->hypervisor_ok)
+        return;
+    if (theirs->settings_ms < version && lags(a, behind, "settings", h->name))
+        health_report(checks, CHECK_SETTINGS_DIFFER, h->name,
+                      "host %s has not accepted the latest cluster settings", h->name);
+    if (theirs->settings_ms > version &&
+        json_object_size(settings_values(a->node_conf->settings)) > 0 &&
+        lags(a, behind, "lost", ""))
+        health_report(checks, CHECK_SETTINGS_DIFFER, "lost",
+                      "the hosts have newer cluster settings than the voters, which have lost "
+                      "state; the next change replaces them, so set all values again");
+}
+
+/* The leader reports hosts that fall behind, because such a host may not notice that itself. */
+static void report_hosts(struct agent *a, Skein__HostChecks *checks)
+{
+    const struct view *view = node_view(a->node);
+    json_t *behind = json_object();
+    bool leads = strcmp(node_planner(a->node), a->config->host) == 0;
+    for (size_t i = 0; leads && i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        if (h->summary != NULL && quorum_reaches(view, a->node_conf, h->name, agent_now()))
+            report_host(a, h, behind, checks);
+    }
+    json_decref(a->checks->behind);
+    a->checks->behind = behind;
+}
+
+/* An admin who renews their own certificate signs the roster with the new one. */
+static void note_roster_signer(const struct agent *a)
+{
+    const struct subject *signer = &trust_roster(a->trust)->signer;
+    struct api_client user = {.not_before = signer->not_before, .not_after = signer->not_after};
+    memcpy(user.name, signer->name, sizeof user.name);
+    if (json_object_get(a->checks->users, user.name) != NULL)
+        agent_checks_user(a, &user);
+}
+
 /* The date decides, not a timer, because a clock can be stepped and a host can be in standby. */
 static void read_files(struct agent *a, msec wall)
 {
@@ -79,6 +146,7 @@ static void read_files(struct agent *a, msec wall)
     c->files_read_at = wall;
     c->crl_expires_at = ending_of_crl(a->config, wall);
     agent_watch_certificates(a);
+    note_roster_signer(a);
 }
 
 static void report(struct agent *a)
@@ -93,6 +161,8 @@ static void report(struct agent *a)
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
     report_users(a, checks);
+    if (a->node != NULL)
+        report_hosts(a, checks);
     if (own->checks != NULL)
         skein__host_checks__free_unpacked(own->checks, NULL);
     own->checks = checks;
@@ -100,7 +170,8 @@ static void report(struct agent *a)
 
 void agent_checks_again(struct agent *a)
 {
-    a->checks->files_read_at = 0;
+    a->checks->files_read_at = a->checks->voucher_checked_at = 0;
+    a->checks->changed_at = clock_since_power();
     report(a);
 }
 
@@ -114,7 +185,16 @@ void agent_open_checks(struct agent *a)
 
 static void on_timer(uv_timer_t *timer)
 {
-    report(timer->data);
+    struct agent *a = timer->data;
+    msec wall = clock_wall();
+    report(a);
+    /* A host that has just been revoked is forgotten as soon as its links have closed. */
+    if (a->checks->changed_at != 0 && clock_since_power() - a->checks->changed_at < LAG_MS)
+        agent_keep_hosts(a);
+    if (a->council == NULL || llabs(wall - a->checks->voucher_checked_at) < FILES_MS)
+        return;
+    a->checks->voucher_checked_at = wall;
+    voter_groups_renew_voucher(a->council);
 }
 
 void agent_start_checks(struct agent *a)
@@ -134,7 +214,9 @@ void agent_stop_checks(struct agent *a)
 
 void agent_free_checks(struct agent *a)
 {
-    if (a->checks != NULL)
-        json_decref(a->checks->users);
+    if (a->checks == NULL)
+        return;
+    json_decref(a->checks->users);
+    json_decref(a->checks->behind);
     free(TAKE_PTR(a->checks));
 }

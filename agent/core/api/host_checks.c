@@ -7,7 +7,6 @@
 #define DAY ((msec)86400000)
 #define CERTIFICATE_NOTICE_MS (30 * DAY)
 #define EXPIRED_REPORTED_MS (14 * DAY) /* after that, nobody seems to miss the certificate */
-#define SETTINGS_DELAY_MS 60000        /* in which a change reaches every host */
 
 static bool is_own(const struct api_context *c, const struct view_host *h)
 {
@@ -128,26 +127,12 @@ static void gather_differences(const struct api_context *c, json_t *groups)
 
 static void gather_outdated(const struct api_context *c, json_t *groups)
 {
-    const struct health_check *check = health_check(CHECK_SETTINGS_DIFFER);
-    msec version = settings_changed_at(state_settings(c->state));
     bool has_values = json_object_size(settings_values(c->step->conf->settings)) > 0;
-    if (!api_leads(c) || sat_sub(c->step->now.wall, version) < SETTINGS_DELAY_MS)
-        return;
-    for (size_t i = 0; i < view_count(c->view); i++) {
+    for (size_t i = 0; has_values && i < view_count(c->view); i++) {
         const struct view_host *h = view_at(c->view, i);
-        const Skein__HostChecks *checks = checks_of(c, h);
-        if (!is_current(c, h))
-            continue;
-        if (checks == NULL && has_values)
-            gather(groups, check, "version", h->name,
+        if (is_current(c, h) && checks_of(c, h) == NULL)
+            gather(groups, health_check(CHECK_SETTINGS_DIFFER), "version", h->name,
                    "the agent ignores the cluster settings; upgrade the agent");
-        else if (checks != NULL && checks->settings_ms > (uint64_t)version && has_values)
-            gather(groups, check, "lost", h->name,
-                   "the host has newer cluster settings than the voters, which have lost state; "
-                   "the next change replaces them, so set all values again");
-        else if (checks != NULL && checks->settings_ms < (uint64_t)version)
-            gather(groups, check, "cluster", h->name,
-                   "the host has not accepted the latest cluster settings");
     }
 }
 

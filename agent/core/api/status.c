@@ -34,7 +34,7 @@ static void add_health(json_t *list, enum check check, const char *about, const 
 
 static bool host_up(const struct api_context *c, const struct view_host *host)
 {
-    return host != NULL && (strcmp(host->name, c->step->conf->host) == 0 || view_reachable(host));
+    return host != NULL && quorum_reaches(c->view, c->step->conf, host->name, c->step->now);
 }
 
 static size_t voters_up(const struct api_context *c)
@@ -98,7 +98,7 @@ void api_no_planner(const struct api_context *c, struct err *err)
 /* A host that is not a voter remembers the last leader, because no voter announces its loss. */
 static bool has_no_leader(const struct api_context *c)
 {
-    return c->leader[0] == '\0' || quorum_is_lost(c->view, c->step->conf, c->leader);
+    return c->leader[0] == '\0' || quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
 }
 
 /* Its turn in a roll that watches it: it may be away. */

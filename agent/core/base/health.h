@@ -12,6 +12,9 @@
       "--help")                                                                                    \
     X(PLANNER_SILENT, "warning", "the leader is not responding", "run skein status again")         \
     X(VOTER_DOWN, "warning", "a voter is down", "on @, run: systemctl status skein-agent")         \
+    X(VOTERS_UNKNOWN, "warning", "a host does not know the current voters",                        \
+      "on @, set raft.voters in agent.conf to the voters that skein status lists, and restart "    \
+      "the agent")                                                                                 \
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
       "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
       "maintenance @")                                                                             \

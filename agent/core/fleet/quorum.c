@@ -2,30 +2,36 @@
 
 #include <string.h>
 
-static bool reaches(const struct view *view, const struct node_conf *conf, const char *host)
+bool quorum_reaches(const struct view *view, const struct node_conf *conf, const char *host,
+                    struct moment now)
 {
     const struct view_host *h = view_find(view, host);
-    return strcmp(host, conf->host) == 0 || (h != NULL && view_reachable(h));
+    if (strcmp(host, conf->host) == 0)
+        return true;
+    return h != NULL && view_reachable(h) &&
+           (view_linked(h) || view_silence(h, now) <= conf->stale_after);
 }
 
-bool quorum_is_lost(const struct view *view, const struct node_conf *conf, const char *leader)
+bool quorum_is_lost(const struct view *view, const struct node_conf *conf, const char *leader,
+                    struct moment now)
 {
     size_t up = 0;
     for (size_t i = 0; i < conf->n_voters; i++)
-        up += reaches(view, conf, conf->voters[i]);
-    return !reaches(view, conf, leader) && up <= conf->n_voters / 2;
+        up += quorum_reaches(view, conf, conf->voters[i], now);
+    return !quorum_reaches(view, conf, leader, now) && up <= conf->n_voters / 2;
 }
 
-bool quorum_reports_loss(const struct view *view, const struct node_conf *conf, const char *leader)
+bool quorum_reports_loss(const struct view *view, const struct node_conf *conf, const char *leader,
+                         struct moment now)
 {
-    if (leader[0] != '\0' && !quorum_is_lost(view, conf, leader))
+    if (leader[0] != '\0' && !quorum_is_lost(view, conf, leader, now))
         return false;
     for (size_t i = 0; i < conf->n_voters; i++)
-        if (reaches(view, conf, conf->voters[i]))
+        if (quorum_reaches(view, conf, conf->voters[i], now))
             return strcmp(conf->voters[i], conf->host) == 0;
     for (size_t i = 0; i < view_count(view); i++) {
         const struct view_host *h = view_at(view, i);
-        if (view_reachable(h) && strcmp(h->name, conf->host) < 0)
+        if (strcmp(h->name, conf->host) < 0 && quorum_reaches(view, conf, h->name, now))
             return false;
     }
     return true;

@@ -146,7 +146,7 @@ void voter_history_drop(Skein__VoterGroups *lineage)
 
 /* ---- vouchers ---- */
 
-static const Skein__Voucher *voucher_of(const Skein__VoterGroup *g, const char *host)
+static Skein__Voucher *voucher_of(const Skein__VoterGroup *g, const char *host)
 {
     for (size_t i = 0; i < g->n_vouchers; i++)
         if (strcmp(g->vouchers[i]->host, host) == 0)
@@ -173,6 +173,26 @@ bool voter_history_vouch(Skein__VoterGroups *lineage, const char *host, const ui
     g->vouchers = xrealloc(g->vouchers, g->n_vouchers + 1, sizeof *g->vouchers);
     g->vouchers[g->n_vouchers++] = v;
     return true;
+}
+
+bool voter_history_is_stale(const Skein__VoterGroups *lineage, const char *host,
+                            const struct voter_history_judge *judge)
+{
+    const Skein__Voucher *v = voucher_of(last(lineage), host);
+    struct voter_group g;
+    uint8_t digest[HASH_SIZE];
+    voter_history_newest(lineage, &g);
+    group_digest(&g, digest);
+    return v != NULL && !judge->holds(judge->arg, digest, host, v->document.data, v->document.len);
+}
+
+void voter_history_replace(Skein__VoterGroups *lineage, const char *host, const uint8_t *document,
+                           size_t len)
+{
+    Skein__Voucher *v = voucher_of(last(lineage), host);
+    REQUIRE(v != NULL);
+    free(v->document.data);
+    v->document = (ProtobufCBinaryData){len, xmemdup(document, len)};
 }
 
 static size_t wanted(const struct voter_group *by, uint64_t number)
@@ -204,6 +224,13 @@ static bool adopt(Skein__VoterGroups *own, const Skein__VoterGroup *said,
         if (v != NULL && !voter_history_has_voucher(own, host) &&
             judge->holds(judge->arg, digest, host, v->document.data, v->document.len))
             any = voter_history_vouch(own, host, v->document.data, v->document.len) || any;
+        const Skein__Voucher *held = voucher_of(last(own), host);
+        if (v == NULL || held == NULL || codec_equal(&v->base, &held->base) ||
+            !voter_history_is_stale(own, host, judge) ||
+            !judge->holds(judge->arg, digest, host, v->document.data, v->document.len))
+            continue;
+        voter_history_replace(own, host, v->document.data, v->document.len);
+        any = true;
     }
     return any;
 }

@@ -47,6 +47,13 @@ bool voter_history_fits(const Skein__VoterGroups *lineage, size_t max);
 /* This host vouches for the newest. False: it did already, or there is no more room. */
 bool voter_history_vouch(Skein__VoterGroups *lineage, const char *host, const uint8_t *document,
                          size_t len);
+/* True if the host's voucher for the newest group is no longer valid, for example because the CA of
+ * its certificate was revoked or retired. */
+bool voter_history_is_stale(const Skein__VoterGroups *lineage, const char *host,
+                            const struct voter_history_judge *judge);
+/* Replaces the host's voucher for the newest group, which must exist. */
+void voter_history_replace(Skein__VoterGroups *lineage, const char *host, const uint8_t *document,
+                           size_t len);
 bool voter_history_has_voucher(const Skein__VoterGroups *lineage,
                                const char *host); /* for the newest */
 /* Does a majority of these voters vouch for the newest? Of a first group: all of them. */

@@ -109,6 +109,7 @@ static void leave_group(struct voter_groups *c)
 {
     voter_history_newest(c->lineage, &c->next);
     c->named = false;
+    c->voucher_renewed = false;
     c->switching = true;
     say_to_voters(c); /* whoever led before is heard no more: they need not find out by that */
     if (c->opening)
@@ -147,6 +148,32 @@ void voter_groups_vouch(struct voter_groups *c)
     }
     voter_history_vouch(c->lineage, c->self, document, len);
     free(document);
+}
+
+void voter_groups_renew_voucher(struct voter_groups *c)
+{
+    const struct voter_history_judge judge = judge_of(c);
+    struct err err = {0};
+    uint8_t digest[HASH_SIZE];
+    _cleanup_(freep) uint8_t *document = NULL;
+    size_t len = 0;
+    if (!c->conf.replaces || !c->seated || c->named || c->switching || c->closing)
+        return;
+    group_digest(&c->group, digest);
+    if (voter_history_is_stale(c->lineage, c->self, &judge) &&
+        c->cb.vouch(c->cb.arg, digest, &document, &len, &err) == 0 &&
+        judge.holds(judge.arg, digest, c->self, document, len)) {
+        voter_history_replace(c->lineage, c->self, document, len);
+        c->voucher_renewed = true;
+        if (voter_groups_keep(c, NULL, &err) < 0) {
+            fail(c, &err);
+            return;
+        }
+        c->cb.on_group(c->cb.arg, c);
+    }
+    /* Repeated, because a voter may be down, or may not know of the revocation yet. */
+    if (c->voucher_renewed)
+        say_to_voters(c);
 }
 
 /* The group ends with this entry, but goes on until enough know it that others believe them: a

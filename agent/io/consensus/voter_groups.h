@@ -81,6 +81,9 @@ void voter_groups_status(const struct voter_groups *c, struct consensus_status *
 /* Some host's lineage, checked by voter_history_check: followed as far as it is vouched for. Of a
  * host that is new also a first group that is proposed to it. */
 void voter_groups_hear(struct voter_groups *c, const Skein__VoterGroups *said);
+/* Signs the current group again if this host's voucher is no longer valid; otherwise no new host
+ * could verify the group. Call it regularly. */
+void voter_groups_renew_voucher(struct voter_groups *c);
 /* The first group that it vouches for can never be: one of its voters has another store by now. */
 void voter_groups_begin_anew(struct voter_groups *c);
 

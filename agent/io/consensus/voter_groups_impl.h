@@ -19,9 +19,10 @@ struct voter_groups {
     Skein__VoterGroups *lineage;   /* owned; how it came to that */
     bool named; /* the lineage's newest is not that group: it waits for those who vouch for it */
     uint64_t store_id;
-    bool is_new;       /* voter_groups_is_new */
-    bool reconfigured; /* it voted when it stopped, and has other voters configured: take_root */
-    bool seated;       /* this host votes in group */
+    bool is_new;          /* voter_groups_is_new */
+    bool voucher_renewed; /* this host has signed the current group a second time */
+    bool reconfigured;    /* it voted when it stopped, and has other voters configured: take_root */
+    bool seated;          /* this host votes in group */
 
     struct consensus *consensus;
     uint64_t applied, term; /* of the state machine; newest told */

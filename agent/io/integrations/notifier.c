@@ -337,7 +337,7 @@ static void look(uv_timer_t *timer)
     bool plans = strcmp(planner, host) == 0;
     /* A host that wakes from standby has not watched the cluster in the meantime. */
     bool woke = now.mono - n->looked_at > (msec)4 * LOOK_SLOW_MS;
-    bool orphan = !woke && quorum_reports_loss(node_view(n->conf.node), n->conf.host, planner);
+    bool orphan = !woke && quorum_reports_loss(node_view(n->conf.node), n->conf.host, planner, now);
     n->looked_at = now.mono;
     _cleanup_json_ json_t *status = plans || orphan ? node_status(n->conf.node, now) : NULL;
     _cleanup_json_ json_t *wanted =

@@ -227,6 +227,22 @@ static void what_is_read_is_what_was_written(void **state _unused_)
     voter_history_free(lineage);
 }
 
+static void an_invalid_voucher_is_replaced_by_a_valid_one(void **state _unused_)
+{
+    struct voter_group g = founded();
+    _cleanup_(voter_history_freep) Skein__VoterGroups *stale = voter_history_new(&g);
+    _cleanup_(voter_history_freep) Skein__VoterGroups *fresh = voter_history_new(&g);
+    vouch(stale, "a");
+    vouch(fresh, "a");
+    assert_false(voter_history_is_stale(stale, "a", &judge));
+    voter_history_replace(stale, "a", (const uint8_t *)"revoked", 7);
+    assert_true(voter_history_is_stale(stale, "a", &judge));
+    assert_false(voter_history_merge(fresh, stale, &judge));
+    assert_false(voter_history_is_stale(fresh, "a", &judge));
+    assert_true(voter_history_merge(stale, fresh, &judge));
+    assert_false(voter_history_is_stale(stale, "a", &judge));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +252,7 @@ int main(void)
         cmocka_unit_test(a_configuration_is_enough_to_begin),
         cmocka_unit_test(a_revoked_founder_does_not_keep_new_hosts_out),
         cmocka_unit_test(words_are_gathered),
+        cmocka_unit_test(an_invalid_voucher_is_replaced_by_a_valid_one),
         cmocka_unit_test(what_is_read_is_what_was_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
