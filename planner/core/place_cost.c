@@ -10,19 +10,20 @@
 #include <math.h>
 
 /* Spreading gives way to packing while the cluster's fuller resource rises between these shares. */
-#define SPREAD_BELOW 0.38
-#define PACK_ABOVE 0.76
+#define SPREAD_BELOW 0.58
+#define PACK_ABOVE 0.75
 /* The unit of all weights is the cost of a fully used CPU while the cluster is spread. */
 #define SPREAD_MEMORY_WEIGHT 0.5
-#define PACK_CPU_WEIGHT 0.24
-#define BUSY_CPU 0.6 /* from this share on, CPU use costs more with its square */
+#define PACK_CPU_WEIGHT 0.1
+#define BUSY_CPU 0.58 /* from this share on, CPU use costs more with its square */
 #define BUSY_WEIGHT 23.0
-#define SLOT_WEIGHT 14.0
-#define VMS_PER_SLOT 4.0 /* a class with one slot for this many VMs is half scarce */
+#define SLOT_WEIGHT 12.0
+#define VMS_PER_SLOT 3.0 /* a class with one slot for this many VMs is half scarce */
 #define SHARE_EXPONENT 0.5
-#define GAP_WEIGHT 0.56
-#define VCPU_WEIGHT 1.0
-#define SKEW_WEIGHT 8.6
+#define GAP_WEIGHT 1.5
+#define SMALL_GAP_WEIGHT 0.3
+#define VCPU_WEIGHT 0.7
+#define SKEW_WEIGHT 7.0
 /* A host counts as warm from this temperature, and ten more degrees cost one unit. */
 #define WARM_CELSIUS 65
 #define PRESSURE_WEIGHT 0.1 /* for each percent of time in which tasks wait */
@@ -143,7 +144,8 @@ static double packing_cost(const struct placing *x, int vm, int host)
     double skew_before = share(x, host, LOWER_MEMORY, 0) - share(x, host, LOWER_VCPUS, 0);
     double gap =
         (double)(left(x, host, LOWER_MEMORY) - demand(x, vm, LOWER_MEMORY)) / x->mean_host_mib;
-    return SLOT_WEIGHT * lost_slots_cost(x, vm, host) + GAP_WEIGHT * gap - VCPU_WEIGHT * vcpus +
+    return SLOT_WEIGHT * lost_slots_cost(x, vm, host) + GAP_WEIGHT * gap +
+           SMALL_GAP_WEIGHT * sqrt(fmax(gap, 0)) - VCPU_WEIGHT * vcpus +
            SKEW_WEIGHT * (skew * skew - skew_before * skew_before);
 }
 

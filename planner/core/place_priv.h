@@ -34,6 +34,17 @@ struct placing {
     double mean_host_mib;
 };
 
+/* ---- place_request.c ---- */
+
+int place_request_check(const json_t *request, struct err *err);
+
+/* ---- place_check.c ---- */
+
+/* Every check but N+k. ret may be NULL; ret->reason receives the remedy. */
+bool place_rejects(struct placing *x, int vm, int host, struct planner_verdict *ret);
+/* Fills ret, if given, and returns true. */
+bool place_refuse(struct planner_verdict *ret, const char *code, const struct fit_refusal *why);
+
 /* ---- place_cost.c ---- */
 
 void place_costs_init(struct placing *x);

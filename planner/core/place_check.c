@@ -1,0 +1,133 @@
+/* place_check.c - can one host take the VM? The checks that all plans share come from lower.h. */
+#include <stdio.h>
+
+#include "planner/core/constraints/physical_memory.h"
+#include "planner/core/place_priv.h"
+
+/* A host this close to its maximum CPU temperature takes no VM, as in the shipped policies. */
+#define HOT_MARGIN_CELSIUS 8
+
+bool place_refuse(struct planner_verdict *ret, const char *code, const struct fit_refusal *why)
+{
+    if (ret != NULL) {
+        ret->reject = true;
+        snprintf(ret->code, sizeof ret->code, "%s", code);
+        snprintf(ret->message, sizeof ret->message, "%s", why->message);
+        snprintf(ret->reason, sizeof ret->reason, "%s", why->relax);
+    }
+    return true;
+}
+
+static bool is_hot(const struct model_host *h, struct fit_refusal *why)
+{
+    bool cpu = h->cpu_celsius != QUANTITY_UNKNOWN && h->cpu_max_celsius != QUANTITY_UNKNOWN &&
+               h->cpu_celsius >= h->cpu_max_celsius - (milli)HOT_MARGIN_CELSIUS * 1000;
+    bool inlet = h->inlet_celsius != QUANTITY_UNKNOWN && h->inlet_max_celsius != QUANTITY_UNKNOWN &&
+                 h->inlet_celsius >= h->inlet_max_celsius;
+    if (!cpu && !inlet)
+        return false;
+    fit_refuse(why, FIT_LOAD, "the %s temperature of %s is %.1f °C, and its maximum is %.1f °C",
+               cpu ? "CPU" : "inlet", h->name,
+               (double)(cpu ? h->cpu_celsius : h->inlet_celsius) / 1000,
+               (double)(cpu ? h->cpu_max_celsius : h->inlet_max_celsius) / 1000);
+    fit_relax(why, FIT_LOAD, NULL, QUANTITY_UNKNOWN, NULL, "cool %s", h->name);
+    return true;
+}
+
+/* A VM that is being migrated counts on its source, but must not be met on its destination. */
+static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
+                                    struct fit_refusal *why)
+{
+    const struct state *s = x->s;
+    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
+        const struct inst_set *set = &s->in->sets[s->vm_set[i]];
+        int rule = s->set_rule[s->set_rule_first[s->vm_set[i]]];
+        if (rule < 0 || !s->in->rules[rule].hard || s->in->rules[rule].kind != INST_APART)
+            continue;
+        for (int k = 0; k < set->n; k++) {
+            const struct model_vm *other = &x->m->vms[set->members[k]];
+            const int *domain = s->in->domain[set->scope];
+            if (other->in_flight_to != MODEL_NONE && domain[other->in_flight_to] == domain[host])
+                return fit_refuse(why, FIT_RULE_ANTI_AFFINITY,
+                                  "rule %s keeps %s apart from %s, which is migrating to %s",
+                                  x->m->rules[s->in->rules[rule].origin].name,
+                                  vm_label(&x->m->vms[vm]), vm_label(other),
+                                  x->m->hosts[other->in_flight_to].name);
+        }
+    }
+    return FIT_OK;
+}
+
+/* A shut-off VM starts on another host only if its definition can be migrated there. */
+static enum fit_code check_relocation(const struct place_job *job, int host,
+                                      struct fit_refusal *why)
+{
+    const struct model_vm *vm = &job->base->vms[job->existing];
+    if (vm->manager != NULL || vm->in_flight)
+        return fit_offline(job->base, job->existing, host, why);
+    if (host == vm->host)
+        return FIT_OK;
+    for (int i = 0; i < vm->n_devices; i++)
+        if (!vm->devices[i].migratable)
+            return fit_refuse(why, FIT_DEVICE, "%s uses a device of %s: %s", vm_label(vm),
+                              job->base->hosts[vm->host].name, vm->devices[i].type);
+    return fit_offline(job->base, job->existing, host, why);
+}
+
+/* Migrations copy a disk to any local pool, but a new VM's definition names its pool. */
+static enum fit_code check_new(const struct placing *x, int vm, int host, struct fit_refusal *why)
+{
+    const struct model_host *h = &x->m->hosts[host];
+    const struct model_vm *v = &x->m->vms[vm];
+    if (x->job->arch != NULL && h->arch != NULL && strcmp(x->job->arch, h->arch) != 0)
+        return fit_refuse(why, FIT_ARCH, "%s is %s, but %s needs %s", h->name, h->arch, vm_label(v),
+                          x->job->arch);
+    for (int i = 0; i < v->storage.n && h->storage_known && h->state == HOST_UP; i++) {
+        bool found = fit_mount(&x->m->hosts[v->host], v->storage.items[i]) != NULL;
+        for (int k = 0; k < h->n_storage; k++)
+            found = found || h->storage[k].name == v->storage.items[i];
+        if (!found)
+            return fit_refuse(why, FIT_STORAGE, "%s lacks storage %s, which %s needs", h->name,
+                              v->storage.items[i], vm_label(v));
+    }
+    return FIT_OK;
+}
+
+static enum fit_code check_resident(const struct placing *x, int vm, int host,
+                                    struct fit_refusal *why)
+{
+    if (x->added_mib[host] == 0 || x->m->hosts[host].used_mib == QUANTITY_UNKNOWN)
+        return FIT_OK;
+    struct model_host later = x->m->hosts[host];
+    later.used_mib += x->added_mib[host];
+    return physical_check_resident(&x->m->vms[vm], &later, why);
+}
+
+bool place_rejects(struct placing *x, int vm, int host, struct planner_verdict *ret)
+{
+    struct fit_refusal storage;
+    struct fit_refusal *why = ret != NULL ? &storage : NULL;
+    char code[64];
+    enum fit_code c = FIT_OK;
+    if (x->job->kind == PLACE_START)
+        c = check_relocation(x->job, host, why);
+    else if (x->job->kind == PLACE_NEW)
+        c = check_new(x, vm, host, why);
+    if (c == FIT_OK)
+        c = lower_explain(x->l, x->s, vm, host, code, why);
+    if (c == FIT_OK)
+        c = check_arrivals(x, vm, host, why);
+    if (c == FIT_OK)
+        c = check_resident(x, vm, host, why);
+    if (c != FIT_OK)
+        return place_refuse(ret, fit_code_name(c), why);
+    if (is_hot(&x->m->hosts[host], why))
+        return place_refuse(ret, "NO_HEADROOM", why);
+    if (x->policies->judge == NULL)
+        return false;
+    struct planner_verdict verdict = {0};
+    x->policies->judge(x->policies->ctx, vm, host, &verdict);
+    if (verdict.reject && ret != NULL)
+        *ret = verdict;
+    return verdict.reject;
+}
