@@ -76,6 +76,9 @@ int world_describe(const struct world *w, size_t host, const char *uuid, const c
 static struct api_client *define_guest(struct world *w, struct host *h, const Skein__VmDetail *vm)
 {
     struct api_client *g = make_guest(w, h, vm->uuid, vm->name, SKEIN__VM_STATE__VM_STOPPED);
+    g->detail->has_vcpus = g->detail->has_memory_mib = 1;
+    g->detail->vcpus = vm->vcpus;
+    g->detail->memory_mib = vm->memory_mib;
     g->vcpus = vm->vcpus;
     g->memory_mib = (double)vm->memory_mib;
     g->used_mib = g->wset_mib = g->memory_mib / 2;

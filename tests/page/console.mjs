@@ -112,4 +112,20 @@ await run({
     }
     quiet(operator)
   },
+  /** The placement form ranks the hosts, and explains a refusal and a malformed tag. */
+  async place() {
+    await operator.click('#nav a[href="#/place"]')
+    await operator.fill('input[name=vcpus]', '1')
+    await operator.fill('input[name=memory_mib]', '512')
+    await operator.click('text=Find a host')
+    await shows(operator, 'main', /Best host: hv.*CPU with the VM/)
+    await looks(operator, 'place')
+    await operator.fill('input[name=memory_mib]', '99999999')
+    await operator.click('text=Find a host')
+    await shows(operator, 'main', /no host can take.*MEMORY/)
+    await operator.fill('input[name=tags]', 'role')
+    await operator.click('text=Find a host')
+    await shows(operator, '#said', 'KEY=VALUE')
+    quiet(operator)
+  },
 })

@@ -43,9 +43,10 @@ static json_int_t number_of(const struct reservation *x, const char *key)
     return json_integer_value(json_object_get(x->vm, key));
 }
 
+/* A VM counts only once its size is known, because its reservation stands in until then. */
 static bool is_running(const Skein__VmDetail *vm)
 {
-    return vm->uuid != NULL && vm->has_state &&
+    return vm->uuid != NULL && vm->has_state && vm->has_memory_mib &&
            (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->state == SKEIN__VM_STATE__VM_PAUSED);
 }
 

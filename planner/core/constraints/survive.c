@@ -52,6 +52,12 @@ bool survive_may_run(const struct survive *x, int vm, int host)
     int at = x->s->at[vm], home = m->vms[vm].home;
     if (!restart_rules_allow_host(x->rules, vm, host))
         return false;
+    if (x->by_class != NULL) {
+        uint8_t **row = &x->by_class[x->l->class_of[vm]];
+        if (*row == NULL)
+            *row = arena_array(&x->l->arena, (size_t)m->n_hosts, 1);
+        return home == host || ask(m, vm, home, host, &(*row)[host]);
+    }
     if (x->answers == NULL)
         return could_come(m, vm, home, host) && (at == home || could_come(m, vm, at, host));
     struct answers *a = &x->answers[vm];
@@ -400,7 +406,8 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
-static struct survive *look(struct lower *l, const struct state *s, int k, bool with_rules)
+static struct survive *look_with(struct lower *l, const struct state *s, int k, bool with_rules,
+                                 bool by_class)
 {
     size_t hosts = (size_t)s->in->n_hosts + 2, vms = (size_t)s->in->n_vms + 1;
     struct survive *x = xcalloc(1, sizeof *x);
@@ -424,7 +431,10 @@ static struct survive *look(struct lower *l, const struct state *s, int k, bool 
                           .took = xcalloc(hosts, sizeof(int)),
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
-    remember_answers(x);
+    if (!by_class)
+        remember_answers(x);
+    else
+        x->by_class = arena_array(&l->arena, (size_t)l->n_classes, sizeof *x->by_class);
     for (int h = 0; h < s->in->n_hosts; h++) {
         x->up[h] = l->m->hosts[h].state == HOST_UP && l->m->hosts[h].implausible == NULL;
         x->order[h] = h;
@@ -449,9 +459,19 @@ static struct survive *look(struct lower *l, const struct state *s, int k, bool 
     return x;
 }
 
+static struct survive *look(struct lower *l, const struct state *s, int k, bool with_rules)
+{
+    return look_with(l, s, k, with_rules, false);
+}
+
 struct survive *survive_look(struct lower *l, const struct state *s, int k)
 {
     return look(l, s, k, true);
+}
+
+struct survive *survive_look_by_class(struct lower *l, const struct state *s)
+{
+    return look_with(l, s, 1, true, true);
 }
 
 /* Return x if the loss is survivable now. Otherwise free it and return NULL. */

@@ -34,6 +34,7 @@ struct survive {
     int64_t turns;
     int *chosen;             /* [k] hosts lost just now */
     int *worst, n_worst;     /* [k] whose loss was last found too much: looked at first */
+    uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
     struct answers *answers; /* [vm]; NULL: too many */
     uint8_t *answer;         /* their memory */
 };

@@ -44,7 +44,7 @@ sim ctl heat hv2 78 >/dev/null # and stays so: its plan stands
 # shellcheck disable=SC2046
 check "a version runs in shadow" wait_until 10 skein policy shadow "$SIM_FOLDER/thermal_relief.lua" $(as admin)
 check "a host gets hot" wait_until 90 plan_waits
-check "all is done on the page" page console heat back migrate work others
+check "all is done on the page" page console heat back migrate work others place
 
 has_history() { curl -sS --max-time 20 --unix-socket "$SOCKETS/hv4/agent.sock" http://skein/v1/history | jq -e '.points != [] and .missing == []'; }
 check "who never planned has the history, too" has_history
