@@ -6,6 +6,7 @@
 #include "agent/core/base/memory.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -75,7 +76,11 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
         o, "stale",
         json_boolean(!own && (!api_leads(c) || host->detail_mono == 0 ||
                               !view_fresh(host, c->step->now, c->step->conf->stale_after))));
-    if (s != NULL && s->has_vms)
+    int64_t recorded =
+        remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
+    if (recorded >= 0)
+        json_object_set_new(o, "vms", json_integer(recorded));
+    else if (s != NULL && s->has_vms)
         json_object_set_new(o, "vms", json_integer(s->vms));
     json_t *memory = json_object_get(o, "memory");
     if (s != NULL && s->has_memory_allocated_mib)

@@ -8,6 +8,7 @@
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/quorum.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
@@ -276,8 +277,13 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
         const char *state = json_string_value(json_object_get(snapshot, "state"));
         count_up(hosts, state != NULL ? state : "unknown");
         json_decref(snapshot);
-        vms += host->summary != NULL && host->summary->has_vms ? (json_int_t)host->summary->vms
-                                                               : (json_int_t)host->n_vms;
+        int64_t recorded =
+            remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
+        if (recorded >= 0)
+            vms += recorded;
+        else
+            vms += host->summary != NULL && host->summary->has_vms ? (json_int_t)host->summary->vms
+                                                                   : (json_int_t)host->n_vms;
         check_host(c, host, health);
     }
     check_sensors(c, health);

@@ -13,6 +13,18 @@ bool remembered_is_away(const struct view_host *host)
     return !view_linked(host) && (host->gone || (!host->member && host->summary == NULL));
 }
 
+int64_t remembered_count(const struct ha *ha, const struct view_host *host,
+                         const struct node_conf *conf)
+{
+    Skein__VmRecord *const *vms;
+    int64_t count = 0;
+    if (ha == NULL || !remembered_host(host, conf) || ha_host(ha, host->name) == NULL)
+        return -1;
+    for (size_t i = 0, n = ha_vms_of(ha, host->name, &vms); i < n; i++)
+        count += vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host->name) == 0;
+    return count;
+}
+
 static Skein__VmState state_of(const Skein__VmRecord *record)
 {
     if (record->state == HA_RECORD(RUNNING))

@@ -11,6 +11,11 @@ bool remembered_host(const struct view_host *host, const struct node_conf *conf)
 /* The same for a host that is known not to be this one. */
 bool remembered_is_away(const struct view_host *host);
 
+/* The number of VMs that may still be running on an unreachable host, without those that are down
+ * or were restarted elsewhere. -1: the host is present, or ha (may be NULL) has no record of it. */
+int64_t remembered_count(const struct ha *ha, const struct view_host *host,
+                         const struct node_conf *conf);
+
 /* The recorded VM as its host would describe it. Free it with skein__vm_detail__free_unpacked(). */
 Skein__VmDetail *remembered_detail(const Skein__VmRecord *record);
 

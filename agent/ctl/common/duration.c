@@ -5,6 +5,22 @@
 
 #include "proto/base/util.h"
 
+/* Names the limit in the largest unit that divides it. */
+static int refuse_range(const char *what, const char *text, int64_t max, struct err *err)
+{
+    static const struct {
+        const char *name;
+        int64_t seconds;
+    } units[] = {{"day", 86400}, {"hour", 3600}, {"minute", 60}, {"second", 1}};
+
+    size_t i = 0;
+    while (i + 1 < ARRAY_SIZE(units) && max % units[i].seconds != 0)
+        i++;
+    long long n = max / units[i].seconds;
+    return err_set(err, ERR_INVALID, "%s %s: must be between 1 second and %lld %s%s", what, text, n,
+                   units[i].name, n == 1 ? "" : "s");
+}
+
 int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret, struct err *err)
 {
     static const struct {
@@ -18,8 +34,7 @@ int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret
         if (strcmp(end, units[i].unit) != 0)
             continue;
         if (n < 1 || n > max / units[i].seconds)
-            return err_set(err, ERR_INVALID, "%s %s: must be between 1 second and %lld days", what,
-                           text, (long long)max / 86400);
+            return refuse_range(what, text, max, err);
         *ret = n * units[i].seconds;
         return 0;
     }

@@ -199,9 +199,10 @@ static void print_ha(FILE *to, const json_t *status)
 {
     if (json_is_true(json_at(status, "ha.enabled")))
         fprintf(to,
-                "high availability: %lld VMs protected, %lld unprotected, %lld down, %lld on lost "
+                "high availability: %lld VM%s protected, %lld unprotected, %lld down, %lld on lost "
                 "hosts\n",
                 (long long)number_at(status, "ha.protected"),
+                number_at(status, "ha.protected") == 1 ? "" : "s",
                 (long long)number_at(status, "ha.unprotected"),
                 (long long)number_at(status, "ha.down"),
                 (long long)number_at(status, "ha.on_lost_hosts"));

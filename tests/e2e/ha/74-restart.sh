@@ -83,6 +83,11 @@ check "incident 18: the VM starts as it was last edited" prints "edited before" 
 check "it keeps its autostart flag" prints db1 virsh_on "$(host_of db1)" list --autostart --name
 check "an operator starts the stopped VM" step "skein ha restart off1"
 check "it runs" wait_until 10 booted 2 off1
+counted_once() {
+    admin status -o json | jq -e '.vms == 5' &&
+        admin hosts -o json | jq -e '.hosts[] | select(.name == "hv3") | .vms == 0'
+}
+check "the restarted VMs no longer count on the failed host" wait_until 10 counted_once
 
 # ---- hv3 returns ----
 

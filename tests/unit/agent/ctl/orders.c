@@ -301,6 +301,13 @@ static void test_durations(void **unused _unused_)
         assert_int_equal(rc == 0, table[i].seconds != 0);
         assert_int_equal(seconds, table[i].seconds);
     }
+
+    struct err err = {0};
+    int64_t seconds = 0;
+    assert_true(duration_parse("--for", "0s", 600, &seconds, &err) < 0);
+    assert_string_equal(err.msg, "--for 0s: must be between 1 second and 10 minutes");
+    assert_true(duration_parse("--for", "2d", 86400, &seconds, &err) < 0);
+    assert_string_equal(err.msg, "--for 2d: must be between 1 second and 1 day");
 }
 
 static void test_rules(void **unused _unused_)
