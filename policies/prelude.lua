@@ -36,22 +36,14 @@ end
 
 -- ---- durations: "90s", "5m", "2h", "1d" or a number of seconds
 
-local UNITS <const> = { s = 1, m = 60, h = 3600, d = 86400 }
-
 local function seconds(text, level)
     if math.type(text) then return text end
-    local sum, rest = 0, type(text) == "string" and text or ""
-    if rest == "" then
+    if type(text) ~= "string" or text == "" then
         error("a duration is a number of seconds or like \"90s\", \"5m\", \"1h30m\"", level + 1)
     end
-    while rest ~= "" do
-        local n, unit, tail = rest:match("^(%d+%.?%d*)([smhd])(.*)$")
-        if not n then
-            error(("'%s' is not a duration like \"90s\", \"5m\", \"1h30m\""):format(text), level + 1)
-        end
-        sum, rest = sum + tonumber(n) * UNITS[unit], tail
-    end
-    return sum
+    local sum, why = native.seconds(text)
+    if not sum then error(why, level + 1) end
+    return math.tointeger(sum) or sum
 end
 
 globals.duration = function(text) return seconds(text, 2) end
@@ -88,6 +80,7 @@ local function checked(name, spec, value, level)
     elseif t == "choice" then
         return one_of("choice of parameter '" .. name .. "':", value, spec.choices, level + 1)
     end
+    if t == "percent" and type(value) == "string" then value = tonumber(value:match("^(.-)%%%s*$") or "") or value end
     if not math.type(value) then
         error(("parameter '%s' must be a number (%s), not a %s"):format(name, t, type(value)), level + 1)
     end
@@ -175,7 +168,6 @@ end
 
 -- ---- schedule: windows of the day, by weekday, in local time
 
-local DAYS <const> = { "mon", "tue", "wed", "thu", "fri", "sat", "sun" }
 local WINDOW_FIELDS <const> = { "from", "to", "days", "zone" }
 
 local function minute_of(text, what, level)
@@ -188,29 +180,16 @@ local function minute_of(text, what, level)
     return h * 60 + m
 end
 
-local function day_number(word, level)
-    one_of("day:", word, DAYS, level + 1)
-    for i, d in ipairs(DAYS) do
-        if d == word then return i end
-    end
-end
-
 -- "mon-fri,sun" -> { [1] = true, ... }
 local function days_of(text, level)
     local set = {}
     if text == nil then text = "mon-sun" end
     if type(text) ~= "string" then error("schedule: days must be text like \"mon-fri\"", level + 1) end
-    for part in text:gmatch("[^,%s]+") do
-        local a, b = part:match("^(%a+)%-(%a+)$")
-        local first, last = day_number(a or part, level + 1), day_number(b or a or part, level + 1)
-        local d = first
-        while true do
-            set[d] = true
-            if d == last then break end
-            d = d % 7 + 1
-        end
+    local bits = native.days(text)
+    if not bits then
+        error(("schedule: days must be like \"mon-fri,sun\", not '%s'"):format(text), level + 1)
     end
-    if not next(set) then error("schedule: days names no day", level + 1) end
+    for d = 1, 7 do set[d] = bits >> (d - 1) & 1 == 1 or nil end
     return set
 end
 
@@ -347,7 +326,7 @@ end
 
 local function milliseconds(what, time, most, level)
     local s = seconds(time, level + 1)
-    if not (s >= 0 and s <= most * UNITS.d) then
+    if not (s >= 0 and s <= most * 86400) then
         error(("policy: %s is a time of at most %d days"):format(what, most), level + 1)
     end
     return math.floor(s * 1000)

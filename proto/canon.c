@@ -17,6 +17,17 @@ int canon_parse(const char *text, size_t len, const char *what, json_t **ret, st
     return 0;
 }
 
+int canon_check_plan_size(const char *text, size_t len, struct err *err)
+{
+    size_t values = 0;
+    for (size_t i = 0; i < len; i++)
+        values += text[i] == ',' || text[i] == '[' || text[i] == '{';
+    if (values > CANON_PLAN_VALUES_MAX)
+        return err_set(err, ERR_LIMIT, "the plan has more than %d JSON values",
+                       CANON_PLAN_VALUES_MAX);
+    return 0;
+}
+
 static int dump_value(const json_t *v, struct buf *out, struct err *err);
 
 static void dump_string(const char *s, size_t len, struct buf *out)

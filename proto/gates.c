@@ -357,6 +357,12 @@ int gate_rules_lint(const struct gate_rules *rules, struct err *err)
                                "as a string of its own, and use * only at the end",
                                r->name, r->hosts[i]);
         }
+        if (r->ticket != NULL &&
+            (strstr(r->ticket, "\\d") != NULL || strstr(r->ticket, "\\D") != NULL))
+            return err_set(err, ERR_INVALID,
+                           "approval rule %s: the ticket pattern is a POSIX regular expression, "
+                           "which has no \\d; write [0-9]",
+                           r->name);
         if (lint_tags(r, r->tags, r->n_tags, err) < 0 ||
             lint_tags(r, r->host_tags, r->n_host_tags, err) < 0)
             return -ERR_INVALID;

@@ -1,9 +1,13 @@
 #include "proto/token.h"
 
+#include "proto/base/tidy.h"
+#include "proto/base/util.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #define BEGINNING "skein1:"
+#define BOM "\xef\xbb\xbf"
 
 void token_format(const struct token *token, char ret[TOKEN_TEXT_SIZE])
 {
@@ -16,8 +20,9 @@ static bool is_digest(const char *text)
     return strspn(text, "0123456789abcdef") == HASH_HEX_SIZE - 1 && strlen(text) < HASH_HEX_SIZE;
 }
 
-int token_parse(const char *text, struct token *ret, struct err *err)
+int token_parse(const char *typed, struct token *ret, struct err *err)
 {
+    _cleanup_(freep) char *text = text_trim(xstrdup(typed + (strncmp(typed, BOM, 3) == 0 ? 3 : 0)));
     struct token t = {0};
     if (strncmp(text, BEGINNING, strlen(BEGINNING)) != 0)
         return err_set(err, ERR_INVALID, "invalid join token: a token begins with " BEGINNING);

@@ -648,7 +648,9 @@ int plan_check(const char *snapshot, size_t snapshot_len, const char *plan, size
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(check_report_freep) struct check_report *report = xcalloc(1, sizeof *report);
     options = options == NULL ? &defaults : options;
-    int rc = canon_parse(plan, plan_len, "plan", &doc, err);
+    int rc = canon_check_plan_size(plan, plan_len, err);
+    if (rc == 0)
+        rc = canon_parse(plan, plan_len, "plan", &doc, err);
     if (rc == 0)
         rc = world_read(snapshot, snapshot_len, &c.w, err);
     if (rc < 0)

@@ -1,9 +1,11 @@
 #include "proto/base/window.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
 #define DAY_MINUTES 1440
@@ -61,13 +63,51 @@ int window_parse(const char *text, struct window *ret, struct err *err)
     }
     if (sscanf(p, "%2u:%2u-%2u:%2u%n", &h1, &m1, &h2, &m2, &n) != 4 || p[n] != '\0' || h1 > 23 ||
         m1 > 59 || h2 > 24 || m2 > 59 || (h2 == 24 && m2 > 0))
-        return err_set(err, ERR_INVALID,
-                       "window \"%.40s\": expected days and times such as mon-fri 22:00-06:00",
-                       text);
+        return err_set(
+            err, ERR_INVALID,
+            "window \"%.40s\": expected days and times such as mon-fri 22:00-06:00, in UTC", text);
     w.from = (uint16_t)(60 * h1 + m1);
     w.to = (uint16_t)((60 * h2 + m2) % DAY_MINUTES);
     *ret = w;
     return 0;
+}
+
+/* The length of a day's name or abbreviation at text, or 0. */
+static size_t day_length(const char *text)
+{
+    static const char *const names[] = {"monday", "tuesday",  "wednesday", "thursday",
+                                        "friday", "saturday", "sunday"};
+    size_t len = 0;
+    int day = day_of(text);
+    while (isalpha((unsigned char)text[len]))
+        len++;
+    return day >= 0 && strncasecmp(text, names[day], len) == 0 ? len : 0;
+}
+
+char *window_normalise(const char *text)
+{
+    static const char en_dash[] = "\xe2\x80\x93";
+    _cleanup_(freep) char *clean = text_trim(xstrdup(text));
+    struct buf out = {0};
+    buf_adds(&out, "");
+    for (const char *p = clean; *p != '\0' && strcasecmp(p, " UTC") != 0;) {
+        size_t day = day_length(p), blanks = strspn(p, " \t");
+        bool after_word = out.len > 0 && isalnum((unsigned char)out.data[out.len - 1]);
+        if (day > 0) {
+            buf_add(&out, p, 3);
+            p += day;
+        } else if (blanks > 0) {
+            p += blanks;
+            if (after_word && isalnum((unsigned char)*p))
+                buf_adds(&out, day_length(p) > 0 ? "," : " ");
+        } else if (strncmp(p, en_dash, strlen(en_dash)) == 0) {
+            buf_adds(&out, "-");
+            p += strlen(en_dash);
+        } else {
+            buf_add(&out, p++, 1);
+        }
+    }
+    return buf_take(&out);
 }
 
 static bool is_open(const struct window *w, unsigned day, unsigned minute)

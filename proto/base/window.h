@@ -17,6 +17,9 @@ struct window {
 
 /* "[DAY[-DAY][,DAY...] ]HH:MM-HH:MM"; without days: every day. */
 int window_parse(const char *text, struct window *ret, struct err *err);
+/* Rewrites a window as users type it ("Monday - Friday, sun 22:00 - 06:00 UTC") for window_parse().
+ * Apply this before signing, because agents of all versions parse the signed text. To be freed. */
+char *window_normalise(const char *text);
 /* Is one of them open? Without any: always. */
 bool window_open(const struct window *windows, size_t n, msec wall);
 

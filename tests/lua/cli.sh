@@ -14,6 +14,12 @@ says() {
 
 says 0 "Examples:" plan make --help
 says 0 "Examples:" plan verify --help
+says 0 "plan " plan make --snapshot "$hot" --policy "$policies/night_consolidation.lua" --at "2026-12-24 23:00 Europe/Berlin" \
+    --param "days=Monday - Fri" --param last_start=90min --param cpu_target=80%
+truncate -s 3G "$tmp/huge.json"
+says 1 "larger than" plan make --mode balance --snapshot "$tmp/huge.json"
+head -c 5000000 /dev/zero | tr '\0' , >"$tmp/huge.json"
+says 1 "more than 4000000 JSON values" plan verify --snapshot "$hot" "$tmp/huge.json"
 says 0 "Examples:" policy --help
 ldd "$skein" | grep -q libasan || (ulimit -v 2000000 && says 0 ": ok:" policy check "$thermal") || exit 1
 says 2 "--snapshot is missing" plan make --policy "$thermal"
@@ -119,7 +125,7 @@ says 1 '--classes does not match policy thermal_relief, whose plans are of class
 printf 'local P = policy { name = "a", api = 1, cooldown = -1 }' >"$tmp/a.lua"
 says 1 "a.lua:1: policy: cooldown is a time of at most 365 days" policy check "$tmp/a.lua"
 printf 'local P = policy { name = "a", api = 1, schedule = { from = "1:00", to = "2:00", days = "" } }' >"$tmp/a.lua"
-says 1 "a.lua:1: schedule: days names no day" policy check "$tmp/a.lua"
+says 1 "a.lua:1: schedule: days must be like" policy check "$tmp/a.lua"
 
 printf 'local P = policy { name = "a", api = 1 }\nfunction P.trigger(c) return c.hosts:where{ state = "draining" } end\nfunction P.score() return 1 end' >"$tmp/a.lua"
 says 1 "a.lua:2: 'trigger' returned a list; return true or false" policy check "$tmp/a.lua"
@@ -238,7 +244,7 @@ says 2 "name a policy, a VM" policy explain --snapshot "$hot" web1
 says 2 "name a VM, and optionally a host" policy explain "$thermal" web1 hv2
 # What the planner holds is said, too, whatever the policy thinks of the host.
 jq '.vms |= map(if .name == "web1" then .memory_mib = 500000 else . end)' "$hot" >"$tmp/large.json"
-says 0 "hv2  planner MEMORY web1 needs 500000 MiB" policy explain --snapshot "$tmp/large.json" "$thermal" web1
+says 0 "hv2  planner    MEMORY web1 needs 500000 MiB" policy explain --snapshot "$tmp/large.json" "$thermal" web1
 says 1 "parameter 'limit' is 500" plan make --snapshot "$hot" --policy "$thermal" --param limit=500
 says 1 "unknown parameter 'limt'; did you mean 'limit'?" plan make --snapshot "$hot" --policy "$thermal" --param limt=70
 says 1 "a.lua has no tests; write them in $tmp/a_test.lua" policy test "$tmp/a.lua"

@@ -26,6 +26,9 @@ static int read_all(int fd, const char *path, size_t max, char **ret, size_t *re
 {
     _cleanup_(buf_done) struct buf out = {0};
     char chunk[16384];
+    struct stat st;
+    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (uint64_t)st.st_size > max)
+        return err_set(err, ERR_LIMIT, "%s: larger than %zu bytes", path, max);
     for (;;) {
         ssize_t n = read(fd, chunk, sizeof chunk);
         if (n < 0 && errno == EINTR)

@@ -396,7 +396,7 @@ static int run(struct cli *cli, struct args *args,
     if (cli_identity_directory(cli, &args->directory) != 0)
         return 2;
     if (args->wait != NULL &&
-        args_number("--wait", args->wait, WAIT_MAX_S, &args->seconds, &err) < 0)
+        args_quantity("--wait", args->wait, UNIT_SECONDS, WAIT_MAX_S, &args->seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
     if (args->key != NULL && args->admin != NULL)
         return cli_usage(cli, "--admin cannot be used with --key");

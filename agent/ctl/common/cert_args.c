@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "proto/base/util.h"
+#include "proto/base/window.h"
 #include "tls/pki/file.h"
 #include "tls/pki/identity.h"
 
@@ -135,6 +136,19 @@ int args_number(const char *what, const char *text, int max, int *ret, struct er
     return 0;
 }
 
+int args_quantity(const char *what, const char *text, enum quantity_unit unit, int max, int *ret,
+                  struct err *err)
+{
+    int64_t value;
+    struct err why;
+    if (text == NULL)
+        return 0;
+    if (quantity_parse_whole(text, unit, 1, max, &value, &why) < 0)
+        return err_set(err, ERR_INVALID, "%s %s", what, why.msg);
+    *ret = (int)value;
+    return 0;
+}
+
 msec args_now(void)
 {
     struct timespec t;
@@ -189,7 +203,8 @@ json_t *args_windows(const char *text)
         buf_addf(&whole, "%s%s", whole.len > 0 ? "," : "", word);
         if (strchr(word, ':') == NULL)
             continue;
-        json_array_append_new(list, json_string(whole.data));
+        _cleanup_(freep) char *window = window_normalise(whole.data);
+        json_array_append_new(list, json_string(window));
         whole.len = 0;
     }
     if (whole.len > 0) /* the agent says what is wrong with it */

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "proto/base/err.h"
+#include "proto/base/quantity.h"
 #include "proto/base/units.h"
 
 /* First line of a file, to be wiped and freed; ERR_INVALID when it is empty. */
@@ -25,6 +26,9 @@ char *args_certificate(const char *key);
 
 /* A whole number from 1 to max; ERR_INVALID names what. */
 int args_number(const char *what, const char *text, int max, int *ret, struct err *err);
+/* A duration or size from 1 to max units. A NULL text leaves *ret unchanged. */
+int args_quantity(const char *what, const char *text, enum quantity_unit unit, int max, int *ret,
+                  struct err *err);
 
 /* Are these, as far as they are texts, classes that plans have? What is signed about others would
  * silently concern nothing. */

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
+#include "planner/worker/api/zone.h"
 #include "proto/base/hash.h"
 
 #define OPTIONS_MAX 24
@@ -284,6 +285,14 @@ int cli_number(const struct cli *cli, const char *option, const char *text, int 
                : 0;
 }
 
+int cli_quantity(const struct cli *cli, const char *option, const char *text,
+                 enum quantity_unit unit, int max, int *ret)
+{
+    struct err err;
+    return args_quantity(option, text, unit, max, ret, &err) < 0 ? cli_usage(cli, "%s", err.msg)
+                                                                 : 0;
+}
+
 int cli_amount(const struct cli *cli, const char *option, const char *text, int64_t least,
                int64_t *ret)
 {
@@ -303,7 +312,8 @@ int cli_time(const struct cli *cli, const char *option, const char *text, bool *
 {
     struct err err;
     *ret_has = text != NULL;
-    return text != NULL && time_parse(text, ret, &err) < 0
+    return text != NULL && quantity_parse_time(
+                               text, (struct time_rules){.zone_offset = zone_offset}, ret, &err) < 0
                ? cli_usage(cli, "%s: %s", option, err.msg)
                : 0;
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
+#include "proto/base/quantity.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 
@@ -75,6 +76,8 @@ int cli_id(const struct cli *cli, const char *of, const char *id); /* the same o
 
 /* What an option's text says; without one (NULL) *ret stays as it is. 0, or 2: said. */
 int cli_number(const struct cli *cli, const char *option, const char *text, int max, int *ret);
+int cli_quantity(const struct cli *cli, const char *option, const char *text,
+                 enum quantity_unit unit, int max, int *ret);
 int cli_amount(const struct cli *cli, const char *option, const char *text, int64_t least,
                int64_t *ret);
 int cli_time(const struct cli *cli, const char *option, const char *text, bool *ret_has, msec *ret);

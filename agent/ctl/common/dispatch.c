@@ -37,10 +37,12 @@ static int unknown_word(const char *prefix, const struct command *table, size_t 
         if (table[i].name != NULL)
             names[count++] = table[i].name;
     names[count] = NULL;
-    const char *near = nearest_word(word, names);
-    for (size_t i = 0; i < count && near == NULL; i++) /* or its beginning: "stat" */
+    const char *near = NULL;
+    for (size_t i = 0; i < count && near == NULL; i++) /* a prefix first: "stat" means "status" */
         if (strlen(word) > 1 && strncmp(word, names[i], strlen(word)) == 0)
             near = names[i];
+    if (near == NULL)
+        near = nearest_word(word, names);
     fprintf(stderr, "%s: unknown %s \"%.64s\"", prefix, word[0] == '-' ? "option" : "command",
             word);
     if (near != NULL)

@@ -1,4 +1,4 @@
-/* duration.h - how long, as people write it: "90", "90s", "30m", "2h", "7d". */
+/* duration.h - the value of a flag that takes a duration (proto/base/quantity.h). */
 #ifndef SKEIN_AGENT_CTL_COMMON_DURATION_H
 #define SKEIN_AGENT_CTL_COMMON_DURATION_H
 

@@ -62,17 +62,26 @@ static int take_deadline(struct plan_args *a, const char *text)
     return 0;
 }
 
+static int read_memory(const struct cli *cli, const char *text, int64_t *ret)
+{
+    int mib = 0, rc = cli_quantity(cli, "--memory-mib", text, UNIT_MIB, INT32_MAX, &mib);
+    if (mib > 0)
+        *ret = mib;
+    return rc;
+}
+
 static int take_numbers(struct plan_args *a, const struct texts *t)
 {
     const struct cli *cli = &a->cli;
     int rc;
     if ((rc = cli_seed(cli, t->seed, &a->has_seed, &a->seed)) != 0 ||
         (rc = cli_time(cli, "--at", t->at, &a->has_at, &a->at)) != 0 ||
-        (rc = cli_number(cli, "--lua-ms", t->lua_ms, 600000, &a->lua_ms)) != 0 ||
+        (rc = cli_quantity(cli, "--lua-ms", t->lua_ms, UNIT_MILLISECONDS, 600000, &a->lua_ms)) !=
+            0 ||
         (rc = cli_number(cli, "--max-moves", t->max_moves, 1000000, &a->max_moves)) != 0 ||
         (rc = cli_amount(cli, "--n-plus", t->n_plus, 0, &a->n_plus)) != 0 ||
         (rc = cli_amount(cli, "--vcpus", t->vcpus, 1, &a->vcpus)) != 0 ||
-        (rc = cli_amount(cli, "--memory-mib", t->memory, 1, &a->memory_mib)) != 0 ||
+        (rc = read_memory(cli, t->memory, &a->memory_mib)) != 0 ||
         (rc = cli_amount(cli, "--most", t->most, 1, &a->most)) != 0)
         return rc;
     return take_deadline(a, t->deadline);

@@ -160,7 +160,7 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     int seconds = 0;
     FILE *to = cli->format == CLI_JSON ? stderr : stdout;
     if (a->wait.seconds != NULL &&
-        args_number("--wait", a->wait.seconds, DEADLINE_MAX_S, &seconds, err) < 0)
+        args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, DEADLINE_MAX_S, &seconds, err) < 0)
         return -(int)err->code;
     msec began = follow_now(), limit = (msec)seconds * 1000;
     int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,

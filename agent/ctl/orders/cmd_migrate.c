@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -89,6 +90,14 @@ static int number_read(const char *option, const char *text, uint32_t max, uint3
     return 0;
 }
 
+static int quantity_read(const char *option, const char *text, enum quantity_unit unit, int max,
+                         uint32_t *ret, struct err *err)
+{
+    int value = (int)*ret, rc = args_quantity(option, text, unit, max, &value, err);
+    *ret = (uint32_t)value;
+    return rc;
+}
+
 static int deadline_read(const char *text, uint32_t *ret, struct err *err)
 {
     int64_t seconds = 0;
@@ -138,8 +147,10 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
     if (a->disks != NULL)
         snprintf(c->disks, sizeof c->disks, "%s", a->disks);
     if (number_read("--parallel", a->parallel, 255, &c->parallel, err) < 0 ||
-        number_read("--bandwidth", a->bandwidth, 1000000, &c->bandwidth_mib_s, err) < 0 ||
-        number_read("--downtime", a->downtime, MIGRATION_PAUSE_MAX_MS, &c->downtime_ms, err) < 0 ||
+        quantity_read("--bandwidth", a->bandwidth, UNIT_MIB, 1000000, &c->bandwidth_mib_s, err) <
+            0 ||
+        quantity_read("--downtime", a->downtime, UNIT_MILLISECONDS, MIGRATION_PAUSE_MAX_MS,
+                      &c->downtime_ms, err) < 0 ||
         deadline_read(a->deadline, &c->deadline_s, err) < 0)
         return -(int)err->code;
     return migration_check(c, err);

@@ -167,8 +167,8 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
 {
     _cleanup_json_ json_t *answer = NULL;
     int seconds = 0, rc;
-    if ((a->wait.seconds != NULL &&
-         (rc = args_number("--wait", a->wait.seconds, 31 * DAY_S, &seconds, err)) < 0) ||
+    if ((a->wait.seconds != NULL && (rc = args_quantity("--wait", a->wait.seconds, UNIT_SECONDS,
+                                                        31 * DAY_S, &seconds, err)) < 0) ||
         (rc = forecast(cli, a, command, err)) < 0 || a->dry_run ||
         (rc = sign_command(cli, &a->sign, json_incref(command), "/v1/roll", &answer, err)) < 0)
         return rc;

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/plan/placement.h"
@@ -76,6 +77,12 @@ static int put_number(json_t *request, const char *key, const char *option, cons
     return json_object_set_new(request, key, json_integer(n));
 }
 
+static int put_memory(json_t *request, const char *text, struct err *err)
+{
+    int mib = 0, rc = args_quantity("--memory-mib", text, UNIT_MIB, 1 << 30, &mib, err);
+    return mib > 0 ? json_object_set_new(request, "memory_mib", json_integer(mib)) : rc;
+}
+
 static int put_text(json_t *request, const char *key, const char *text, struct err *err)
 {
     if (text != NULL && json_object_set_new(request, key, json_string(text)) < 0)
@@ -123,7 +130,7 @@ static int put_options(const struct place_args *a, const char *vm, json_t *r, st
     if (a->name != NULL) /* the XML is only a template then */
         json_object_del(r, "uuid");
     if (put_number(r, "vcpus", "--vcpus", a->vcpus, 1, 65536, err) < 0 ||
-        put_number(r, "memory_mib", "--memory-mib", a->memory, 1, 1 << 30, err) < 0 ||
+        put_memory(r, a->memory, err) < 0 ||
         put_number(r, "count", "--count", a->count, 1, PLACE_COUNT_MAX, err) < 0 ||
         put_number(r, "n_plus", "--n-plus", a->n_plus, 0, 4, err) < 0 ||
         put_text(r, "vm", vm, err) < 0 || put_text(r, "like", a->like, err) < 0 ||

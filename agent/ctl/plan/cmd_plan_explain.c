@@ -131,6 +131,8 @@ static int read_file(const char *path, json_t **ret, struct err *err)
     size_t len;
     int rc = file_read_text(path, PLAN_MAX, &text, &len, err);
     if (rc == 0)
+        rc = canon_check_plan_size(text, len, err);
+    if (rc == 0)
         rc = plan_doc_parse(text, len, &plan, err);
     if (rc < 0)
         return rc;

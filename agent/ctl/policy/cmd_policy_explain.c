@@ -59,7 +59,7 @@ static int take_run(const struct cli *cli, struct words *w, struct worker_reques
     *run = (struct worker_request){.task = WORKER_PLAN, .power = true};
     if ((rc = cli_seed(cli, w->seed, &run->has_seed, &run->seed)) != 0 ||
         (rc = cli_time(cli, "--at", w->at, &run->has_at, &run->at)) != 0 ||
-        (rc = cli_number(cli, "--lua-ms", w->lua_ms, 600000, &lua_ms)) != 0)
+        (rc = cli_quantity(cli, "--lua-ms", w->lua_ms, UNIT_MILLISECONDS, 600000, &lua_ms)) != 0)
         return rc;
     run->limits.lua_ms = lua_ms;
     rc = policy_params_take(cli, &w->params);

@@ -339,7 +339,7 @@ int cmd_survey(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, HOSTS_MAX);
     if (rc != CLI_GO)
         return rc;
-    if ((rc = cli_number(&cli, "timeout", timeout, TIMEOUT_MAX, &o.timeout)) != 0)
+    if ((rc = cli_quantity(&cli, "--timeout", timeout, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout)) != 0)
         return rc;
     if ((rc = check_usage(&cli, &o)) != 0)
         return rc;

@@ -108,8 +108,10 @@ static int programme_read(const struct cli *cli, const struct tune_args *a, stru
     if (p->goal == NULL)
         return cli_usage(cli, "--best must be one of: time, pause, bytes, guest");
     if (cli_number(cli, "--rounds", a->rounds, ROUNDS_MAX, &p->rounds) != 0 ||
-        cli_number(cli, "--bandwidth", a->bandwidth, WAY_BANDWIDTH_MAX, &p->bandwidth_mib_s) != 0 ||
-        cli_number(cli, "--downtime", a->downtime, MIGRATION_PAUSE_MAX_MS, &p->downtime_ms) != 0)
+        cli_quantity(cli, "--bandwidth", a->bandwidth, UNIT_MIB, WAY_BANDWIDTH_MAX,
+                     &p->bandwidth_mib_s) != 0 ||
+        cli_quantity(cli, "--downtime", a->downtime, UNIT_MILLISECONDS, MIGRATION_PAUSE_MAX_MS,
+                     &p->downtime_ms) != 0)
         return 2;
     if ((a->deadline != NULL && duration_parse("--deadline", a->deadline, MIGRATION_DEADLINE_MAX_S,
                                                &p->deadline_s, &err) < 0) ||

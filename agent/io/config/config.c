@@ -1,6 +1,7 @@
 #include "agent/io/config/config.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <libconfig.h>
 #include <math.h>
 #include <stdio.h>
@@ -8,6 +9,7 @@
 #include "agent/core/orders/admin.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/config/syntax.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/hooks.h"
@@ -16,6 +18,8 @@
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
+#include "proto/base/quantity.h"
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -210,10 +214,42 @@ static int read_strings(const struct key *key, const config_setting_t *s, const 
     return 0;
 }
 
+bool config_key_unit(const struct key *key, enum quantity_unit *ret)
+{
+    static const struct {
+        const char *suffix;
+        enum quantity_unit unit;
+    } units[] = {{"_mib", UNIT_MIB},
+                 {"_mib_s", UNIT_MIB},
+                 {"_ms", UNIT_MILLISECONDS},
+                 {"_s", UNIT_SECONDS},
+                 {"days", UNIT_DAYS}};
+
+    size_t len = strlen(key->name);
+    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
+        size_t n = strlen(units[i].suffix);
+        *ret = units[i].unit;
+        if (len >= n && strcmp(key->name + len - n, units[i].suffix) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int read_number(const struct key *key, const config_setting_t *s, const char *path,
                        struct config *c, struct err *err)
 {
     double v;
+    enum quantity_unit unit;
+    const char *text = config_setting_get_string(s);
+    if (text != NULL && config_key_unit(key, &unit)) {
+        int64_t whole;
+        struct err why;
+        if (quantity_parse_whole(text, unit, (int64_t)key->min, (int64_t)key->max, &whole, &why) <
+            0)
+            return here(err, s, path, "%s: %s", key->name, why.msg);
+        *(int *)field_at(c, key->offset) = (int)whole;
+        return 0;
+    }
     if (config_setting_is_number(s) == CONFIG_FALSE)
         return here(err, s, path, "%s: must be a number", key->name);
     if (config_setting_type(s) == CONFIG_TYPE_FLOAT)
@@ -388,8 +424,17 @@ static int check_one_of(const char *key, const char *value, const char *const *c
         if (strcmp(value, *choice) == 0)
             return 0;
     const char *near = nearest_word(value, choices);
+    _cleanup_(buf_done) struct buf all = {0};
+    for (const char *const *choice = choices; *choice != NULL; choice++) {
+        buf_addf(&all, "%s%s", all.len > 0 ? ", " : "", *choice);
+        if (value[0] != '\0' && strncmp(*choice, value, strlen(value)) == 0)
+            near = *choice;
+    }
+    if (near == NULL)
+        return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; use one of: %s",
+                       path, key, value, all.data);
     return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; did you mean \"%s\"?",
-                   path, key, value, near != NULL ? near : choices[0]);
+                   path, key, value, near);
 }
 
 static int check_address(const char *key, const char *value, const char *path, struct err *err)
@@ -548,6 +593,9 @@ static int check_meaning(const struct config *c, const char *path, struct err *e
         (rc = check_bmc(c, path, err)) < 0 || (rc = check_params(c, path, err)) < 0 ||
         (rc = check_power(c, path, err)) < 0 || (rc = check_manager(c, path, err)) < 0)
         return rc;
+    for (size_t i = 0; i < c->n_raft_voters; i++)
+        if ((rc = check_host("raft.voters", c->raft_voters[i], path, err)) < 0)
+            return rc;
     for (size_t i = 0; i < c->n_mesh_seeds; i++)
         if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], path, err)) < 0)
             return rc;
@@ -578,8 +626,10 @@ static int check_meaning(const struct config *c, const char *path, struct err *e
 
 static int parse(config_t *file, const char *path, struct err *err)
 {
-    _cleanup_(freep) char *text = NULL;
-    int rc = file_read_text(path, CONFIG_FILE_MAX, &text, NULL, err);
+    _cleanup_(freep) char *typed = NULL, *text = NULL;
+    int rc = file_read_text(path, CONFIG_FILE_MAX, &typed, NULL, err);
+    if (rc == 0)
+        rc = config_prepare_text(typed, path, &text, err);
     if (rc < 0 || config_read_string(file, text) != CONFIG_FALSE)
         return rc;
     const char *included = config_error_file(file);
@@ -620,6 +670,15 @@ static void settle_holders(struct config *c)
     c->manager_holders[c->n_manager_holders++] = xstrdup(c->host);
 }
 
+static void lower_keywords(struct config *c)
+{
+    char *const keywords[] = {c->log_level,    c->firewall,      c->sensors_source,
+                              c->power_driver, c->power_standby, c->manager_kind};
+    for (size_t i = 0; i < ARRAY_SIZE(keywords); i++)
+        for (char *p = text_trim(keywords[i]); *p != '\0'; p++)
+            *p = (char)tolower((unsigned char)*p);
+}
+
 int config_load(const char *path, struct config **ret, struct err *err)
 {
     config_t file;
@@ -634,6 +693,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
         rc = check_needed(c, path, err);
     if (rc >= 0 && c->migration_ports == NULL)
         c->migration_ports = libvirt_migration_ports(LIBVIRT_CONF_DIRECTORY);
+    lower_keywords(c);
     if (rc >= 0)
         rc = check_meaning(c, path, err);
     config_destroy(&file);

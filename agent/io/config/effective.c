@@ -86,33 +86,21 @@ static const struct shared *shared_of(const char *key)
     return NULL;
 }
 
-/* ---- parsing one value ---- */
-
-static double unit_seconds(const char *unit)
-{
-    static const struct {
-        const char *name;
-        double seconds;
-    } units[] = {{"", 1}, {"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}, {"d", 86400}};
-
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++)
-        if (strcmp(unit + strspn(unit, " "), units[i].name) == 0)
-            return units[i].seconds;
-    return NAN;
-}
-
 static int set_number(struct effective *e, const struct key *k, const char *text, struct err *err)
 {
-    bool is_duration = strcmp(k->name + strlen(k->name) - 2, "_s") == 0;
+    enum quantity_unit unit;
     char *end;
     double v = strtod(text, &end);
-    if (is_duration)
-        v *= unit_seconds(end);
-    if (end == text || (*end != '\0' && !is_duration) || !(v >= k->min && v <= k->max) ||
-        (k->type == KEY_INT && v > floor(v)))
-        return err_set(err, ERR_INVALID, "%s.%s: expected a %snumber from %g to %g%s", k->group,
-                       k->name, k->type == KEY_INT ? "whole " : "", k->min, k->max,
-                       is_duration ? " seconds, or a duration such as 10m" : "");
+    if (config_key_unit(k, &unit)) {
+        int64_t whole;
+        if (quantity_parse_whole(text, unit, (int64_t)k->min, (int64_t)k->max, &whole, err) < 0)
+            return err_wrap(err, "%s.%s", k->group, k->name);
+        v = (double)whole;
+    } else if (end == text || *end != '\0' || !(v >= k->min && v <= k->max) ||
+               (k->type == KEY_INT && v > floor(v))) {
+        return err_set(err, ERR_INVALID, "%s.%s: expected a %snumber from %g to %g", k->group,
+                       k->name, k->type == KEY_INT ? "whole " : "", k->min, k->max);
+    }
     if (k->type == KEY_INT)
         *(int *)field_at(e, k->offset) = (int)v;
     else

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "proto/base/quantity.h"
+
 enum key_type { KEY_STRING, KEY_INT, KEY_NUMBER, KEY_STRINGS };
 
 /* group ("" is the top level), name, type, field, needed, default, least and most for numbers */
@@ -19,5 +21,7 @@ struct key {
 
 /* name is "group.name", or a key of the top level. NULL if there is no such key. */
 const struct key *config_key(const char *name);
+/* The unit that the name of a key ends with. Returns false for a plain number. */
+bool config_key_unit(const struct key *key, enum quantity_unit *ret);
 
 #endif

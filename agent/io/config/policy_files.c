@@ -2,6 +2,7 @@
 
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/library.h"
+#include "planner/worker/worker.h"
 #include "proto/base/log.h"
 #include "tls/pki/file.h"
 
@@ -46,14 +47,40 @@ void policy_files_free(struct node_policy *policies, size_t n)
     free(policies);
 }
 
+/* Loads the policy with the parameters that policies.params gives it, if there are any. */
+static int check_params(const struct config *config, const struct node_policy *policy,
+                        struct err *err)
+{
+    const json_t *item;
+    size_t i;
+    json_array_foreach(config->policies_params, i, item)
+    {
+        if (strcmp(json_string_value(json_object_get(item, "name")), policy->name) != 0)
+            continue;
+        _cleanup_(freep) char *params = json_dumps(json_object_get(item, "params"), JSON_COMPACT);
+        _cleanup_(worker_result_done) struct worker_result result = {0};
+        const struct worker_request request = {.task = WORKER_CHECK,
+                                               .policy = policy->source,
+                                               .policy_len = policy->source_len,
+                                               .policy_name = policy->name,
+                                               .params = params};
+        if (worker_run(&request, &result, err) < 0)
+            return err_wrap(err, "policies.params");
+    }
+    return 0;
+}
+
 int policy_files_check(const struct config *config, struct err *err)
 {
     for (size_t i = 0; i < config->n_policies_active; i++) {
         struct node_policy one = {0};
         if (read_one(config, config->policies_active[i], &one, err) < 0)
             return -(int)err->code;
+        int rc = check_params(config, &one, err);
         free(one.name);
         free(one.source);
+        if (rc < 0)
+            return rc;
     }
     return 0;
 }

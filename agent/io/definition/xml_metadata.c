@@ -8,6 +8,7 @@
 #include "planner/core/model/manager.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/endpoint.h"
+#include "proto/base/quantity.h"
 #include "proto/base/tidy.h"
 #include "proto/base/units.h"
 #include "proto/codec.h"
@@ -74,32 +75,12 @@ static bool yes_or_no(const char *text, protobuf_c_boolean *ret)
     return yes || strcasecmp(text, "no") == 0 || strcasecmp(text, "false") == 0;
 }
 
-/* "50", "50ms", "50 ms" */
 static bool read_milliseconds(const char *text, uint64_t *ret)
 {
-    _cleanup_(freep) char *number = xstrdup(text);
-    size_t len = strlen(number);
-    if (len > 2 && strcasecmp(number + len - 2, "ms") == 0)
-        number[len - 2] = '\0';
-    return xml_number(text_trim(number), 3600000, ret);
-}
-
-/* RFC 3339, also with a space for the T and without seconds. A time without a zone is UTC. A date
- * alone means the end of that day. */
-static bool read_time(const char *text, msec *ret)
-{
-    enum { DATE = 10, MINUTES = 5 };
-
-    if (strlen(text) < DATE || (text[DATE] != '\0' && strchr("Tt ", text[DATE]) == NULL))
-        return false;
-    const char *clock = text[DATE] == '\0' ? "23:59:59" : text + DATE + 1;
-    int len = (int)strspn(clock, "0123456789:.");
-    const char *zone = clock + len + strspn(clock + len, " ");
-    if (zone[0] == '\0' || strcasecmp(zone, "UTC") == 0)
-        zone = "Z";
-    _cleanup_(freep) char *full =
-        xasprintf("%.*sT%.*s%s%s", DATE, text, len, clock, len == MINUTES ? ":00" : "", zone);
-    return time_parse(full, ret, NULL) == 0 && *ret >= 0;
+    int64_t value = 0;
+    int rc = quantity_parse_whole(text, UNIT_MILLISECONDS, 0, 3600000, &value, NULL);
+    *ret = (uint64_t)value;
+    return rc == 0;
 }
 
 /* The owner wanted the VM held, so a hold that cannot be understood does not end. */
@@ -113,7 +94,8 @@ static void hold_indefinitely(struct domain_xml *d, const char *element, const c
 static void metadata_hold(struct domain_xml *d, const char *text)
 {
     msec at;
-    if (!read_time(text, &at)) {
+    if (quantity_parse_time(text, (struct time_rules){.date_means_end = true}, &at, NULL) < 0 ||
+        at < 0) {
         hold_indefinitely(d, "hold_until",
                           "not a time like 2030-12-24T22:00:00Z; the VM is held until this is "
                           "corrected");

@@ -1,5 +1,6 @@
 #include "planner/worker/api/policy.h"
 
+#include <ctype.h>
 #include <lauxlib.h>
 #include <math.h>
 #include <stdio.h>
@@ -9,6 +10,8 @@
 #include "planner/worker/api/prelude_lists_lua.h"
 #include "planner/worker/api/prelude_lua.h" /* generated from policies/prelude.lua */
 #include "planner/worker/api/zone.h"
+#include "proto/base/quantity.h"
+#include "proto/base/window.h"
 #include "proto/canon.h"
 
 static const struct {
@@ -43,6 +46,33 @@ int l_native_freeze(lua_State *L)
     const char *what = luaL_checkstring(L, 2);
     lua_pushvalue(L, 1);
     l_freeze(L, what, 0);
+    return 1;
+}
+
+/* Returns the seconds, or nil and a message. */
+static int l_native_seconds(lua_State *L)
+{
+    double seconds;
+    struct err err;
+    if (quantity_parse(luaL_checkstring(L, 1), UNIT_SECONDS, &seconds, &err) < 0) {
+        lua_pushnil(L);
+        lua_pushstring(L, err.msg);
+        return 2;
+    }
+    lua_pushnumber(L, seconds);
+    return 1;
+}
+
+/* Returns a bit for each day, from Monday, or nil. */
+static int l_native_days(lua_State *L)
+{
+    struct window window;
+    char *text = window_normalise(lua_pushfstring(L, "%s 00:00-24:00", luaL_checkstring(L, 1)));
+    bool ok = isalpha((unsigned char)text[0]) && window_parse(text, &window, &(struct err){0}) == 0;
+    free(text);
+    if (!ok)
+        return 0;
+    lua_pushinteger(L, window.days);
     return 1;
 }
 
@@ -188,9 +218,11 @@ static int l_prelude(lua_State *L)
     struct policy *p = lua_touserdata(L, 3);
     lua_pushvalue(L, 1);
     lua_newtable(L);
-    static const luaL_Reg natives[] = {{"nearest", l_native_nearest},  {"freeze", l_native_freeze},
-                                       {"zone_offset", l_zone_offset}, {"check_hook", l_check_hook},
-                                       {"framed", l_native_framed},    {NULL, NULL}};
+    static const luaL_Reg natives[] = {
+        {"nearest", l_native_nearest},  {"freeze", l_native_freeze},
+        {"zone_offset", l_zone_offset}, {"check_hook", l_check_hook},
+        {"framed", l_native_framed},    {"seconds", l_native_seconds},
+        {"days", l_native_days},        {NULL, NULL}};
     luaL_setfuncs(L, natives, 0);
     lua_pushlightuserdata(L, p);
     lua_pushcclosure(L, l_settings, 1);

@@ -19,6 +19,7 @@ static void text_and_back(void **state _unused_)
     char text[TOKEN_TEXT_SIZE];
     token_format(&token, text);
     assert_string_equal(text, "skein1:dc-1.lab:" ROOT ":" PEOPLE ":" SECRET);
+    assert_ok(token_parse("\xef\xbb\xbf skein1:dc1:" ROOT ":" PEOPLE ":" SECRET " \r\n", &again, &err), &err);
     assert_ok(token_parse(text, &again, &err), &err);
     assert_string_equal(again.cluster, token.cluster);
     assert_string_equal(again.machines, ROOT);
@@ -34,7 +35,7 @@ static void what_is_none_is_refused(void **state _unused_)
                                       "skein1:dc1:" ROOT,
                                       "skein1:dc1:" ROOT ":" SECRET,
                                       "skein1:dc1:" ROOT ":" PEOPLE ":" ROOT "0",
-                                      "skein1:dc1:" ROOT ":" PEOPLE ":" SECRET "\n",
+                                      "skein1:dc1:" ROOT ":" PEOPLE ":" SECRET " x",
                                       "skein1:dc1:" ROOT ":" PEOPLE ":ffee",
                                       "skein1:DC1:" ROOT ":" PEOPLE ":" SECRET,
                                       "skein1::" ROOT ":" PEOPLE ":" SECRET,

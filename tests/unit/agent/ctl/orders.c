@@ -118,7 +118,7 @@ static void test_drain_signs_and_names_the_plan(void **unused _unused_)
     assert_string_equal(text_at(command, "type"), "drain");
     assert_int_equal(number_at(command, "concurrency"), 2);
     assert_int_equal(number_at(command, "deadline_seconds"), 60);
-    expect_error("drain --key @olga.key --wait=x hv1", 2, "--wait \"x\"");
+    expect_error("drain --key @olga.key --wait=x hv1", 2, "--wait 'x'");
 }
 
 static void test_drain_says_what_becomes_of_single_vms(void **unused _unused_)
@@ -290,7 +290,7 @@ static void test_durations(void **unused _unused_)
                  {"-1", 0},
                  {"", 0},
                  {"m", 0},
-                 {"1w", 0},
+                 {"1w", 604800},
                  {"1h2", 0},
                  {"99999999999999999999", 0}};
 

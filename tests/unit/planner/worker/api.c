@@ -190,7 +190,7 @@ static void the_past_is_averaged_ranked_and_fitted(void **state)
     check_error("return a:history('temp.cpu')", "is kept for a VM");
     check_error("return hv1:history('temp.inlet'):average('5m')", "method of a history");
     check_error("return hv1:history('temp.inlet'):p(166, '5m')", "percentage");
-    check_error("return hv1:history('temp.inlet'):avg('5 minutes')", "duration");
+    check_error("return hv1:history('temp.inlet'):avg('5 moments')", "duration");
     check_error("hv1:history('temp.inlet')[1] = 5", "read-only");
 }
 

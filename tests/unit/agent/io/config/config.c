@@ -69,6 +69,25 @@ static void only_holders_read_the_credentials(void **state)
     config_free(c);
 }
 
+static void values_are_read_as_users_type_them(void **state _unused_)
+{
+    struct config *c;
+    struct err err = {0};
+    assert_ok(
+        load(good,
+             "capacity = {\xc2\xa0reserved_mib = 8G; }; plans = { lifetime_s = \"1h 30min\"; };\n"
+             "log = { level = \"Debug \"; }; failure_domain = \"it's = 1,5 # no comment\";\n"
+             "policies = { active = [ \"balance\", /* it's */ ]; }; # no newline",
+             &c, &err),
+        &err);
+    assert_int_equal(c->capacity_reserved_mib, 8192);
+    assert_int_equal(c->plans_lifetime_s, 5400);
+    assert_int_equal(config_log_level(c), LOG_LEVEL_DEBUG);
+    assert_string_equal(c->failure_domain, "it's = 1,5 # no comment");
+    assert_int_equal(c->n_policies_active, 1);
+    config_free(c);
+}
+
 static void mistakes_are_named(void **state)
 {
     (void)state;
@@ -89,6 +108,12 @@ static void mistakes_are_named(void **state)
         {"manager = { kind = \"nova\"; hosts = [ \"hv1\" ]; };", "must have the form"},
         {"manager = { kind = \"nova\"; }; firewall = \"nft\";",
          "block the migrations of OpenStack"},
+        {"capacity = { reserved_mib = 8589934592; };", "8.58993e+09 is not between"},
+        {"capacity = { reserved_mib = 8GB; };", "write G or GiB"},
+        {"capacity = { cpu_overcommit = 1,5; };", ":4: syntax error: write decimals with a point"},
+        {"state_dir = \xe2\x80\x9c/x\xe2\x80\x9d;", "straight double quotes"},
+        {"x = { voters = [ \"a\" \"b\" ]; };", "a comma is missing"},
+        {"log = { level = \"warn\"; };", "did you mean \"warning\"?"},
         {"state_dir = 7;", "state_dir: must be a string"},
         {"log = { level = \"inof\"; };", "did you mean \"info\"?"},
         {"sensors = { source = \"ipmi\"; };", "not a valid value"},
@@ -197,6 +222,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_short_file_gets_defaults),
         cmocka_unit_test(only_holders_read_the_credentials),
+        cmocka_unit_test(values_are_read_as_users_type_them),
         cmocka_unit_test(mistakes_are_named),
         cmocka_unit_test(the_mesh_has_an_address),
         cmocka_unit_test(policies_have_parameters),

@@ -90,7 +90,7 @@ static void invalid_changes_are_refused(void **state)
         {"limits.total", "", "whole number"},
         {"limits.total", "5m", "whole number"},
         {"limits.min_gain", "nan", "from 0 to 100"},
-        {"plans.lifetime_s", "2w", "a duration such as"},
+        {"plans.lifetime_s", "2y", "a duration such as"},
         {"notices.to", "slack:s3cret", "expected slack:URL"},
         {"notices.to", "json:command:/bin/true", "cannot run a program"},
         {"report.export", "command:/bin/true", "cannot run a program"},

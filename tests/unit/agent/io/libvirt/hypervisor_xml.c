@@ -448,7 +448,7 @@ static void a_copied_disk_is_understood(void **state)
     assert_ok(disk_xml_parse(text, "vdc", &d, &err), &err);
     assert_null(d.path);
     disk_xml_done(&d);
-    assert_err(disk_xml_parse(text, "vdd", &d, &err), &err, ERR_NOT_FOUND, "no disk vdd");
+    assert_err(disk_xml_parse(text, "vdd", &d, &err), &err, ERR_NOT_FOUND, "no disk named vdd");
 }
 
 /* ---- small facts of the kernel ---- */
