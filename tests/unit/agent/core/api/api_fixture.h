@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/leader/placement.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -43,6 +44,24 @@ json_t *leader_objections(const struct leader *d _unused_, const struct step *s 
 const char *leader_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
 {
     return NULL;
+}
+
+struct reservations *leader_reservations(const struct leader *d _unused_)
+{
+    return NULL;
+}
+
+int leader_placement_snapshot(const struct leader *d _unused_, struct step *s _unused_,
+                              const struct view *view _unused_, const struct state *state _unused_,
+                              char **ret _unused_, size_t *ret_len _unused_, struct err *err)
+{
+    return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
+}
+
+json_t *leader_placement_policies(const struct leader *d _unused_,
+                                  const struct state *state _unused_)
+{
+    return json_array();
 }
 
 const char *leader_idle_reason(const struct leader *d _unused_)
