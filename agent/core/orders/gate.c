@@ -122,6 +122,11 @@ int gate_command(const struct trust_command *c, struct gate_vote *ret, struct er
         return -(int)err->code;
     if ((v.roles & verbs[v.verb].roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s", v.person, verbs[v.verb].name);
+    /* A domain definition can give its guest any file or device of the host. */
+    if (v.verb == GATE_MIGRATE && json_object_get(c->command, "source") != NULL &&
+        (v.roles & TRUST_ADMIN) == 0)
+        return err_set(err, ERR_DENIED, "%s cannot define a new VM, which requires the admin role",
+                       v.person);
     *ret = v;
     return 0;
 }

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "agent/core/orders/gate.h"
 #include "agent/core/orders/start_request.h"
 #include "proto/canon.h"
 
@@ -47,8 +48,26 @@ static void test_plan_must_match(void **state)
     assert_false(start_request_matches(fresh, "u", "b", &start));
 }
 
+static void test_only_an_admin_defines_a_vm(void **state)
+{
+    (void)state;
+    static const char uuid[] = "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01";
+    struct gate_vote vote;
+    struct err err;
+    _cleanup_json_ json_t *command = json_pack("{s:s, s:b, s:s, s:s}", "type", "migrate", "start",
+                                               true, "uuid", uuid, "to", "b");
+    struct trust_command c = {.person = "olga", .roles = TRUST_OPERATOR, .command = command};
+    assert_int_equal(gate_command(&c, &vote, &err), 0);
+    json_object_set_new(command, "source", json_string("<domain/>"));
+    json_object_set_new(command, "placement", json_pack("{s:s}", "uuid", uuid));
+    assert_int_equal(gate_command(&c, &vote, &err), -ERR_DENIED);
+    c.roles = TRUST_ADMIN;
+    assert_int_equal(gate_command(&c, &vote, &err), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_plan_must_match)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_plan_must_match),
+                                       cmocka_unit_test(test_only_an_admin_defines_a_vm)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
