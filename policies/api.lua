@@ -117,6 +117,7 @@ function print(...) end
 ---@field vms skein.Vms all VMs
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds }
 ---@field utc skein.Date
+---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
 ---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
 ---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer }
 local Context = {}
@@ -228,7 +229,10 @@ function Memory:pct() end
 ---@field mem skein.Memory
 ---@field temp skein.Temperature
 ---@field power skein.Power
----@field psi_io percent?
+---@field psi_io percent? pressure: the share of time in which a task waited for I/O
+---@field net_mbps number? the traffic on the physical network interfaces, received plus sent, in Mbit/s
+---@field numa { cores: number?, memory_mib: mib?, free_mib: mib? }[]? the NUMA nodes, as measured before the plan
+---@field external table<string, number> the host's values from PromQL queries; a stale value is nil
 ---@field storage { name: string, shared: boolean?, free: mib?, total: mib? }[]?
 ---@field networks string[]?
 ---@field vms skein.Vms
@@ -253,7 +257,7 @@ function Host:after(vm) end
 ---@return skein.Projection
 function Host:without(vm) end
 
----Return the history of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "temp.inlet", "temp.cpu" or "power.watts".
+---Return the history of "cpu.util", "cpu.psi", "mem.used" (MiB), "mem.psi", "io.psi", "temp.inlet", "temp.cpu" or "power.watts".
 ---@param what string
 ---@return skein.History
 function Host:history(what) end
@@ -311,8 +315,13 @@ function settled(host, what, high, low, time) end
 ---@field priority integer from 0 to 1000 (default: 50)
 ---@field tags table<string, string>
 ---@field vcpus integer?
----@field cpu { vcpus: integer?, used: number?, util: percent? }
----@field mem { max: mib?, used: mib? }
+---@field cpu { vcpus: integer?, used: number?, util: percent?, steal: percent?, psi: percent? } `steal` is the share of time in which a vCPU waited for a host CPU
+---@field mem { max: mib?, used: mib?, psi: percent? }
+---@field io number? the disk throughput, read plus written, in MiB/s
+---@field iops number? disk requests per second, reads plus writes
+---@field psi_io percent? pressure: the share of time in which a thread of the VM waited for I/O
+---@field net_mbps number? the network throughput, received plus sent, in Mbit/s
+---@field external table<string, number> the VM's values from PromQL queries; a stale value is nil
 ---@field heat celsius? the VM's estimated contribution to its host's CPU temperature
 ---@field dirty_rate number? the rate at which the guest dirties memory, in MiB/s
 ---@field wset mib? the working set: memory that the guest writes repeatedly

@@ -14,7 +14,7 @@
 #define CODEC_FRAME_MAX (1u << 20) /* bytes of a frame on the wire */
 /* Memory a decoded message may take, times its bytes: a VM of which little is said takes 9 times
  * (each string has an allocator's 16 bytes, the struct 344), empty submessages would take 84. */
-#define CODEC_MEMORY_FACTOR 16
+#define CODEC_MEMORY_FACTOR 20
 #define CODEC_MEMORY_FLOOR (64u << 10) /* at least this, however small the message is */
 #define CODEC_NAME_MAX 255             /* host, VM, plan, action */
 #define CODEC_TEXT_MAX 4096            /* messages for people */

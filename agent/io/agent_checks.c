@@ -2,6 +2,7 @@
  * certificates that it has seen, and problems with receivers, issuers and the revocation list. */
 #include "agent/core/base/health_report.h"
 #include "agent/core/fleet/quorum.h"
+#include "agent/core/orders/settings.h"
 #include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/clock.h"
@@ -11,6 +12,7 @@
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/integrations/notifier.h"
+#include "agent/io/integrations/prometheus.h"
 #include "proto/canon.h"
 
 #define REPORT_MS 3000 /* as often as the host is observed */
@@ -28,6 +30,7 @@ struct agent_checks {
     msec crl_expires_at;     /* 0: not soon */
     json_t *users;           /* the name to [not before, not after] of the newest certificate */
     json_t *behind;          /* what lags on which host, and since when (mono) */
+    struct prometheus *prometheus;
 };
 
 void agent_checks_user(const struct agent *a, const struct api_client *user)
@@ -149,6 +152,18 @@ static void read_files(struct agent *a, msec wall)
     note_roster_signer(a);
 }
 
+/* Every voter runs the queries, so that a new leader has the values at once. */
+static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
+{
+    const struct node_conf *conf = a->node_conf;
+    if (!a->checks->started)
+        return;
+    prometheus_poll(a->checks->prometheus,
+                    step_votes(conf, conf->host) ? settings_values(conf->settings) : NULL,
+                    agent_now().mono);
+    prometheus_report(a->checks->prometheus, node_view(a->node), checks);
+}
+
 static void report(struct agent *a)
 {
     Skein__HostCapability *own = a->node_conf->own->capability;
@@ -158,6 +173,7 @@ static void report(struct agent *a)
     read_files(a, wall);
     agent_settings_report(a, checks);
     notifier_report(a->notifier, checks);
+    poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
     report_users(a, checks);
@@ -180,6 +196,8 @@ void agent_open_checks(struct agent *a)
     a->checks = xcalloc(1, sizeof *a->checks);
     _cleanup_json_ json_t *known = state_file_read(a->config->state_dir, USERS_FILE);
     a->checks->users = json_is_object(known) ? TAKE_PTR(known) : json_object();
+    a->checks->prometheus = prometheus_new();
+    a->node_conf->external = prometheus_results(a->checks->prometheus);
     report(a);
 }
 
@@ -218,5 +236,6 @@ void agent_free_checks(struct agent *a)
         return;
     json_decref(a->checks->users);
     json_decref(a->checks->behind);
+    prometheus_free(a->checks->prometheus);
     free(TAKE_PTR(a->checks));
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "planner/core/model/model.h"
+#include "planner/trace/replay_external.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
 
@@ -13,6 +14,7 @@ void trace_free(struct trace *t)
     if (t == NULL)
         return;
     json_decref(t->base);
+    json_decref(t->external);
     free(t->at);
     free(t->used);
     free(t->warming);
@@ -117,6 +119,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     trace->at[n - 1] = m->taken_at;
     trace->last = n > 1 ? trace->at[n - 1] - trace->at[n - 2] : 60000;
     take_hosts(trace, m);
+    trace_take_external(trace, m);
     *ret_left_out = take_sample(trace, m);
     return 0;
 }

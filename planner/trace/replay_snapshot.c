@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "planner/core/model/model.h"
+#include "planner/trace/replay_external.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/canon.h"
 
@@ -61,6 +62,7 @@ static void set_host(const struct replay *r, struct fleet_host *h)
     double total_mib =
         json_number_value(json_object_get(json_object_get(h->doc, "memory"), "total_mib"));
     set_state(r, h);
+    trace_put_external(r->t, r->sample, "hosts", h->name, h->doc);
     if (!isnan(h->used_mib) && total_mib > 0)
         json_object_set_new(part(h->doc, "memory"), "used_mib",
                             json_integer(llround(MIN(MAX(h->used_mib, 0.0), total_mib))));
@@ -84,6 +86,7 @@ static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
         got = asked * h->cores / h->asked;
     json_object_set_new(vm->doc, "host", h != NULL ? json_string(h->name) : json_null());
     json_object_set_new(vm->doc, "cpu_used_cores", real(got));
+    trace_put_external(r->t, r->sample, "vms", fleet_vm_id(r, v), vm->doc);
     if (vm->last_move != QUANTITY_UNKNOWN) {
         bool today = r->now - vm->last_move < 86400000;
         json_object_set_new(vm->doc, "last_move", time_of(vm->last_move));
@@ -155,6 +158,7 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
             json_array_append(vms, r->vms[v].doc);
         }
     past_put(r, part(r->doc, "history"));
+    trace_put_external(r->t, r->sample, "cluster", "", r->doc);
     set_week(r);
     set_moves(r);
     set_in_flight(r);

@@ -98,7 +98,8 @@ def routes(release: Release) -> list[str]:
 
 
 def metrics(release: Release) -> list[str]:
-    return re.findall(r'"((?:skein|process)_[a-z_]+)"', release.text("agent/**/*metrics*.[ch]"))
+    return re.findall(r'"((?:skein|process)_[a-z_]+)"',
+                      release.text("agent/**/*metrics*.[ch]") + release.text("planner/**/metrics.h"))
 
 
 def lua_names(release: Release) -> Iterator[str]:

@@ -21,6 +21,8 @@ words=$(sed -nE 's/.*X\((cpu|mem|temp|power), ([a-z_]+),.*/\2/p' "$src"/planner/
         "$src"/planner/worker/api/hooks*.c | sed -n 's/^@//p'
     sed -nE '/^const char \*const api_[a-z_]+_fields/{:a;/NULL/!{N;ba};s/"([a-z_0-9]+)"/\n@\1\n/gp}' \
         "$src"/planner/worker/api/*.c | sed -n 's/^@//p'
+    sed 's/\\$//' "$src/planner/core/model/metrics.h" | tr -d '\n' |
+        grep -oE '(top|cpu|mem|temp|power), [a-z_]+, "' | cut -d, -f2
     sed -nE 's/^function methods\.([a-z_]+)\(.*/\1/p' "$src/policies/prelude_lists.lua"
     sed -nE 's/^function expect\.([a-z_]+)\(.*/\1/p' "$src/planner/worker/evaluate/testkit.lua")
 for word in $words; do

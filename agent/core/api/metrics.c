@@ -7,6 +7,7 @@
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
+#include "planner/core/model/metrics.h"
 
 #define MIB (1024.0 * 1024.0)
 
@@ -54,50 +55,32 @@ static void add_label(struct buf *b, const char *key, const char *value)
 
 /* ---- this host ---- */
 
-struct reading {
-    bool known;
-    const char *labels;
-    double value;
-};
-
-static void readings(struct buf *b, const char *name, const char *help, const struct reading *list,
-                     size_t n)
+/* The rows of one Prometheus metric are adjacent in the table. */
+static void measurements(struct buf *b, const Skein__HostSummary *s)
 {
-    bool headed = false;
-    for (size_t i = 0; i < n; i++) {
-        if (!list[i].known)
+    const struct {
+        int64_t value;
+        double scale, factor;
+        const char *name, *labels, *help;
+    } rows[] = {
+
+#define X(member, wire, type, group, key, part, field, unit, help, source, history, name, labels,  \
+          factor)                                                                                  \
+    {METRIC_GET(s, wire), METRIC_SCALE_##type, factor, name, labels, help},
+        HOST_METRICS(X)
+#undef X
+    };
+
+    const char *family = "";
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        if (rows[i].value == QUANTITY_UNKNOWN || rows[i].name[0] == '\0')
             continue;
-        if (!headed)
-            metrics_family(b, name, "gauge", help);
-        headed = true;
-        metrics_sample(b, name, list[i].labels, list[i].value);
+        if (strcmp(family, rows[i].name) != 0)
+            metrics_family(b, rows[i].name, "gauge", rows[i].help);
+        family = rows[i].name;
+        metrics_sample(b, family, rows[i].labels[0] != '\0' ? rows[i].labels : NULL,
+                       (double)rows[i].value / (rows[i].scale / rows[i].factor));
     }
-}
-
-static void temperatures(struct buf *b, const Skein__HostSummary *s)
-{
-    const struct reading now[] = {
-        {s->has_inlet_millicelsius, "sensor=\"inlet\"", s->inlet_millicelsius / 1e3},
-        {s->has_outlet_millicelsius, "sensor=\"outlet\"", s->outlet_millicelsius / 1e3},
-        {s->has_cpu_millicelsius, "sensor=\"cpu\"", s->cpu_millicelsius / 1e3}};
-    const struct reading limits[] = {
-        {s->has_inlet_max_millicelsius, "sensor=\"inlet\"", s->inlet_max_millicelsius / 1e3},
-        {s->has_cpu_max_millicelsius, "sensor=\"cpu\"", s->cpu_max_millicelsius / 1e3}};
-    readings(b, "skein_host_temperature_celsius", "Temperature of this host, by sensor.", now,
-             ARRAY_SIZE(now));
-    readings(b, "skein_host_temperature_limit_celsius",
-             "Temperature limit of this host, by sensor.", limits, ARRAY_SIZE(limits));
-}
-
-static void pressures(struct buf *b, const Skein__HostSummary *s)
-{
-    const struct reading list[] = {
-        {s->has_pressure_cpu_milli, "resource=\"cpu\"", s->pressure_cpu_milli / 1e5},
-        {s->has_pressure_memory_milli, "resource=\"memory\"", s->pressure_memory_milli / 1e5},
-        {s->has_pressure_io_milli, "resource=\"io\"", s->pressure_io_milli / 1e5}};
-    readings(b, "skein_host_pressure_ratio",
-             "Fraction of the last 10 s in which at least one task waited for the resource (PSI).",
-             list, ARRAY_SIZE(list));
 }
 
 static void own_host(struct buf *b, const struct view_host *host)
@@ -109,16 +92,9 @@ static void own_host(struct buf *b, const struct view_host *host)
              "1 if the hypervisor responds to the agent.", s->hypervisor_ok);
     gauge_if(b, s->has_cores, "skein_host_cpu_cores", "Number of CPU cores of this host.",
              s->cores);
-    gauge_if(b, s->has_used_millicores, "skein_host_cpu_used_cores",
-             "CPU usage of this host, in cores.", s->used_millicores / 1e3);
     gauge_if(b, s->has_memory_total_mib, "skein_host_memory_total_bytes",
              "Total memory of this host.", (double)s->memory_total_mib * MIB);
-    gauge_if(b, s->has_memory_used_mib, "skein_host_memory_used_bytes", "Used memory of this host.",
-             (double)s->memory_used_mib * MIB);
-    gauge_if(b, s->has_power_milliwatts, "skein_host_power_watts", "Power draw of this host.",
-             s->power_milliwatts / 1e3);
-    temperatures(b, s);
-    pressures(b, s);
+    measurements(b, s);
     gauge_if(b, s->has_vms, "skein_host_vms", "Number of VMs that run on this host.", s->vms);
 }
 

@@ -64,6 +64,8 @@
       "config set issuer.from HOST:PORT")                                                          \
     X(RECEIVER_FAILS, "warning", "a receiver does not accept notifications",                       \
       "repair the receiver, or replace it with skein config set; then run: skein config test")     \
+    X(QUERY_FAILS, "warning", "a PromQL query for an external value fails",                        \
+      "check Prometheus, or correct the query: skein config set @ QUERY")                          \
     X(SETTINGS_DIFFER, "warning", "a setting differs between hosts",                               \
       "run skein config show, then set the value for all hosts with skein config set")             \
     X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \

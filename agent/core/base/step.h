@@ -112,6 +112,7 @@ struct node_conf {
     struct node_manager manager;
     const struct settings *settings; /* this host's copy (orders/settings.h); may be NULL */
     const json_t *shown_settings;    /* for GET /v1/config, without secrets; may be NULL */
+    json_t *external;                /* query results (fleet/external.h); may be NULL */
     const struct trust *trust;
 };
 

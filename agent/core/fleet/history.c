@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/model/metrics.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -14,11 +15,7 @@ struct series {
     int32_t *means; /* ring, by minute; within its track */
 };
 
-enum { CPU_UTIL, CPU_PSI, MEM_USED, MEM_PSI, TEMP_INLET, TEMP_CPU, POWER_WATTS, N_HOST_SERIES };
-
-static const char *const host_names[N_HOST_SERIES] = {
-    "cpu.util", "cpu.psi", "mem.used", "mem.psi", "temp.inlet", "temp.cpu", "power.watts",
-};
+static const char *const host_names[] = {"cpu.util", HOST_METRICS(METRIC_SERIES)};
 static const char *const vm_names[] = {"cpu.used"};
 
 /* Of one host or VM. */
@@ -44,8 +41,8 @@ struct history {
 struct history *history_new(void)
 {
     struct history *h = xcalloc(1, sizeof *h);
-    h->hosts =
-        (struct table){.names = host_names, .n_series = N_HOST_SERIES, .size = HISTORY_OF_HOST};
+    h->hosts = (struct table){
+        .names = host_names, .n_series = ARRAY_SIZE(host_names), .size = HISTORY_OF_HOST};
     h->vms = (struct table){.names = vm_names, .n_series = 1, .size = HISTORY_OF_VM};
     return h;
 }
@@ -169,19 +166,24 @@ static void add(struct table *t, struct track *track, size_t which, bool known, 
         series_add(&track->series[which], t->size, minute_of(wall), value);
 }
 
+static void add_metric(struct table *t, struct track *track, size_t which, int64_t value, int scale,
+                       msec wall)
+{
+    add(t, track, which, value != QUANTITY_UNKNOWN, sat_mul(value, 1000 / scale), wall);
+}
+
 void history_host(struct history *h, const Skein__HostSummary *s, msec wall)
 {
     struct table *t = &h->hosts;
     struct track *track = track_get(t, s->host, minute_of(wall));
     bool util = s->has_used_millicores && s->has_cores && s->cores > 0;
-    add(t, track, CPU_UTIL, util, util ? 100 * (int64_t)s->used_millicores / s->cores : 0, wall);
-    add(t, track, CPU_PSI, s->has_pressure_cpu_milli, s->pressure_cpu_milli, wall);
-    add(t, track, MEM_USED, s->has_memory_used_mib,
-        sat_mul((int64_t)MIN(s->memory_used_mib, (uint64_t)INT64_MAX), 1000), wall);
-    add(t, track, MEM_PSI, s->has_pressure_memory_milli, s->pressure_memory_milli, wall);
-    add(t, track, TEMP_INLET, s->has_inlet_millicelsius, s->inlet_millicelsius, wall);
-    add(t, track, TEMP_CPU, s->has_cpu_millicelsius, s->cpu_millicelsius, wall);
-    add(t, track, POWER_WATTS, s->has_power_milliwatts, s->power_milliwatts, wall);
+    size_t series = 0;
+    add(t, track, series++, util, util ? 100 * (int64_t)s->used_millicores / s->cores : 0, wall);
+#define X(member, wire, type, group, key, part, field, unit, help, source, history, ...)           \
+    METRIC_HISTORY_##history(                                                                      \
+        add_metric(t, track, series++, METRIC_GET(s, wire), METRIC_SCALE_##type, wall);)
+    HOST_METRICS(X)
+#undef X
 }
 
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall)

@@ -4,6 +4,7 @@
 
 #include "agent/core/base/memory.h"
 #include "agent/core/fleet/disk_check.h"
+#include "planner/core/model/metrics.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -111,10 +112,9 @@ static bool usage_differs(const Skein__VmDetail *a, const Skein__VmDetail *b)
 static bool settings_differ(const Skein__VmDetail *a, const Skein__VmDetail *b)
 {
     Skein__VmDetail x = *a, y = *b; /* shallow: compared at once, never freed */
-    x.has_cpu_used_millicores = y.has_cpu_used_millicores = 0;
-    x.has_memory_used_mib = y.has_memory_used_mib = 0;
-    x.has_dirty_milli_mib_s = y.has_dirty_milli_mib_s = 0;
-    x.has_wset_mib = y.has_wset_mib = 0;
+#define X(member, wire, ...) x.has_##wire = y.has_##wire = 0;
+    VM_METRICS(X)
+#undef X
     return !codec_equal(&x.base, &y.base);
 }
 

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/reporter_priv.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/orders/tags.h"
+#include "planner/core/model/metrics.h"
 
 #define READ_AGAIN_MS 30000   /* after a definition could not be read */
 #define OFFER_AGAIN_MS 600000 /* after the inventory had no space for a definition */
@@ -93,8 +94,10 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
     d.state = SKEIN__VM_STATE__VM_RUNNING;
     d.migrated = d.leaving = d.paused_by_user = d.crashed = 0;
     d.has_in_postcopy = d.in_postcopy = 0;
-    d.has_cpu_used_millicores = d.has_memory_used_mib = d.has_dirty_milli_mib_s = 0;
-    d.has_wset_mib = d.has_last_move_ms = d.has_hold_until_ms = 0;
+#define X(member, wire, ...) d.has_##wire = 0;
+    VM_METRICS(X)
+#undef X
+    d.has_last_move_ms = d.has_hold_until_ms = 0;
     d.local_disk_mib = MIN(d.local_disk_mib, (uint64_t)1);
     d.n_disks = 0;
     return d;

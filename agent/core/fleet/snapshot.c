@@ -1,5 +1,6 @@
 #include "agent/core/fleet/snapshot_priv.h"
 
+#include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -44,7 +45,6 @@ json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c
     json_t *o = json_object();
     if (s != NULL) {
         put_number(o, "cores", s->has_cores, s->cores);
-        put_milli(o, "used_cores", s->has_used_millicores, s->used_millicores);
         put_milli(o, "overcommit", s->has_cpu_overcommit_milli, s->cpu_overcommit_milli);
     }
     if (c != NULL) {
@@ -60,40 +60,23 @@ static json_t *memory_part(const Skein__HostSummary *s)
     json_t *o = json_object();
     put_number(o, "total_mib", s->has_memory_total_mib, s->memory_total_mib);
     put_number(o, "reserved_mib", s->has_memory_reserved_mib, s->memory_reserved_mib);
-    put_number(o, "used_mib", s->has_memory_used_mib, s->memory_used_mib);
     put_milli(o, "overcommit", s->has_memory_overcommit_milli, s->memory_overcommit_milli);
     return o;
 }
 
-static json_t *pressure_part(const Skein__HostSummary *s)
+static void put_metrics(json_t *o, const Skein__HostSummary *s)
 {
-    json_t *o = json_object();
-    put_milli(o, "cpu", s->has_pressure_cpu_milli, s->pressure_cpu_milli);
-    put_milli(o, "memory", s->has_pressure_memory_milli, s->pressure_memory_milli);
-    put_milli(o, "io", s->has_pressure_io_milli, s->pressure_io_milli);
-    return o;
+#define X(member, wire, type, group, key, ...)                                                     \
+    put_metric(o, #group, #key, METRIC_GET(s, wire), METRIC_SCALE_##type);
+    HOST_METRICS(X)
+#undef X
 }
 
-static json_t *temperature_part(const Skein__HostSummary *s)
-{
-    json_t *o = json_object();
-    put_milli(o, "inlet_celsius", s->has_inlet_millicelsius, s->inlet_millicelsius);
-    put_milli(o, "inlet_max_celsius", s->has_inlet_max_millicelsius, s->inlet_max_millicelsius);
-    put_milli(o, "outlet_celsius", s->has_outlet_millicelsius, s->outlet_millicelsius);
-    put_milli(o, "cpu_celsius", s->has_cpu_millicelsius, s->cpu_millicelsius);
-    put_milli(o, "cpu_max_celsius", s->has_cpu_max_millicelsius, s->cpu_max_millicelsius);
-    put_milli(o, "trend_celsius_per_min", s->has_trend_millicelsius_per_min,
-              s->trend_millicelsius_per_min);
-    return o;
-}
-
-static json_t *power_part(const Skein__HostSummary *s, const Skein__HostCapability *c)
+static json_t *power_part(const Skein__HostCapability *c)
 {
     enum { CURVE_POINTS = 11 };
 
     json_t *o = json_object();
-    if (s != NULL)
-        put_milli(o, "watts", s->has_power_milliwatts, s->power_milliwatts);
     if (c == NULL)
         return o;
     if (c->n_curve_milliwatts == CURVE_POINTS) {
@@ -283,7 +266,7 @@ json_t *snapshot_host(const struct view_host *host, const struct state *state, c
     if (order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING)
         put_text(o, "drain_fallback", order->fallback);
     put_part(o, "cpu", snapshot_cpu(summary, capability));
-    json_t *power = power_part(summary, capability);
+    json_t *power = power_part(capability);
     put_wake(power, capability, sleep, &s->now);
     put_part(o, "power", power);
     if (summary != NULL) {
@@ -291,8 +274,7 @@ json_t *snapshot_host(const struct view_host *host, const struct state *state, c
                  in_world(&s->now, summary->observed_at_ms));
         put_number(o, "incarnation", summary->has_incarnation, summary->incarnation);
         put_part(o, "memory", memory_part(summary));
-        put_part(o, "pressure", pressure_part(summary));
-        put_part(o, "temperature", temperature_part(summary));
+        put_metrics(o, summary);
     }
     if (capability != NULL)
         snapshot_put_capability(o, capability);
@@ -496,6 +478,7 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
     learn_put(state, &s->now, vms, hosts);
     json_object_set_new(o, "hosts", hosts);
     json_object_set_new(o, "vms", vms);
+    external_put(o, conf->external, s->now.mono);
     json_object_set_new(o, "history", view_history(view, s->now));
     json_t *rules = rules_list(state, s->now.wall);
     snapshot_add_manager_rules(rules, view, vms);

@@ -3,6 +3,7 @@
 #define SKEIN_AGENT_CORE_FLEET_SNAPSHOT_PRIV_H
 
 #include "agent/core/fleet/snapshot.h"
+#include "planner/core/model/metrics.h"
 #include "proto/canon.h"
 
 /* Numbers above this are nobody's quantity: left out, since one of them would spoil the whole. */
@@ -18,6 +19,20 @@ static inline void put_milli(json_t *o, const char *key, bool has, int64_t thous
 {
     if (has)
         json_object_set_new(o, key, canon_milli(thousandths));
+}
+
+/* One row of metrics.h. The group is created if the object does not have it. */
+static inline void put_metric(json_t *o, const char *group, const char *key, int64_t value,
+                              int scale)
+{
+    if (value == QUANTITY_UNKNOWN)
+        return;
+    if (strcmp(group, "top") != 0) {
+        if (json_object_get(o, group) == NULL)
+            json_object_set_new(o, group, json_object());
+        o = json_object_get(o, group);
+    }
+    json_object_set_new(o, key, scale == 1 ? json_integer(value) : canon_milli(value));
 }
 
 static inline void put_bool(json_t *o, const char *key, bool has, bool value)

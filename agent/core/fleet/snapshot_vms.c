@@ -85,11 +85,11 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
 static void put_load(json_t *o, const Skein__VmDetail *vm)
 {
     put_number(o, "vcpus", vm->has_vcpus, vm->vcpus);
-    put_milli(o, "cpu_used_cores", vm->has_cpu_used_millicores, vm->cpu_used_millicores);
     put_number(o, "memory_mib", vm->has_memory_mib, vm->memory_mib);
-    put_number(o, "memory_used_mib", vm->has_memory_used_mib, vm->memory_used_mib);
-    put_milli(o, "dirty_mib_s", vm->has_dirty_milli_mib_s, vm->dirty_milli_mib_s);
-    put_number(o, "wset_mib", vm->has_wset_mib, vm->wset_mib);
+#define X(member, wire, type, group, key, ...)                                                     \
+    put_metric(o, #group, #key, METRIC_GET(vm, wire), METRIC_SCALE_##type);
+    VM_METRICS(X)
+#undef X
 }
 
 /* ---- what the shared state tells of moves ---- */

@@ -6,6 +6,7 @@
 #include "agent/core/orders/settings.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/integrations/notifier.h"
+#include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -319,6 +320,28 @@ static void describe(struct effective *e, const struct shared *s, const struct c
                             json_string(own(e, text_label(text, CODEC_NAME_MAX))));
 }
 
+/* These settings exist only in the cluster, and prometheus.c reads them from the store. */
+static void describe_prometheus(struct effective *e, json_t *values, struct err *problem)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value)
+    {
+        const char *text = json_string_value(value);
+        struct err err;
+        if (text == NULL || !prometheus_is_setting(key))
+            continue;
+        if (prometheus_check_setting(key, text, &err) < 0)
+            *problem = problem->code == ERR_OK ? err : *problem;
+        else if (strcmp(key, PROMETHEUS_TOKEN) == 0)
+            show(e, key, json_string(HIDDEN), "cluster", true);
+        else if (strcmp(key, PROMETHEUS_URL) == 0 && strchr(text, '@') != NULL)
+            show(e, key, redacted(text), "cluster", true);
+        else
+            show(e, key, json_string(text), "cluster", false);
+    }
+}
+
 /* ---- the whole ---- */
 
 static struct effective *copy_of(const struct config *file)
@@ -361,6 +384,7 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
         e->config.notices.smtp_password_file = (char *)"";
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
         describe(e, &shared[i], file, accepted);
+    describe_prometheus(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
                         count_and_checksum(json_array_size(file->policies_params), "group",
@@ -403,6 +427,8 @@ static int check_key(const char *key, struct err *err)
             return 0;
     if (shared_of(key) != NULL)
         return 0;
+    if (prometheus_is_setting(key))
+        return prometheus_check_setting(key, NULL, err);
     if (config_key(key) != NULL || strchr(key, '[') != NULL)
         return err_set(err, ERR_INVALID,
                        "%.*s is not a cluster setting; change it in each host's agent.conf",

@@ -12,7 +12,7 @@
 #define LINKS_FOLLOWED 40 /* as the kernel */
 
 /* The file's text, or NULL. */
-static char *read_text(const char *path)
+char *probe_read_text(const char *path)
 {
     FILE *f = fopen(path, "re");
     if (f == NULL)
@@ -54,17 +54,10 @@ milli probe_psi_parse(const char *text)
     return at != NULL && at < end ? parse_average(at + 6) : QUANTITY_UNKNOWN;
 }
 
-static milli read_psi(const char *path)
+milli probe_read_psi(const char *path)
 {
-    _cleanup_(freep) char *text = read_text(path);
+    _cleanup_(freep) char *text = probe_read_text(path);
     return text != NULL ? probe_psi_parse(text) : QUANTITY_UNKNOWN;
-}
-
-void probe_pressure(struct probe_pressure *ret)
-{
-    ret->cpu = read_psi("/proc/pressure/cpu");
-    ret->memory = read_psi("/proc/pressure/memory");
-    ret->io = read_psi("/proc/pressure/io");
 }
 
 int64_t probe_available_parse(const char *meminfo)
@@ -102,8 +95,8 @@ int64_t probe_arc_parse(const char *arcstats)
 
 int64_t probe_available_mib(void)
 {
-    _cleanup_(freep) char *text = read_text("/proc/meminfo");
-    _cleanup_(freep) char *arc = read_text("/proc/spl/kstat/zfs/arcstats");
+    _cleanup_(freep) char *text = probe_read_text("/proc/meminfo");
+    _cleanup_(freep) char *arc = probe_read_text("/proc/spl/kstat/zfs/arcstats");
     int64_t available = text != NULL ? probe_available_parse(text) : QUANTITY_UNKNOWN;
     return available != QUANTITY_UNKNOWN && arc != NULL ? available + probe_arc_parse(arc)
                                                         : available;
@@ -111,7 +104,7 @@ int64_t probe_available_mib(void)
 
 char *probe_mounts(void)
 {
-    return read_text("/proc/self/mounts");
+    return probe_read_text("/proc/self/mounts");
 }
 
 static bool type_is_shared(const char *type)
@@ -264,7 +257,7 @@ void probe_mount_identity(const struct probe_mount *m, char *ret, size_t size)
 
 static bool starts_with(const char *file, const char *start)
 {
-    _cleanup_(freep) char *text = read_text(file);
+    _cleanup_(freep) char *text = probe_read_text(file);
     return text != NULL && strncmp(text, start, strlen(start)) == 0;
 }
 

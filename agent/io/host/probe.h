@@ -12,11 +12,10 @@
  * a percent. The text is that of /proc/pressure/X. */
 milli probe_psi_parse(const char *text);
 
-struct probe_pressure {
-    milli cpu, memory, io;
-};
+milli probe_read_psi(const char *path);
 
-void probe_pressure(struct probe_pressure *ret);
+/* The text of a file in /proc or /sys, to be freed. NULL if the file cannot be read. */
+char *probe_read_text(const char *path);
 
 /* MiB that new programs could take without swapping: MemAvailable of /proc/meminfo's text. */
 int64_t probe_available_parse(const char *meminfo);

@@ -12,6 +12,7 @@
 #include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/cpu_rate.h"
+#include "agent/io/host/host_load.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/definition.h"
@@ -19,6 +20,7 @@
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
+#include "agent/io/libvirt/vm_load.h"
 #include "proto/base/hash.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
@@ -50,6 +52,7 @@ struct known {
     uint64_t xml_round; /* when its XML was fetched */
     uint64_t stamp;     /* see disks_outdated() */
     struct cpu_rate cpu;
+    struct vm_load load;
     msec dirty_at;    /* when how fast it writes was last measured; 0: never */
     char warned[256]; /* the last warning about its metadata that was logged */
 };
@@ -77,6 +80,9 @@ struct observer {
     struct host_devices devices;
     struct pacemaker pacemaker;
     struct leftovers_cache leftovers;
+    struct host_load load;
+    struct counter_rate load_clock; /* paces the sampling of the VMs' loads */
+    bool local, samples_load;
     msec dirty_at; /* of any VM: one at a time */
     msec capability_at, resources_at;
     uint64_t contents_stamp; /* when current was read */
@@ -298,18 +304,6 @@ bool libvirt_is_local(const struct libvirt *lv)
            strncmp(lv->uri, "test:", 5) != 0;
 }
 
-static void fill_pressure(Skein__HostSummary *s)
-{
-    struct probe_pressure p;
-    probe_pressure(&p);
-    s->has_pressure_cpu_milli = p.cpu != QUANTITY_UNKNOWN;
-    s->pressure_cpu_milli = s->has_pressure_cpu_milli ? (uint32_t)p.cpu : 0;
-    s->has_pressure_memory_milli = p.memory != QUANTITY_UNKNOWN;
-    s->pressure_memory_milli = s->has_pressure_memory_milli ? (uint32_t)p.memory : 0;
-    s->has_pressure_io_milli = p.io != QUANTITY_UNKNOWN;
-    s->pressure_io_milli = s->has_pressure_io_milli ? (uint32_t)p.io : 0;
-}
-
 static int fill_host(struct libvirt *lv, virConnectPtr conn, Skein__HostSummary *s, struct err *err)
 {
     virNodeInfo node;
@@ -328,8 +322,6 @@ static int fill_host(struct libvirt *lv, virConnectPtr conn, Skein__HostSummary 
     s->has_memory_total_mib = s->has_memory_used_mib = memory.total_mib > 0;
     s->memory_total_mib = memory.total_mib;
     s->memory_used_mib = memory.total_mib - memory.available_mib;
-    if (local)
-        fill_pressure(s);
     if (lv->sensors != NULL) {
         sensors_read(lv->sensors, &reading);
         sensors_tell(&reading, s);
@@ -404,6 +396,7 @@ static void known_refresh(struct observer *o, struct known *k, virDomainPtr dom,
         k->was_running = false;
         k->dirty_at = 0;
         k->cpu = (struct cpu_rate){0};
+        k->load = (struct vm_load){0};
         k->id = id;
     }
     /* No event reports the end of a job, or that a snapshot was deleted as the remedy asks. */
@@ -510,6 +503,7 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
     }
     vm->has_cpu_used_millicores = k->cpu.known;
     vm->cpu_used_millicores = cpu_rate_millicores(&k->cpu);
+    vm_load_fill(&k->load, vm);
 }
 
 /* A definition that we cannot read still is a VM that is here. */
@@ -566,10 +560,13 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
 
 /* ---- all domains ---- */
 
-static int get_stats(virConnectPtr conn, virDomainStatsRecordPtr **ret, struct err *err)
+static int get_stats(virConnectPtr conn, bool interfaces, virDomainStatsRecordPtr **ret,
+                     struct err *err)
 {
     unsigned groups = VIR_DOMAIN_STATS_STATE | VIR_DOMAIN_STATS_CPU_TOTAL |
                       VIR_DOMAIN_STATS_BALLOON | VIR_DOMAIN_STATS_VCPU | VIR_DOMAIN_STATS_DIRTYRATE;
+    if (interfaces)
+        groups |= VIR_DOMAIN_STATS_INTERFACE;
     int n =
         virConnectGetAllDomainStats(conn, groups, ret, VIR_CONNECT_GET_ALL_DOMAINS_STATS_NOWAIT);
     if (n < 0 && virGetLastErrorCode() == VIR_ERR_INVALID_ARG) /* drivers without NOWAIT */
@@ -592,6 +589,9 @@ static Skein__VmDetail *observe_domain(struct observer *o, const virDomainStatsR
     known_refresh(o, k, r->dom, state);
     if (virTypedParamsGetULLong(r->params, r->nparams, "cpu.time", &ns) == 1)
         cpu_rate_add(&k->cpu, (int64_t)(ns / 1000), sampled_at);
+    if (o->samples_load && k->id != (unsigned)-1)
+        vm_load_sample(&k->load, r, state == VIR_DOMAIN_RUNNING && !k->leaving, o->local,
+                       sampled_at);
     measure_dirty(o, k, r, state);
     return detail_make(o, k, r, state, reason);
 }
@@ -624,7 +624,10 @@ static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDe
                            struct err *err)
 {
     virDomainStatsRecordPtr *records = NULL;
-    int n = get_stats(conn, &records, err);
+    o->samples_load = counter_rate_is_due(&o->load_clock, clock_mono());
+    if (o->samples_load)
+        counter_rate_add(&o->load_clock, 0, clock_mono());
+    int n = get_stats(conn, o->samples_load, &records, err);
     msec sampled_at = clock_mono(); /* fetching the definitions afterwards can take seconds */
     if (n < 0)
         return n;
@@ -655,6 +658,9 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     skein__host_detail__init(detail);
     detail->summary = xmalloc(sizeof *detail->summary);
     skein__host_summary__init(detail->summary);
+    o->local = libvirt_is_local(lv);
+    if (o->local)
+        host_load_read(&o->load, clock_mono(), detail->summary);
     if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||
         fill_host(lv, conn, detail->summary, err) < 0 || observe_domains(o, conn, detail, err) < 0)
         return -(int)err->code;

@@ -129,6 +129,25 @@ static int read_milli(struct fields_ctx *c, const struct jnode *v, const struct 
     return 0;
 }
 
+int fields_values(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                  struct model_values *ret)
+{
+    if (v->type != J_OBJECT)
+        return fields_bad(c, w, "must be an object whose values are numbers");
+    ret->items = arena_array(c->arena, v->n, sizeof *ret->items);
+    for (size_t i = 0; i < v->n; i++) {
+        const struct jnode *item = v->items[i];
+        struct where at = {.up = w, .key = item->key};
+        if (item->type == J_NULL)
+            continue;
+        int rc = read_milli(c, item, &at, true, &ret->items[ret->n].value);
+        if (rc < 0)
+            return rc;
+        ret->items[ret->n++].name = intern(&c->strings, item->key, item->key_len);
+    }
+    return 0;
+}
+
 /* What a machine room or a chip can have; beyond it a sensor is broken, or a unit confused. */
 #define CELSIUS_MIN 1000
 #define CELSIUS_MAX 150000
@@ -192,6 +211,8 @@ static int read_field(struct fields_ctx *c, const struct field *f, const struct 
         return read_milli(c, v, w, true, at);
     case FIELD_STRINGS:
         return fields_strings(c, v, w, at);
+    case FIELD_VALUES:
+        return fields_values(c, v, w, at);
     case FIELD_CALL:
         return f->call(c, v, w, obj);
     }

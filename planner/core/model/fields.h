@@ -40,6 +40,7 @@ enum field_type {
     FIELD_CELSIUS, /* milli; implausible is unknown, with a warning */
     FIELD_SIGNED,  /* milli, any sign */
     FIELD_STRINGS, /* struct model_strings */
+    FIELD_VALUES,  /* struct model_values */
     FIELD_CALL
 };
 
@@ -64,6 +65,8 @@ int fields_string(struct fields_ctx *c, const struct jnode *v, const struct wher
                   const char **ret);
 int fields_strings(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                    struct model_strings *ret);
+int fields_values(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                  struct model_values *ret);
 int fields_array(struct fields_ctx *c, const struct jnode *v, const struct where *w);
 
 /* The word's index in names (NULL-terminated), or an error with a suggestion. */

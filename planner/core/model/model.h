@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "planner/core/model/arena.h"
+#include "planner/core/model/metrics.h"
 #include "planner/core/model/rule_types.h"
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
@@ -78,6 +79,17 @@ struct model_tags {
     int n;
 };
 
+struct model_value {
+    const char *name;
+    milli value;
+};
+
+/* Named numbers from outside Skein. An unknown value has no item. */
+struct model_values {
+    struct model_value *items;
+    int n;
+};
+
 struct model_alert {
     const char *name;
     msec since;
@@ -116,17 +128,19 @@ struct model_host {
     int n_alerts;
     const char *drain_fallback; /* of VMs that cannot leave: "shutdown", "suspend", ...; or NULL */
 
-    milli cores, used_cores;
+    HOST_METRICS(METRIC_MEMBER)
+    struct model_values external;
+
+    milli cores;
     milli cpu_overcommit; /* a setting: 1000 where absent */
     const char *cpu_model;
     struct model_strings cpu_features, usable_models;
     const char **cpu_sorted; /* cpu_features by name */
     int cpu_class;           /* equal where model and features are; MODEL_NONE: not known */
 
-    int64_t total_mib, used_mib;
-    int64_t reserved_mib;                             /* a setting: 0 where absent */
-    milli memory_overcommit;                          /* a setting: 1000 where absent */
-    milli pressure_cpu, pressure_memory, pressure_io; /* percent */
+    int64_t total_mib;
+    int64_t reserved_mib;    /* a setting: 0 where absent */
+    milli memory_overcommit; /* a setting: 1000 where absent */
 
     struct model_hugepages *hugepages;
     int n_hugepages;
@@ -135,10 +149,6 @@ struct model_host {
     int n_numa;
     bool numa_known;
 
-    milli inlet_celsius, inlet_max_celsius, outlet_celsius, cpu_celsius, cpu_max_celsius;
-    milli trend_celsius_per_min;
-
-    milli watts;
     milli curve_watts[MODEL_CURVE]; /* [0] is QUANTITY_UNKNOWN where the curve is not known */
     enum tri can_wake, standby_allowed;
     int64_t wake_seconds;
@@ -188,11 +198,11 @@ struct model_vm {
     enum tri paused_by_user; /* TRI_YES: it can be migrated although it is paused */
     enum tri managed_save;   /* TRI_YES: it is stopped, and resumes from its saved memory */
 
+    VM_METRICS(METRIC_MEMBER)
+    struct model_values external;
+
     int64_t vcpus;
-    milli cpu_used_cores;
-    int64_t memory_mib, memory_used_mib;
-    milli dirty_mib_s;
-    int64_t wset_mib;
+    int64_t memory_mib;
     struct model_strings storage; /* not known = no need, as all below */
     int64_t local_disk_mib;
     struct model_strings networks;
@@ -260,6 +270,7 @@ struct model {
     struct model_rule *rules; /* sorted by name */
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
+    struct model_values external;
     struct model_reservation *reservations;
     int n_reservations;
     /* Parts the core does not read, as canonical JSON text; NULL where absent. */

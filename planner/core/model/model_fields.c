@@ -7,39 +7,38 @@
 
 #define HOST(f) offsetof(struct model_host, f)
 
+/* The rows of metrics.h that belong to one group. */
+#define HOST_ROW(wanted, member, wire, type, group, key, ...)                                      \
+    METRIC_IF(wanted, group)({#key, FIELD_##type, HOST(member), NULL}, )
+#define HOST_TOP(...) HOST_ROW(top, __VA_ARGS__)
+#define HOST_CPU(...) HOST_ROW(cpu, __VA_ARGS__)
+#define HOST_MEMORY(...) HOST_ROW(memory, __VA_ARGS__)
+#define HOST_PRESSURE(...) HOST_ROW(pressure, __VA_ARGS__)
+#define HOST_TEMPERATURE(...) HOST_ROW(temperature, __VA_ARGS__)
+#define HOST_POWER(...) HOST_ROW(power, __VA_ARGS__)
+
 static const struct field cpu_fields[] = {
     {"cores", FIELD_MILLI, HOST(cores), NULL},
-    {"used_cores", FIELD_MILLI, HOST(used_cores), NULL},
     {"overcommit", FIELD_MILLI, HOST(cpu_overcommit), NULL},
     {"model", FIELD_STRING, HOST(cpu_model), NULL},
     {"features", FIELD_STRINGS, HOST(cpu_features), NULL},
     {"usable_models", FIELD_STRINGS, HOST(usable_models), NULL},
-    {0},
+    HOST_METRICS(HOST_CPU){0},
 };
 
 static const struct field memory_fields[] = {
     {"total_mib", FIELD_FLOOR, HOST(total_mib), NULL},
     {"reserved_mib", FIELD_CEIL, HOST(reserved_mib), NULL},
-    {"used_mib", FIELD_CEIL, HOST(used_mib), NULL},
     {"overcommit", FIELD_MILLI, HOST(memory_overcommit), NULL},
-    {0},
+    HOST_METRICS(HOST_MEMORY){0},
 };
 
 static const struct field pressure_fields[] = {
-    {"cpu", FIELD_MILLI, HOST(pressure_cpu), NULL},
-    {"memory", FIELD_MILLI, HOST(pressure_memory), NULL},
-    {"io", FIELD_MILLI, HOST(pressure_io), NULL},
-    {0},
+    HOST_METRICS(HOST_PRESSURE){0},
 };
 
 static const struct field temperature_fields[] = {
-    {"inlet_celsius", FIELD_CELSIUS, HOST(inlet_celsius), NULL},
-    {"inlet_max_celsius", FIELD_CELSIUS, HOST(inlet_max_celsius), NULL},
-    {"outlet_celsius", FIELD_CELSIUS, HOST(outlet_celsius), NULL},
-    {"cpu_celsius", FIELD_CELSIUS, HOST(cpu_celsius), NULL},
-    {"cpu_max_celsius", FIELD_CELSIUS, HOST(cpu_max_celsius), NULL},
-    {"trend_celsius_per_min", FIELD_SIGNED, HOST(trend_celsius_per_min), NULL},
-    {0},
+    HOST_METRICS(HOST_TEMPERATURE){0},
 };
 
 static int read_curve(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
@@ -60,13 +59,12 @@ static int read_curve(struct fields_ctx *c, const struct jnode *v, const struct 
 }
 
 static const struct field power_fields[] = {
-    {"watts", FIELD_MILLI, HOST(watts), NULL},
     {"curve_watts", FIELD_CALL, 0, read_curve},
     {"can_wake", FIELD_BOOL, HOST(can_wake), NULL},
     {"wake_seconds", FIELD_CEIL, HOST(wake_seconds), NULL},
     {"standby_allowed", FIELD_BOOL, HOST(standby_allowed), NULL},
     {"last_wake_proof", FIELD_TIME, HOST(last_wake_proof), NULL},
-    {0},
+    HOST_METRICS(HOST_POWER){0},
 };
 
 #define PART(name)                                                                                 \
@@ -261,6 +259,7 @@ static const struct field host_fields[] = {
     {"cpu", FIELD_CALL, 0, read_cpu},
     {"memory", FIELD_CALL, 0, read_memory},
     {"pressure", FIELD_CALL, 0, read_pressure},
+    {"external", FIELD_VALUES, HOST(external), NULL},
     {"hugepages", FIELD_CALL, 0, read_hugepages},
     {"numa", FIELD_CALL, 0, read_numa},
     {"temperature", FIELD_CALL, 0, read_temperature},
@@ -279,41 +278,28 @@ static const struct field host_fields[] = {
     {"host_uuid", FIELD_STRING, HOST(host_uuid), NULL},
     {"lock_manager", FIELD_STRING, HOST(lock_manager), NULL},
     {"saved_images", FIELD_STRINGS, HOST(saved_images), NULL},
-    {0},
+    HOST_METRICS(HOST_TOP){0},
 };
 
-static const struct model_host host_unknown = {
-    .observed_at = QUANTITY_UNKNOWN,
-    .incarnation = QUANTITY_UNKNOWN,
-    .voter = TRI_UNKNOWN,
-    .cpu_class = MODEL_NONE,
-    .cores = QUANTITY_UNKNOWN,
-    .used_cores = QUANTITY_UNKNOWN,
-    .cpu_overcommit = 1000,
-    .total_mib = QUANTITY_UNKNOWN,
-    .used_mib = QUANTITY_UNKNOWN,
-    .reserved_mib = 0,
-    .memory_overcommit = 1000,
-    .pressure_cpu = QUANTITY_UNKNOWN,
-    .pressure_memory = QUANTITY_UNKNOWN,
-    .pressure_io = QUANTITY_UNKNOWN,
-    .inlet_celsius = QUANTITY_UNKNOWN,
-    .inlet_max_celsius = QUANTITY_UNKNOWN,
-    .outlet_celsius = QUANTITY_UNKNOWN,
-    .cpu_celsius = QUANTITY_UNKNOWN,
-    .cpu_max_celsius = QUANTITY_UNKNOWN,
-    .trend_celsius_per_min = QUANTITY_UNKNOWN,
-    .watts = QUANTITY_UNKNOWN,
-    .curve_watts = {QUANTITY_UNKNOWN},
-    .can_wake = TRI_UNKNOWN,
-    .standby_allowed = TRI_UNKNOWN,
-    .wake_seconds = QUANTITY_UNKNOWN,
-    .last_wake_proof = QUANTITY_UNKNOWN,
-    .migration_mbps = QUANTITY_UNKNOWN,
-    .measured_out_mbps = QUANTITY_UNKNOWN,
-    .measured_in_mbps = QUANTITY_UNKNOWN,
-    .measured_setup_ms = QUANTITY_UNKNOWN,
-};
+static const struct model_host host_unknown = {.observed_at = QUANTITY_UNKNOWN,
+                                               .incarnation = QUANTITY_UNKNOWN,
+                                               .voter = TRI_UNKNOWN,
+                                               .cpu_class = MODEL_NONE,
+                                               .cores = QUANTITY_UNKNOWN,
+                                               .cpu_overcommit = 1000,
+                                               .total_mib = QUANTITY_UNKNOWN,
+                                               .reserved_mib = 0,
+                                               .memory_overcommit = 1000,
+                                               .curve_watts = {QUANTITY_UNKNOWN},
+                                               .can_wake = TRI_UNKNOWN,
+                                               .standby_allowed = TRI_UNKNOWN,
+                                               .wake_seconds = QUANTITY_UNKNOWN,
+                                               .last_wake_proof = QUANTITY_UNKNOWN,
+                                               .migration_mbps = QUANTITY_UNKNOWN,
+                                               .measured_out_mbps = QUANTITY_UNKNOWN,
+                                               .measured_in_mbps = QUANTITY_UNKNOWN,
+                                               .measured_setup_ms = QUANTITY_UNKNOWN,
+                                               HOST_METRICS(METRIC_UNKNOWN)};
 
 static bool above(int64_t a, int64_t b)
 {
@@ -368,6 +354,13 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
 /* ---- VMs ---- */
 
 #define VM(f) offsetof(struct model_vm, f)
+#define VM_ROW(wanted, member, wire, type, group, key, ...)                                        \
+    METRIC_IF(wanted, group)({#key, FIELD_##type, VM(member), NULL}, )
+#define VM_TOP(...) VM_ROW(top, __VA_ARGS__)
+#define VM_PRESSURE(...) VM_ROW(pressure, __VA_ARGS__)
+
+static const struct field vm_pressure_fields[] = {VM_METRICS(VM_PRESSURE){0}};
+PART(vm_pressure)
 
 static int read_vm_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                         void *obj)
@@ -510,12 +503,10 @@ static const struct field vm_fields[] = {
     {"autostart", FIELD_BOOL, VM(autostart), NULL},
     {"paused_by_user", FIELD_BOOL, VM(paused_by_user), NULL},
     {"managed_save", FIELD_BOOL, VM(managed_save), NULL},
+    {"pressure", FIELD_CALL, 0, read_vm_pressure},
+    {"external", FIELD_VALUES, VM(external), NULL},
     {"vcpus", FIELD_CEIL, VM(vcpus), NULL},
-    {"cpu_used_cores", FIELD_MILLI, VM(cpu_used_cores), NULL},
     {"memory_mib", FIELD_CEIL, VM(memory_mib), NULL},
-    {"memory_used_mib", FIELD_CEIL, VM(memory_used_mib), NULL},
-    {"dirty_mib_s", FIELD_MILLI, VM(dirty_mib_s), NULL},
-    {"wset_mib", FIELD_CEIL, VM(wset_mib), NULL},
     {"storage", FIELD_CALL, 0, read_vm_storage},
     {"local_disk_mib", FIELD_CEIL, VM(local_disk_mib), NULL},
     {"networks", FIELD_STRINGS, VM(networks), NULL},
@@ -538,37 +529,32 @@ static const struct field vm_fields[] = {
     {"moved_downtime_ms", FIELD_FLOOR, VM(moved_downtime_ms), NULL},
     {"hold_until", FIELD_TIME, VM(hold_until), NULL},
     {"drain_fallback", FIELD_STRING, VM(drain_fallback), NULL},
-    {0},
+    VM_METRICS(VM_TOP){0},
 };
 
-static const struct model_vm vm_unknown = {
-    .host = MODEL_NONE,
-    .home = MODEL_NONE,
-    .priority = 50,
-    .persistent = TRI_UNKNOWN,
-    .autostart = TRI_UNKNOWN,
-    .paused_by_user = TRI_UNKNOWN,
-    .managed_save = TRI_UNKNOWN,
-    .vcpus = QUANTITY_UNKNOWN,
-    .cpu_used_cores = QUANTITY_UNKNOWN,
-    .memory_mib = QUANTITY_UNKNOWN,
-    .memory_used_mib = QUANTITY_UNKNOWN,
-    .dirty_mib_s = QUANTITY_UNKNOWN,
-    .wset_mib = QUANTITY_UNKNOWN,
-    .local_disk_mib = QUANTITY_UNKNOWN,
-    .hugepages_kib = QUANTITY_UNKNOWN,
-    .numa_nodes = QUANTITY_UNKNOWN,
-    .max_downtime_ms = QUANTITY_UNKNOWN,
-    .postcopy_allowed = TRI_UNKNOWN,
-    .last_move = QUANTITY_UNKNOWN,
-    .hold_until = QUANTITY_UNKNOWN,
-    .moves_24h = QUANTITY_UNKNOWN,
-    .moved_ms = QUANTITY_UNKNOWN,
-    .moved_mib = QUANTITY_UNKNOWN,
-    .moved_downtime_ms = QUANTITY_UNKNOWN,
-    .in_flight_to = MODEL_NONE,
-    .keep_rule = MODEL_NONE,
-};
+static const struct model_vm vm_unknown = {.host = MODEL_NONE,
+                                           .home = MODEL_NONE,
+                                           .priority = 50,
+                                           .persistent = TRI_UNKNOWN,
+                                           .autostart = TRI_UNKNOWN,
+                                           .paused_by_user = TRI_UNKNOWN,
+                                           .managed_save = TRI_UNKNOWN,
+                                           .vcpus = QUANTITY_UNKNOWN,
+                                           .memory_mib = QUANTITY_UNKNOWN,
+                                           .local_disk_mib = QUANTITY_UNKNOWN,
+                                           .hugepages_kib = QUANTITY_UNKNOWN,
+                                           .numa_nodes = QUANTITY_UNKNOWN,
+                                           .max_downtime_ms = QUANTITY_UNKNOWN,
+                                           .postcopy_allowed = TRI_UNKNOWN,
+                                           .last_move = QUANTITY_UNKNOWN,
+                                           .hold_until = QUANTITY_UNKNOWN,
+                                           .moves_24h = QUANTITY_UNKNOWN,
+                                           .moved_ms = QUANTITY_UNKNOWN,
+                                           .moved_mib = QUANTITY_UNKNOWN,
+                                           .moved_downtime_ms = QUANTITY_UNKNOWN,
+                                           .in_flight_to = MODEL_NONE,
+                                           .keep_rule = MODEL_NONE,
+                                           VM_METRICS(METRIC_UNKNOWN)};
 
 int model_read_vm(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                   struct raw_vm *ret)

@@ -159,6 +159,12 @@ static int refuse_streamed(struct fields_ctx *c, const struct jnode *v, const st
 
 static const char *const streamed[] = {"hosts", "vms", "rules", NULL};
 
+static int read_external(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                         void *obj)
+{
+    return fields_values(c, v, w, &((struct parser *)obj)->m->external);
+}
+
 static const struct field top_fields[] = {
     {"schema", FIELD_CALL, 0, read_schema},
     {"cluster", FIELD_CALL, 0, read_cluster},
@@ -168,6 +174,7 @@ static const struct field top_fields[] = {
     {"vms", FIELD_CALL, 0, refuse_streamed},
     {"rules", FIELD_CALL, 0, refuse_streamed},
     {"limits", FIELD_CALL, 0, read_limits},
+    {"external", FIELD_CALL, 0, read_external},
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},
     {"reservations", FIELD_CALL, 0, read_reservations},

@@ -8,7 +8,7 @@
 #include "planner/worker/api/fields.h"
 
 #define N_PARTS 4
-#define FIELDS_MAX 10 /* of one part, and a NULL */
+#define FIELDS_MAX 16 /* of one part; one more does not compile */
 
 enum kind { KIND_NONE, KIND_HOST, KIND_VM, KIND_CONTEXT };
 
@@ -124,6 +124,7 @@ void l_put_tri(lua_State *L, const char *key, enum tri t);
 void l_put_seconds(lua_State *L, const char *key, msec wall);
 
 /* Push the value, or nil where it is unknown. */
+void api_push_metric(lua_State *L, int64_t v, int scale); /* scale: see metrics.h */
 void api_push_milli(lua_State *L, milli v);
 void api_push_integer(lua_State *L, int64_t v);
 void api_push_percent(lua_State *L, int64_t part, int64_t whole);
@@ -134,6 +135,7 @@ int64_t api_difference(int64_t a, int64_t b); /* unknown where one is */
 
 /* Push a new table. */
 void l_fill_tags(lua_State *L, const struct model_tags *tags);
+void l_fill_values(lua_State *L, const struct model_values *values);
 void l_fill_strings(lua_State *L, const struct model_strings *s);
 void l_fill_storage(lua_State *L, const struct model_host *h);
 

@@ -15,8 +15,7 @@
 
 #define SAMPLES_MAX 100000
 
-const char *const api_host_series[] = {"cpu.util",   "cpu.psi",  "mem.used",    "mem.psi",
-                                       "temp.inlet", "temp.cpu", "power.watts", NULL};
+const char *const api_host_series[] = {"cpu.util", HOST_METRICS(METRIC_SERIES) NULL};
 const char *const api_vm_series[] = {"cpu.used", NULL};
 
 /* Read when it is first asked for; an empty object where there is none. */

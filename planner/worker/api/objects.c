@@ -95,7 +95,6 @@ static void push_age(const struct api *a, msec observed_at)
     X(libvirt, lua_pushstring(a->L, h->libvirt))                                                   \
     X(arch, lua_pushstring(a->L, h->arch))                                                         \
     X(implausible, lua_pushstring(a->L, h->implausible))                                           \
-    X(psi_io, api_push_milli(a->L, h->pressure_io))                                                \
     X(migration_mbps, api_push_integer(a->L, h->migration_mbps))                                   \
     X(after, lua_pushcfunction(a->L, l_after))                                                     \
     X(without, lua_pushcfunction(a->L, l_without))                                                 \
@@ -111,8 +110,6 @@ static void push_age(const struct api *a, msec observed_at)
     X(autostart, api_push_tri(a->L, vm->autostart))                                                \
     X(vcpus, api_push_integer(a->L, vm->vcpus))                                                    \
     X(heat, api_push_milli(a->L, a->heat[i]))                                                      \
-    X(dirty_rate, api_push_milli(a->L, vm->dirty_mib_s))                                           \
-    X(wset, api_push_integer(a->L, vm->wset_mib))                                                  \
     X(local_disk, api_push_integer(a->L, vm->local_disk_mib))                                      \
     X(machine, lua_pushstring(a->L, vm->machine))                                                  \
     X(cpu_model, lua_pushstring(a->L, vm->cpu_model))                                              \
@@ -140,8 +137,45 @@ static void push_age(const struct api *a, msec observed_at)
 HOST_FIELDS(DEFINE_HOST_FIELD)
 VM_FIELDS(DEFINE_VM_FIELD)
 
-static const struct host_field host_values[] = {HOST_FIELDS(LIST_HOST_FIELD)};
-static const struct vm_field vm_values[] = {VM_FIELDS(LIST_VM_FIELD)};
+/* The rows of metrics.h. */
+#define DEFINE_HOST_METRIC(member, wire, type, group, key, part, field, ...)                       \
+    METRIC_IF(top, part)                                                                           \
+    (DEFINE_HOST_FIELD(member, api_push_metric(a->L, h->member, METRIC_SCALE_##type)))
+#define DEFINE_VM_METRIC(member, wire, type, group, key, part, field, ...)                         \
+    METRIC_IF(top, part)                                                                           \
+    (DEFINE_VM_FIELD(member, api_push_metric(a->L, vm->member, METRIC_SCALE_##type)))
+#define LIST_HOST_METRIC(member, wire, type, group, key, part, field, ...)                         \
+    METRIC_IF(top, part)({#field, host_##member}, )
+#define LIST_VM_METRIC(member, wire, type, group, key, part, field, ...)                           \
+    METRIC_IF(top, part)({#field, vm_##member}, )
+#define NAME_METRIC(member, wire, type, group, key, part, field, ...) METRIC_IF(top, part)(#field, )
+#define PUT_METRIC(wanted, member, wire, type, group, key, part, field, ...)                       \
+    METRIC_IF(wanted, part)                                                                        \
+    (api_push_metric(L, vm->member, METRIC_SCALE_##type); lua_setfield(L, -2, #field);)
+#define PUT_CPU_METRIC(...) PUT_METRIC(cpu, __VA_ARGS__)
+#define PUT_MEM_METRIC(...) PUT_METRIC(mem, __VA_ARGS__)
+#define NAME_PART_METRIC(member, wire, type, group, key, part, field, ...)                         \
+    METRIC_IF(cpu, part)(#field, ) METRIC_IF(mem, part)(#field, )
+HOST_METRICS(DEFINE_HOST_METRIC)
+VM_METRICS(DEFINE_VM_METRIC)
+
+static const struct host_field host_values[] = {HOST_FIELDS(LIST_HOST_FIELD)
+                                                    HOST_METRICS(LIST_HOST_METRIC)};
+static const struct vm_field vm_values[] = {VM_FIELDS(LIST_VM_FIELD) VM_METRICS(LIST_VM_METRIC)};
+
+static void l_fill_numa(lua_State *L, const struct model_host *h)
+{
+    static const char *const names[] = {"cores", "memory_mib", "free_mib", NULL};
+    lua_createtable(L, h->n_numa, 0);
+    for (int i = 0; i < h->n_numa; i++) {
+        lua_createtable(L, 0, 3);
+        l_put_milli(L, "cores", h->numa[i].cores);
+        l_put_integer(L, "memory_mib", h->numa[i].memory_mib);
+        l_put_integer(L, "free_mib", h->numa[i].free_mib);
+        l_freeze_named(L, "NUMA node", names);
+        lua_rawseti(L, -2, i + 1);
+    }
+}
 
 static void l_fill_alerts(lua_State *L, const struct model_host *h)
 {
@@ -179,6 +213,10 @@ static int l_host_part(struct api *a, struct object o, const char *key)
         l_fill_tags(L, &h->tags);
     else if (strcmp(key, "alerts") == 0)
         l_fill_alerts(L, h);
+    else if (strcmp(key, "external") == 0)
+        l_fill_values(L, &h->external);
+    else if (strcmp(key, "numa") == 0 && h->numa_known)
+        l_fill_numa(L, h);
     else if (strcmp(key, "networks") == 0 && h->networks.known)
         l_fill_strings(L, &h->networks);
     else if (strcmp(key, "storage") == 0 && h->storage_known)
@@ -193,13 +231,14 @@ static int l_host_part(struct api *a, struct object o, const char *key)
     return 1;
 }
 
-const char *const api_vm_part_fields[] = {"max", "used", "vcpus", "util", "pct", NULL};
+const char *const api_vm_part_fields[] = {"max", "vcpus", "util", "pct",
+                                          VM_METRICS(NAME_PART_METRIC) NULL};
 
 static void l_push_vm_mem(lua_State *L, const struct model_vm *vm)
 {
     lua_createtable(L, 0, 2);
     l_put_integer(L, "max", vm->memory_mib);
-    l_put_integer(L, "used", vm->memory_used_mib);
+    VM_METRICS(PUT_MEM_METRIC)
     l_freeze_named(L, "part of a VM", api_vm_part_fields);
 }
 
@@ -207,7 +246,7 @@ static void l_push_vm_cpu(lua_State *L, const struct model_vm *vm)
 {
     lua_createtable(L, 0, 4);
     l_put_integer(L, "vcpus", vm->vcpus);
-    l_put_milli(L, "used", vm->cpu_used_cores);
+    VM_METRICS(PUT_CPU_METRIC)
     if (vm->vcpus != QUANTITY_UNKNOWN) {
         api_push_percent(L, vm->cpu_used_cores, sat_mul(vm->vcpus, 1000));
         lua_setfield(L, -2, "util");
@@ -250,6 +289,9 @@ static int l_vm_part(struct api *a, struct object o, const char *key)
     else if (strcmp(key, "tags") == 0) {
         l_fill_tags(L, &vm->tags);
         l_freeze(L, key, 0);
+    } else if (strcmp(key, "external") == 0) {
+        l_fill_values(L, &vm->external);
+        l_freeze(L, key, 0);
     } else if (strcmp(key, "blockers") == 0 && vm->blockers.known) {
         l_fill_strings(L, &vm->blockers);
         l_freeze(L, key, 0);
@@ -272,33 +314,60 @@ static int l_context_part(struct api *a, struct object o, const char *key)
         l_push_vms(a, o.view, MODEL_NONE);
     else if (strcmp(key, "recent_moves") == 0)
         l_push_recent_moves(a);
-    else
+    else if (strcmp(key, "external") == 0) {
+        l_fill_values(a->L, &a->model->external);
+        l_freeze(a->L, key, 0);
+    } else
         return 0;
     return 1;
 }
 
-const char *const api_host_fields[] = {
-    "name",    "state",    "tags",    "failure_domain", "voter",
-    "age",     "cpu",      "mem",     "temp",           "power",
-    "storage", "networks", "vms",     "neighbours",     "qemu",
-    "libvirt", "arch",     "psi_io",  "migration_mbps", "implausible",
-    "after",   "without",  "history", "alerts",         "heat",
-    NULL};
-const char *const api_vm_fields[] = {"name",      "uuid",         "host",
-                                     "state",     "owner",        "priority",
-                                     "tags",      "persistent",   "autostart",
-                                     "vcpus",     "cpu",          "mem",
-                                     "heat",      "dirty_rate",   "wset",
-                                     "storage",   "networks",     "local_disk",
-                                     "machine",   "cpu_model",    "devices",
-                                     "blockers",  "movable",      "last_move",
-                                     "moves_24h", "hold_until",   "postcopy_allowed",
-                                     "history",   "destinations", "seconds_to",
-                                     NULL};
+const char *const api_host_fields[] = {"name",
+                                       "state",
+                                       "tags",
+                                       "failure_domain",
+                                       "voter",
+                                       "age",
+                                       "cpu",
+                                       "mem",
+                                       "temp",
+                                       "power",
+                                       "storage",
+                                       "networks",
+                                       "vms",
+                                       "neighbours",
+                                       "qemu",
+                                       "libvirt",
+                                       "arch",
+                                       "numa",
+                                       "migration_mbps",
+                                       "implausible",
+                                       "after",
+                                       "without",
+                                       "history",
+                                       "alerts",
+                                       "heat",
+                                       "external",
+                                       HOST_METRICS(NAME_METRIC) NULL};
+const char *const api_vm_fields[] = {"name",       "uuid",
+                                     "host",       "state",
+                                     "owner",      "priority",
+                                     "tags",       "persistent",
+                                     "autostart",  "vcpus",
+                                     "cpu",        "mem",
+                                     "heat",       "external",
+                                     "storage",    "networks",
+                                     "local_disk", "machine",
+                                     "cpu_model",  "devices",
+                                     "blockers",   "movable",
+                                     "last_move",  "moves_24h",
+                                     "hold_until", "postcopy_allowed",
+                                     "history",    "destinations",
+                                     "seconds_to", VM_METRICS(NAME_METRIC) NULL};
 const char *const api_context_fields[] = {
-    "now",      "taken_at", "cluster", "seed",        "params", "hosts",        "vms",
-    "window",   "utc",      "limits",  "host",        "vm",     "note",         "refuse",
-    "survives", "policy",   "usual",   "usual_range", "date",   "recent_moves", NULL};
+    "now",   "taken_at",    "cluster", "seed",         "params",   "hosts",  "vms",      "window",
+    "utc",   "limits",      "host",    "vm",           "note",     "refuse", "survives", "policy",
+    "usual", "usual_range", "date",    "recent_moves", "external", NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -29,8 +29,7 @@ static void push_pct(lua_State *L, struct seen x)
     X(cpu, util, api_push_percent(L, f->used_cores, h->cores))                                     \
     X(cpu, vcpus, api_push_integer(L, f->vcpus))                                                   \
     X(cpu, capacity, api_push_integer(L, host_vcpus(h)))                                           \
-    X(cpu, model, lua_pushstring(L, h->cpu_model))                                                 \
-    X(cpu, psi, api_push_milli(L, h->pressure_cpu))
+    X(cpu, model, lua_pushstring(L, h->cpu_model))
 
 #define MEM_FIELDS(X)                                                                              \
     X(mem, total, api_push_integer(L, h->total_mib))                                               \
@@ -40,20 +39,14 @@ static void push_pct(lua_State *L, struct seen x)
     X(mem, committed, api_push_integer(L, f->memory_mib))                                          \
     X(mem, capacity, api_push_integer(L, host_memory_for_vms_mib(h)))                              \
     X(mem, free, api_push_integer(L, api_difference(host_memory_for_vms_mib(h), f->memory_mib)))   \
-    X(mem, util, api_push_percent(L, f->memory_mib, host_memory_for_vms_mib(h)))                   \
-    X(mem, psi, api_push_milli(L, h->pressure_memory))
+    X(mem, util, api_push_percent(L, f->memory_mib, host_memory_for_vms_mib(h)))
 
 #define TEMP_FIELDS(X)                                                                             \
-    X(temp, inlet, api_push_milli(L, h->inlet_celsius))                                            \
-    X(temp, inlet_max, api_push_milli(L, h->inlet_max_celsius))                                    \
     X(temp, inlet_headroom,                                                                        \
       api_push_milli(L, api_difference(h->inlet_max_celsius, h->inlet_celsius)))                   \
-    X(temp, outlet, api_push_milli(L, h->outlet_celsius))                                          \
     X(temp, cpu, api_push_milli(L, f->cpu_celsius))                                                \
-    X(temp, cpu_max, api_push_milli(L, h->cpu_max_celsius))                                        \
     X(temp, headroom, api_push_milli(L, api_difference(h->cpu_max_celsius, f->cpu_celsius)))       \
-    X(temp, rise, api_push_milli(L, api_difference(f->cpu_celsius, h->inlet_celsius)))             \
-    X(temp, trend, api_push_milli(L, h->trend_celsius_per_min))
+    X(temp, rise, api_push_milli(L, api_difference(f->cpu_celsius, h->inlet_celsius)))
 
 #define POWER_FIELDS(X)                                                                            \
     X(power, watts, api_push_milli(L, figures_watts(h, f)))                                        \
@@ -76,11 +69,32 @@ MEM_FIELDS(DEFINE_FIELD)
 TEMP_FIELDS(DEFINE_FIELD)
 POWER_FIELDS(DEFINE_FIELD)
 
+/* The rows of metrics.h, which migrations do not change. */
+#define DEFINE_METRIC(member, wire, type, ...)                                                     \
+    static _unused_ void metric_##member(lua_State *L, struct seen x)                              \
+    {                                                                                              \
+        api_push_metric(L, x.host->member, METRIC_SCALE_##type);                                   \
+    }
+HOST_METRICS(DEFINE_METRIC)
+
+#define NAME_METRIC(wanted, member, wire, type, group, key, part, field, ...)                      \
+    METRIC_IF(wanted, part)(#field, )
+#define NAME_CPU(...) NAME_METRIC(cpu, __VA_ARGS__)
+#define NAME_MEM(...) NAME_METRIC(mem, __VA_ARGS__)
+#define NAME_TEMP(...) NAME_METRIC(temp, __VA_ARGS__)
+#define NAME_POWER(...) NAME_METRIC(power, __VA_ARGS__)
+#define LIST_METRIC(wanted, member, wire, type, group, key, part, field, ...)                      \
+    METRIC_IF(wanted, part)({#field, metric_##member}, )
+#define LIST_CPU(...) LIST_METRIC(cpu, __VA_ARGS__)
+#define LIST_MEM(...) LIST_METRIC(mem, __VA_ARGS__)
+#define LIST_TEMP(...) LIST_METRIC(temp, __VA_ARGS__)
+#define LIST_POWER(...) LIST_METRIC(power, __VA_ARGS__)
+
 #define NAME_FIELD(part, name, push) #name,
-const char *const api_cpu_fields[] = {CPU_FIELDS(NAME_FIELD) "pct", NULL};
-const char *const api_mem_fields[] = {MEM_FIELDS(NAME_FIELD) "pct", NULL};
-const char *const api_temp_fields[] = {TEMP_FIELDS(NAME_FIELD) NULL};
-const char *const api_power_fields[] = {POWER_FIELDS(NAME_FIELD) NULL};
+const char *const api_cpu_fields[] = {CPU_FIELDS(NAME_FIELD) HOST_METRICS(NAME_CPU) "pct", NULL};
+const char *const api_mem_fields[] = {MEM_FIELDS(NAME_FIELD) HOST_METRICS(NAME_MEM) "pct", NULL};
+const char *const api_temp_fields[] = {TEMP_FIELDS(NAME_FIELD) HOST_METRICS(NAME_TEMP) NULL};
+const char *const api_power_fields[] = {POWER_FIELDS(NAME_FIELD) HOST_METRICS(NAME_POWER) NULL};
 
 #define LIST_FIELD(part, name, push) {#name, part##_##name},
 
@@ -89,10 +103,11 @@ static const struct part {
     const char *name;
     struct field fields[FIELDS_MAX];
     struct field util; /* what pct() answers of a projection; no name: there is no pct() */
-} parts[N_PARTS] = {{"cpu", {CPU_FIELDS(LIST_FIELD){"pct", push_pct}}, {"util", cpu_util}},
-                    {"mem", {MEM_FIELDS(LIST_FIELD){"pct", push_pct}}, {"util", mem_util}},
-                    {.name = "temp", .fields = {TEMP_FIELDS(LIST_FIELD)}},
-                    {.name = "power", .fields = {POWER_FIELDS(LIST_FIELD)}}};
+} parts[N_PARTS] = {
+    {"cpu", {CPU_FIELDS(LIST_FIELD) HOST_METRICS(LIST_CPU){"pct", push_pct}}, {"util", cpu_util}},
+    {"mem", {MEM_FIELDS(LIST_FIELD) HOST_METRICS(LIST_MEM){"pct", push_pct}}, {"util", mem_util}},
+    {.name = "temp", .fields = {TEMP_FIELDS(LIST_FIELD) HOST_METRICS(LIST_TEMP)}},
+    {.name = "power", .fields = {POWER_FIELDS(LIST_FIELD) HOST_METRICS(LIST_POWER)}}};
 
 static int l_no_part_field(lua_State *L, const struct part *part)
 {

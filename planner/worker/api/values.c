@@ -66,6 +66,14 @@ void api_push_integer(lua_State *L, int64_t v)
         lua_pushinteger(L, v);
 }
 
+void api_push_metric(lua_State *L, int64_t v, int scale)
+{
+    if (scale == 1)
+        api_push_integer(L, v);
+    else
+        api_push_milli(L, v);
+}
+
 void api_push_percent(lua_State *L, int64_t part, int64_t whole)
 {
     if (part == QUANTITY_UNKNOWN || whole == QUANTITY_UNKNOWN || whole <= 0)
@@ -97,6 +105,11 @@ int l_no_such_field(lua_State *L, const char *what, const char *const *names)
     luaL_Buffer b;
     luaL_buffinit(L, &b);
     for (int i = 0; names[i] != NULL; i++) {
+        int first = 0;
+        while (strcmp(names[first], names[i]) != 0)
+            first++;
+        if (first < i) /* vm.cpu and vm.mem share a list */
+            continue;
         luaL_addstring(&b, i > 0 ? ", " : "");
         luaL_addstring(&b, names[i]);
     }
@@ -131,6 +144,13 @@ void l_fill_tags(lua_State *L, const struct model_tags *tags)
     lua_createtable(L, 0, tags->n);
     for (int i = 0; i < tags->n; i++)
         l_put_text(L, tags->items[i].key, tags->items[i].value);
+}
+
+void l_fill_values(lua_State *L, const struct model_values *values)
+{
+    lua_createtable(L, 0, values->n);
+    for (int i = 0; i < values->n; i++)
+        l_put_milli(L, values->items[i].name, values->items[i].value);
 }
 
 void l_fill_strings(lua_State *L, const struct model_strings *s)

@@ -12,6 +12,21 @@ enum { TRIAL_VM = 0, TRIAL_FROM = 0, TRIAL_TO = 2 };
     " (the check calls each hook once on a small cluster without tags, even if the trigger "       \
     "returns false)"
 
+/* Gives a value to each metric that specimen.json omits, so that a policy may compute with it. */
+static void complete_metrics(struct model *m)
+{
+#define X(member, wire, type, ...)                                                                 \
+    if (item->member == QUANTITY_UNKNOWN)                                                          \
+        item->member = METRIC_SCALE_##type;
+    for (struct model_host *item = m->hosts; item < m->hosts + m->n_hosts; item++) {
+        HOST_METRICS(X)
+    }
+    for (struct model_vm *item = m->vms; item < m->vms + m->n_vms; item++) {
+        VM_METRICS(X)
+    }
+#undef X
+}
+
 /* What the search asks. */
 static void try_choice(struct evaluation *e)
 {
@@ -86,6 +101,7 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
     int rc = evaluation_load(&e, err);
     if (rc < 0)
         return rc;
+    complete_metrics(e.model);
     try_choice(&e);
     if ((rc = try_plan(&e, err)) < 0)
         return rc;

@@ -27,13 +27,14 @@ def configuration() -> list[str]:
 def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
     """Return the title, the source and the Markdown blocks of each page."""
     metric_files = ["agent/core/api/metrics.c", "agent/io/api_metrics.c"]
+    metric_table = "planner/core/model/metrics.h"
     return {
         "cli": ("Command line", "the output of `skein --help` and the manual page skein(1)",
                 commands.page(skein, read("deploy/man/skein.1"))),
         "configuration": ("Configuration", "the manual page skein-agent.conf(5)", configuration()),
         "api": ("REST API", "[openapi.json](../openapi.json)", api.page(read("docs/openapi.json"))),
-        "metrics": ("Metrics", " and ".join(f"`{path}`" for path in metric_files),
-                    tables.metrics("\n".join(map(read, metric_files)))),
+        "metrics": ("Metrics", ", ".join(f"`{path}`" for path in metric_files) + f" and `{metric_table}`",
+                    tables.metrics("\n".join(map(read, metric_files)), read(metric_table))),
         "lua": ("Lua API", "`policies/api.lua`", lua.page(read("policies/api.lua"))),
         "health-codes": ("Health codes", "`agent/core/base/health.h` and the manual page skein-agent(8)",
                          tables.health(read("agent/core/base/health.h"), read("deploy/man/skein-agent.8"))),

@@ -6,8 +6,7 @@ from markup import escape, table
 
 STRING = r'(?:"(?:\\.|[^"\\])*"\s*)+'
 # The functions that declare a metric, and its type if that is not an argument.
-DECLARATIONS = {"metrics_family": "", "metrics_single": "", "gauge_if": "gauge", "readings": "gauge",
-                "histogram": "histogram"}
+DECLARATIONS = {"metrics_family": "", "metrics_single": "", "gauge_if": "gauge", "histogram": "histogram"}
 METRIC_NAME = r'"((?:skein|process)_[a-z0-9_]+)"'
 
 
@@ -24,7 +23,21 @@ def labels_of(name: str, functions: list[str]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def metrics(source: str) -> list[str]:
+def table_rows(header: str, name: str) -> list[list[str]]:
+    """Return the columns of each row of a table in metrics.h, without quotes."""
+    body = header.split(f"#define {name}(X)")[1].split("\n\n")[0].replace("\\\n", "")
+    return [[(strings(column) or [column])[0] for column in re.findall(rf'KEPT\({STRING}\)|{STRING}|[\w.]+', row)]
+            for row in re.split(r"\bX\(", body)[1:]]
+
+
+def measurement(owner: str, row: list[str]) -> list[str]:
+    group, key, part, field, unit, text = row[3:9]
+    lua = field if part in ("top", "projected") else f"{part}.{field}"
+    history = f"`{row[10]}`" if len(row) > 10 and row[10] != "NOT_KEPT" else ""
+    return [f"`{owner}.{lua}`", f"`{key}`" if group == "top" else f"`{group}.{key}`", unit, history, escape(text)]
+
+
+def metrics(source: str, header: str) -> list[str]:
     functions = source.split("\n}\n")
     rows = {}
     for function in functions:
@@ -34,15 +47,24 @@ def metrics(source: str) -> list[str]:
             if not texts or not re.fullmatch(METRIC_NAME, f'"{texts[0]}"'):
                 continue
             name, kind, text = [texts[0], DECLARATIONS[call], texts[1]] if DECLARATIONS[call] else texts[:3]
-            labels = labels_of(name, functions) if call in ("metrics_family", "readings") else []
+            labels = labels_of(name, functions) if call == "metrics_family" else []
             rows[name] = [f"`{name}`", kind, ", ".join(f"`{label}`" for label in labels), escape(text)]
+    host_rows = table_rows(header, "HOST_METRICS")
+    for row in host_rows:
+        if row[11]:
+            rows[row[11]] = [f"`{row[11]}`", "gauge", f"`{row[12].split('=')[0]}`" if row[12] else "", escape(row[8])]
+    measurements = [measurement("host", row) for row in host_rows]
+    measurements += [measurement("vm", row) for row in table_rows(header, "VM_METRICS")]
     missing = set(re.findall(METRIC_NAME, source)) - set(rows)
     if missing:
         raise SystemExit(f"reference: tables.py cannot find the declaration of {', '.join(sorted(missing))}")
     return ["Every agent serves these metrics in the Prometheus format at `/metrics`.\n"
             "To scrape them over HTTPS, use the certificate of a user with the viewer role.\n"
             "A metric is omitted if its value is unknown.",
-            table(["Metric", "Type", "Labels", "Description"], [rows[name] for name in sorted(rows)])]
+            table(["Metric", "Type", "Labels", "Description"], [rows[name] for name in sorted(rows)]),
+            "## Measurements for policies",
+            "A measurement that is unknown is absent from the snapshot, and is `nil` in Lua.",
+            table(["Lua field", "Snapshot key", "Unit", "Host history", "Description"], measurements)]
 
 
 def health(header: str, manual: str) -> list[str]:

@@ -80,6 +80,7 @@ static void a_summary_takes_200_bytes(void **state)
     s.cpu_millicelsius = s.cpu_max_millicelsius = 105000;
     s.trend_millicelsius_per_min = -5000;
     s.power_milliwatts = 3000000;
+    s.net_kbps = 200000000;
     s.vms = 1000;
     s.in_flight = 8;
     s.clock_offset_ms = -2000;

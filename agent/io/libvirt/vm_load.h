@@ -1,0 +1,30 @@
+/* vm_load.h - a running VM's disk and network throughput, CPU steal and pressure. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_VM_LOAD_H
+#define SKEIN_AGENT_IO_LIBVIRT_VM_LOAD_H
+
+#include <libvirt/libvirt.h>
+
+#include "agent/io/host/counter_rate.h"
+#include "proto/skein.pb-c.h"
+
+/* The samples of one QEMU process. Initialise it with {0}. */
+struct vm_load {
+    struct counter_rate disk_bytes, disk_requests, net_bytes, steal_ns;
+    unsigned vcpus; /* that steal_ns counts */
+    bool sampled;
+    milli pressure_cpu, pressure_memory, pressure_io;
+};
+
+/* The record must have the groups VCPU, INTERFACE and DIRTYRATE. ask_qemu: disk statistics may be
+ * requested. local: libvirt runs on this machine, so the VM's cgroup can be read. */
+void vm_load_sample(struct vm_load *load, const virDomainStatsRecord *record, bool ask_qemu,
+                    bool local, msec now);
+
+/* Sets the metrics that are known. */
+void vm_load_fill(const struct vm_load *load, Skein__VmDetail *vm);
+
+/* The VM's own cgroup according to the text of /proc/PID/cgroup, to be freed. NULL if the VM has no
+ * cgroup v2 of its own. */
+char *vm_load_cgroup(const char *text);
+
+#endif
