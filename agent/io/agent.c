@@ -114,6 +114,7 @@ static void tick(uv_timer_t *timer)
 {
     struct agent *a = timer->data;
     a->tick_at = 0;
+    agent_use_changed_files(a);
     agent_step(a, &(struct event){.kind = EVENT_TICK});
     if (!a->stopping)
         agent_audit_tick(a->audit, agent_now());

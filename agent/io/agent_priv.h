@@ -43,6 +43,7 @@ struct agent {
     struct doctor *doctor;
     struct gate_socket *gate_socket; /* NULL: it could not be opened */
     struct agent_audit *audit;
+    bool in_roots_request, files_changed; /* the next tick loads the changed certificates */
     uint64_t roster_followed; /* the newest roster version that the audit log mentions */
     struct agent_roots *roots;
     struct agent_settings *settings;
@@ -149,6 +150,7 @@ void agent_watch_certificates(struct agent *a);
 void agent_read_again(struct agent *a);
 /* True: the call brought roots, and is answered. */
 bool agent_admits_roots(void *arg, void *session, const char *method, const char *path);
+void agent_use_changed_files(struct agent *a);
 bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 
 #endif

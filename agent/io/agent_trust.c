@@ -46,11 +46,21 @@ static int use_files(struct agent *a, struct err *err)
     return agent_renew_http(a, err);
 }
 
+void agent_use_changed_files(struct agent *a)
+{
+    struct err err = {0};
+    if (!a->files_changed || a->stopping)
+        return;
+    a->files_changed = false;
+    if (use_files(a, &err) < 0)
+        log_err(&err,
+                "cannot load the new certificates; the API keeps presenting the previous ones");
+}
+
 /* Also a reason to sign the audit's head anew, by a certificate that is believed from now on. */
 static void roots_followed(void *arg)
 {
     struct agent *a = arg;
-    struct err err = {0};
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
     const struct trust *trust = trust_of(a->trust);
@@ -70,9 +80,9 @@ static void roots_followed(void *arg)
     a->roster_followed = roster->version;
     agent_tidy_soon(a);
     performer_take(a->performer, step.now.wall, &effects);
-    if (use_files(arg, &err) < 0)
-        log_err(&err,
-                "cannot load the new certificates; the API keeps presenting the previous ones");
+    a->files_changed = true;
+    if (!a->in_roots_request)
+        agent_use_changed_files(a);
 }
 
 static bool is_superseded(void *arg)
@@ -174,7 +184,11 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
         return err_set(
             err, ERR_INVALID,
             "the request must contain only the string fields machines, people, crl and roster");
-    return agent_roots_offer(a->roots, &roots, err);
+    /* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
+    a->in_roots_request = true;
+    rc = agent_roots_offer(a->roots, &roots, err);
+    a->in_roots_request = false;
+    return rc;
 }
 
 /* An admin whose key was replaced is not in this agent's roster yet, and has to deliver the roster

@@ -94,6 +94,20 @@ static bool is_out(const struct args *a, const char *host)
 
 /* ---- the cluster ---- */
 
+/* An agent refuses HTTPS requests for a moment while it replaces its certificate. Publishing the
+ * same documents twice is harmless. */
+static int call_patiently(const struct cli *cli, const char *path, const char *body, json_t **ret,
+                          struct err *err)
+{
+    int rc = cli_call(cli, path, body, ret, err);
+    for (int n = 0; n < RETRIES && cli->url != NULL && (rc == -ERR_UNAVAILABLE || rc == -ERR_IO);
+         n++) {
+        sleep(1);
+        rc = cli_call(cli, path, body, ret, err);
+    }
+    return rc;
+}
+
 /* *ret: by which number hosts say that they hold it. */
 static int publish(const struct cli *cli, const struct authority *a, int64_t *ret, struct err *err)
 {
@@ -102,7 +116,7 @@ static int publish(const struct cli *cli, const struct authority *a, int64_t *re
         json_pack("{s:s, s:s, s:s, s:s}", "machines", a->machines_document, "people",
                   a->people_document, "crl", a->crl, "roster", a->roster_text);
     _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
-    int rc = cli_call(cli, "/v1/roots", text, &answer, err);
+    int rc = call_patiently(cli, "/v1/roots", text, &answer, err);
     if (rc == 0)
         *ret = number_at(answer, "roster_version") + number_at(answer, "revocations");
     return rc;
@@ -131,12 +145,9 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
     _cleanup_json_ json_t *doc = NULL;
     size_t i;
     const json_t *host;
-    int rc = cli_get(cli, "/v1/hosts", &doc, err);
-    /* An agent refuses HTTPS requests for a moment while it replaces its certificate. */
-    for (int n = 0; n < RETRIES && (rc == -ERR_UNAVAILABLE || rc == -ERR_IO); n++) {
-        sleep(1);
-        rc = cli_get(cli, "/v1/hosts", &doc, err);
-    }
+    int rc = call_patiently(cli, "/v1/hosts", NULL, &doc, err);
+    if (rc == 0)
+        text_tidy_json(&doc);
     if (rc < 0)
         return rc;
     json_array_foreach(json_object_get(doc, "hosts"), i, host)

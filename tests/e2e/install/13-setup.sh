@@ -150,7 +150,6 @@ check "and is the configured issuer" on hv4 grep 'from = . "192.0.2.2:7444"' /et
 check "a host can join after a founding voter was revoked" prints "hosts    4 up" desk 'skein setup --yes hv1'
 check "it knows the leader" wait_until 20 healthy hv1
 check "and takes the guest" moves hv1
-check "the context follows a replacement of the root CAs" desk 'skein cert rotate-root && skein user list'
 forget_guests() { on "$1" sh -c 'for vm in web2 off1; do virsh destroy $vm; virsh undefine $vm; done 2>&1; :'; }
 check "the other guests are deleted" together "$HOSTS hv4" forget_guests
 

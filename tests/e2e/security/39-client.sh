@@ -113,3 +113,7 @@ unmentioned() {
 }
 check "no finding, VM or maintenance record remains of either host" wait_until 5 unmentioned
 check "the third voter cannot be replaced" refused "add a host first" by admin host remove --yes "$(voter)"
+
+# These hosts have no issuer, so they accept the new root CAs and never renew their certificates.
+check "new root CAs are published over HTTPS" refused "3 of 3 hosts have the update" by admin cert rotate-root --wait 8
+check "the context has the renewed certificate" eval 'cmp "$OWN/admin.pem" "$PKI/people/admin.pem" && by admin user list'
