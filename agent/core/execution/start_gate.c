@@ -109,7 +109,8 @@ static bool decide(const struct start_gate *g, struct step *s, const struct requ
     if (granted == 0)
         err_set(&err, ERR_TIMEOUT,
                 "the VM is protected, and %s cannot reach a quorum of voters to learn whether the "
-                "VM runs on another host",
+                "VM runs on another host; to start it anyway, see --override-start-gate in "
+                "skein-agent(8)",
                 s->conf->host);
     bool passes = granted > 0 || (!r->protect && !is_held_elsewhere);
     answer(s, r->token, r->uuid, passes ? NULL : err.msg);

@@ -183,7 +183,8 @@ struct leader_roll {
 
 /* Of the VMs that are to be restarted. */
 struct leader_recovery {
-    uint64_t asked[16]; /* tokens of the policies that have not answered yet */
+    msec returning_since; /* mono: VMs have waited for their own hosts since then; 0: none does */
+    uint64_t asked[16];   /* tokens of the policies that have not answered yet */
     size_t n_asked;
     size_t n_hosts;   /* about which they were asked */
     json_t *vetoes;   /* {UUID: {host: reason}}; owned; NULL: the policies have not been asked */

@@ -16,6 +16,7 @@
 #define REPLAN_MS_PER_HOST 20
 #define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
 #define AVOID_DOUBLINGS 6
+#define RETURNING_MS 8000 /* a VM waits this long for its own host */
 #define UNWAKEABLE_MS 600000
 #define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
 #define PRIORITY_DEFAULT 50 /* as in the planner's model */
@@ -128,6 +129,10 @@ static json_t *hosts_to_avoid(const struct round *r, const Skein__VmRecord *vm)
         if (!counts_as_failure(a, vm))
             continue;
         json_int_t before = json_integer_value(json_object_get(failures, host));
+        if (report != NULL && report->code != NULL &&
+            err_from_name(report->code) == ERR_INCOMPATIBLE)
+            before =
+                MAX(before, (json_int_t)AVOID_DOUBLINGS - 1); /* only an operator can fix that */
         json_object_set_new(failures, host, json_integer(before + 1));
         if (r->s->now.wall - a->ended < (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS))
             json_object_set_new(hosts, host,
@@ -186,9 +191,23 @@ static bool can_stay(const struct round *r, const struct restart_vm *vm)
            json_object_get(vm->excluded, name) == NULL;
 }
 
+/* A host's statement can reach the leader before the news that the host is up again. */
+static bool home_is_returning(const struct round *r, const struct restart_vm *vm)
+{
+    const char *name = vm->record->host;
+    const struct view_host *h = view_find(r->view, name);
+    bool is_seen = h != NULL && !h->gone && h->summary != NULL && h->summary->hypervisor_ok &&
+                   view_fresh(h, r->s->now, r->d->conf->stale_after);
+    return !is_seen && h != NULL && !ha_is_lost(ha_host(state_ha(r->state), name)) &&
+           json_object_get(vm->excluded, name) == NULL;
+}
+
 static void add_due_vms(struct round *r)
 {
     Skein__VmRecord *const *down;
+    msec since =
+        r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
+    r->d->recovery.returning_since = 0;
     for (size_t i = 0, n = ha_down_vms(state_ha(r->state), &down); i < n; i++) {
         struct restart_vm *vm = is_due(r, down[i]) ? add_vm(r, down[i]) : NULL;
         if (vm == NULL)
@@ -197,6 +216,14 @@ static void add_due_vms(struct round *r)
         vm->unwanted = json_object_get(r->vetoes, down[i]->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down[i]->host);
+        if (!home_is_returning(r, vm))
+            continue;
+        r->d->recovery.returning_since = since;
+        if (r->s->now.mono - since < RETURNING_MS) { /* a later round takes the VM */
+            skein__vm_definition__free_unpacked(vm->definition, NULL);
+            json_decref(vm->excluded);
+            r->n_vms--;
+        }
     }
 }
 
@@ -247,6 +274,8 @@ static json_t *proof_text(const struct round *r, const Skein__VmRecord *vm)
     const Skein__HostRecord *h = ha_host(state_ha(r->state), host);
     const char *by = h != NULL && h->proof != NULL && h->proof->by != NULL ? h->proof->by : "?";
     Skein__ProofKind proof = last != NULL ? last->proof : HA_PROOF(REQUEST);
+    if (last == NULL)
+        return json_sprintf("the VM was interrupted on %s, and no host holds it", host);
     if (proof == HA_PROOF(REBOOT))
         return json_sprintf("%s reported that it has rebooted and does not run the VM", host);
     if (proof == HA_PROOF(OPERATOR))
@@ -389,6 +418,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     if (ha_consent(state_ha(state)) == NULL || ha_down_vms(state_ha(state), &down) == 0) {
         json_decref(TAKE_PTR(d->recovery.waiting));
         json_decref(TAKE_PTR(d->recovery.vetoes));
+        d->recovery.returning_since = 0;
         return;
     }
     if (!is_time && d->recovery.vetoes != NULL)

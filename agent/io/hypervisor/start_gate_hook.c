@@ -142,16 +142,20 @@ static int prepare(const struct gate_vm *vm)
         put_marker(vm, START_GATE_DEFERRED);
         ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
     }
-    fprintf(stderr,
-            "Skein's start gate refuses VM %s: %s. %sSee skein ha status. If you are certain that "
-            "the VM runs on no other host, run as root: skein-agent --override-start-gate %s\n",
-            vm->name,
+    fprintf(stderr, "Skein's start gate refuses VM %s: %s. ", vm->name,
             answered ? answer
-                     : "the VM is protected, and skein-agent is not responding on this host",
-            deferred ? "Skein will start the VM when it reaches the voters, if the VM still "
-                       "belongs to this host. "
-                     : "",
-            vm->uuid);
+                     : "the VM is protected, and skein-agent is not responding on this host");
+    if (deferred)
+        fputs("Skein will start the VM when it reaches the voters, if the VM still belongs to this "
+              "host. ",
+              stderr);
+    if (answered)
+        fprintf(stderr, "To see where the VM runs, run: skein ha status %s\n", vm->name);
+    else
+        fprintf(stderr,
+                "If you are certain that the VM runs on no other host, run as root: "
+                "skein-agent --override-start-gate %s\n",
+                vm->uuid);
     return 1;
 }
 

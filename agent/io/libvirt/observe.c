@@ -620,6 +620,26 @@ static void sum_up(Skein__HostDetail *detail)
     s->used_millicores = s->has_used_millicores ? (uint32_t)MIN(used, UINT32_MAX) : 0;
 }
 
+/* No event reports a change of the autostart flag. */
+static void refresh_autostart(struct observer *o, virConnectPtr conn, Skein__HostDetail *detail)
+{
+    virDomainPtr *list = NULL;
+    int n = virConnectListAllDomains(conn, &list, VIR_CONNECT_LIST_DOMAINS_AUTOSTART);
+    for (size_t i = 0; n >= 0 && i < detail->n_vms; i++)
+        detail->vms[i]->autostart = 0;
+    for (int k = 0; k < n; k++) {
+        char uuid[VIR_UUID_STRING_BUFLEN] = "";
+        virDomainGetUUIDString(list[k], uuid);
+        virDomainFree(list[k]);
+        for (size_t i = 0; i < detail->n_vms; i++)
+            if (strcmp(detail->vms[i]->uuid, uuid) == 0)
+                detail->vms[i]->autostart = 1;
+    }
+    free(list);
+    for (size_t i = 0; i < detail->n_vms; i++)
+        known_find(o, detail->vms[i]->uuid, true)->autostart = detail->vms[i]->autostart;
+}
+
 static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDetail *detail,
                            struct err *err)
 {
@@ -638,6 +658,7 @@ static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDe
             detail->vms[detail->n_vms++] = vm;
     }
     virDomainStatsRecordListFree(records);
+    refresh_autostart(o, conn, detail);
     known_forget_absent(o);
     if (detail->n_vms > 1)
         qsort(detail->vms, detail->n_vms, sizeof *detail->vms, compare_vms);

@@ -19,10 +19,10 @@ static int check_shared_disk(const struct host_pools *pools, const struct domain
     host_disk_place(pools, disk, name, sizeof name, &shared);
     if (shared)
         return 0;
-    return err_set_cause(
-        err, ERR_INCOMPATIBLE, "STORAGE",
-        "disk %s of VM %s is not on shared storage on this host; mount the storage", disk->path,
-        d->vm->name);
+    return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                         "disk %s of VM %s is not on shared storage on this host; mount the "
+                         "storage if it is shared, or move the disk",
+                         disk->path, d->vm->name);
 }
 
 /* libvirt creates missing NVRAM and TPM state silently, and a local file with the name of a shared

@@ -20,7 +20,6 @@ witnessed db1 hv3 --meta priority=90
 witnessed app1 hv3 --disk shared
 witnessed off1 hv3
 witnessed scratch1 hv1
-virsh_on hv3 autostart db1
 lab exec hv1 sh -c 'truncate -s 1M /var/lib/libvirt/images/scratch1.raw &&
     virsh attach-disk scratch1 /var/lib/libvirt/images/scratch1.raw vdb --config'
 virsh_on hv1 destroy scratch1
@@ -70,6 +69,8 @@ virsh_on hv3 desc db1 --config "edited before the failure"
 virsh_on hv3 shutdown off1
 wait_until 10 vm_has off1 '.availability == "stopped"'
 wait_until 10 prints "edited before the failure" admin ha definition db1
+virsh_on hv3 autostart db1 # no event reports this change, so it needs the next periodic observation
+sleep 7
 fail_host hv3
 check "the failed host and its VMs are listed" step "skein ha status --host hv3"
 check "nothing is started without proof" eval 'is_not_writing db1 && booted 1 db1 app1'
