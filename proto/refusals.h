@@ -347,6 +347,8 @@ enum refusal_by {
       "a depends-on rule requires the VM to run on the same host as another VM", "relax the rule") \
     X(RULE_EXCLUSIVE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
       "an exclusive rule reserves the host for other VMs", "relax the rule")                       \
+    X(RULE_SEPARATE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
+      "a separate rule keeps the VM away from another group of VMs", "relax the rule")             \
     X(RULES_CONFLICT, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                      \
       "the placement rules contradict each other", "remove one of the rules")                      \
     X(POLICY, OF_MOVE, PASSES, BY_PLANNER, "the policy's filter rejected the move",                \

@@ -526,7 +526,8 @@ static void check_rules_during(struct checker *c)
         const struct w_rule *r = &c->w.rules[i];
         if (!r->must || !is_touched(c, r))
             continue;
-        bool both_ends = strcmp(r->type, "anti-affinity") == 0 || strcmp(r->type, "exclusive") == 0;
+        bool both_ends = strcmp(r->type, "anti-affinity") == 0 ||
+                         strcmp(r->type, "exclusive") == 0 || strcmp(r->type, "separate") == 0;
         if (both_ends && world_violations(&c->w, r, c->to) > r->before &&
             !world_evens_out(&c->w, r, c->to))
             find(c, "", FIT_RULE, "rule %s is broken while the step's migrations are running",

@@ -93,7 +93,7 @@ static bool concerns(const struct w_rule *r, int vm)
 /* These rules count a migrating VM on both hosts. */
 static bool holds_on_both_ends(const struct w_rule *r)
 {
-    return is_type(r, "anti-affinity") || is_type(r, "exclusive");
+    return is_type(r, "anti-affinity") || is_type(r, "exclusive") || is_type(r, "separate");
 }
 
 /* These rules hold only after a whole step, because their VMs move one after the other. */

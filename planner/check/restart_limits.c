@@ -78,6 +78,9 @@ static bool can_be_kept(const struct world *w, const struct w_rule *r, int64_t k
         return false;
     if (is(r, "anti-affinity"))
         return span(w, r, NULL, w->n_hosts, running(w, r, 0, r->n_vms) + spare);
+    if (is(r, "separate"))
+        return running(w, r, 0, r->n_first) > 0 && running(w, r, r->n_first, r->n_vms) > 0 &&
+               span(w, r, NULL, w->n_hosts, 2 + spare);
     if (is(r, "spread"))
         return span(w, r, NULL, w->n_hosts, minimum_of(w, r) + spare);
     return !is(r, "depends-on") || (running(w, r, 0, 1) > 0 && running(w, r, 1, r->n_vms) > 0);
@@ -158,6 +161,19 @@ static bool allows_dependency(const struct world *w, const struct w_rule *r, con
     return provider_runs || hosts[0] < 0 || world_same_domain(w, r, hosts[0], host);
 }
 
+static bool allows_separation(const struct world *w, const struct w_rule *r, const int *hosts,
+                              int vm, int host)
+{
+    bool is_first = false;
+    for (int i = 0; i < r->n_first; i++)
+        is_first |= r->vms[i] == vm;
+    for (int i = 0; i < r->n_vms; i++)
+        if ((i < r->n_first) != is_first && hosts[i] >= 0 &&
+            world_same_domain(w, r, hosts[i], host))
+            return false;
+    return true;
+}
+
 static bool allows_member(const struct world *w, const struct w_rule *r, const int *at, int vm,
                           int host)
 {
@@ -171,6 +187,8 @@ static bool allows_member(const struct world *w, const struct w_rule *r, const i
         return !joins;
     if (is(r, "spread"))
         return !joins || span(w, r, hosts, r->n_vms, minimum_of(w, r));
+    if (is(r, "separate"))
+        return allows_separation(w, r, hosts, vm, host);
     if (is(r, "depends-on"))
         return allows_dependency(w, r, hosts, vm, host);
     return joins ||

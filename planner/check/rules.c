@@ -154,6 +154,13 @@ int64_t world_violations(const struct world *w, const struct w_rule *r, const in
     }
     _cleanup_(freep) int *domains = xcalloc(2 * (size_t)r->n_vms + 1, sizeof *domains);
     int distinct = list_domains(w, r, to, domains);
+    if (strcmp(r->type, "separate") == 0) { /* pairs of one VM from each group */
+        for (int i = 0; i < distinct; i++) {
+            int64_t second = members_in(w, r, domains[i], to, r->n_first);
+            sum += second * (members_in(w, r, domains[i], to, 0) - second);
+        }
+        return sum;
+    }
     for (int i = 0; i < distinct; i++) {
         int64_t n = members_in(w, r, domains[i], to, 0);
         sum += MAX(n - 1, 0);

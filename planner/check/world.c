@@ -113,6 +113,14 @@ static bool tags_fit(const json_t *have, const json_t *want)
     return true;
 }
 
+static bool lacks_all(const json_t *tags, const json_t *keys)
+{
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        if (json_object_get(tags, json_string_value(json_array_get(keys, i))) != NULL)
+            return false;
+    return true;
+}
+
 static void add_member(struct w_rule *r, int vm)
 {
     for (int i = 0; i < r->n_vms; i++)
@@ -125,9 +133,14 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
 {
     const json_t *names = json_object_get(o, "vms"), *select = json_object_get(o, "select");
     r->vms = xcalloc((size_t)w->n_vms + 1, sizeof *r->vms);
-    for (int v = 0; select != NULL && v < w->n_vms; v++)
-        if (tags_fit(json_object_get(w->vms[v].json, "tags"), select))
-            add_member(r, v);
+    const json_t *without = json_object_get(o, "without_tags");
+    bool by_tags = select != NULL || json_array_size(without) > 0 ||
+                   (text(o, "each") != NULL && !json_is_array(names));
+    for (int v = 0; by_tags && v < w->n_vms; v++) {
+        const json_t *tags = json_object_get(w->vms[v].json, "tags");
+        if (tags_fit(tags, select) && lacks_all(tags, without))
+            r->vms[r->n_vms++] = v;
+    }
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         int v = name == NULL ? -1 : world_vm(w, name, name);
@@ -152,17 +165,73 @@ static void read_rule(const struct world *w, const json_t *o, struct w_rule *r)
     r->minimum = amount(o, "minimum", true);
     r->maximum = amount(o, "maximum", false);
     read_members(w, o, r);
+    r->n_first = r->n_vms;
+    const json_t *second = json_object_get(o, "apart_from");
+    for (int v = 0; json_object_size(second) > 0 && v < w->n_vms; v++)
+        if (tags_fit(json_object_get(w->vms[v].json, "tags"), second))
+            add_member(r, v);
     r->hosts = xcalloc((size_t)w->n_hosts + 1, sizeof *r->hosts);
     size_t i;
     const json_t *name, *select = json_object_get(o, "select_hosts");
-    for (int h = 0; json_is_object(select) && h < w->n_hosts; h++)
-        r->hosts[h] = tags_fit(json_object_get(w->hosts[h].json, "tags"), select);
+    const json_t *without = json_object_get(o, "hosts_without_tags");
+    for (int h = 0; (json_is_object(select) || json_array_size(without) > 0) && h < w->n_hosts;
+         h++) {
+        const json_t *tags = json_object_get(w->hosts[h].json, "tags");
+        r->hosts[h] = tags_fit(tags, select) && lacks_all(tags, without);
+    }
     json_array_foreach(json_object_get(o, "hosts"), i, name)
     {
         int h = json_is_string(name) ? world_host(w, json_string_value(name)) : -1;
         if (h >= 0)
             r->hosts[h] = true;
     }
+}
+
+/* Each owner or tag value, and the numbers of the rule's VMs that have it. */
+static json_t *group_members(const struct world *w, const struct w_rule *r, const char *tag)
+{
+    json_t *groups = json_object();
+    for (int i = 0; i < r->n_vms; i++) {
+        const json_t *vm = w->vms[r->vms[i]].json;
+        const char *value =
+            tag != NULL ? text(json_object_get(vm, "tags"), tag) : text(vm, "owner");
+        if (value == NULL)
+            continue;
+        if (json_object_get(groups, value) == NULL)
+            json_object_set_new(groups, value, json_array());
+        json_array_append_new(json_object_get(groups, value), json_integer(r->vms[i]));
+    }
+    return groups;
+}
+
+/* A rule with "each" becomes one rule for each group. */
+static void add_rules(struct world *w, const json_t *o, size_t *cap)
+{
+    const char *each = text(o, "each"), *value;
+    struct w_rule all;
+    read_rule(w, o, &all);
+    if (each == NULL) {
+        ARRAY_RESERVE(w->rules, *cap, (size_t)w->n_rules + 1);
+        w->rules[w->n_rules++] = all;
+        return;
+    }
+    const char *tag = strncmp(each, "tag:", 4) == 0 ? each + 4 : NULL;
+    _cleanup_json_ json_t *groups = group_members(w, &all, tag);
+    json_t *members;
+    json_object_foreach(groups, value, members)
+    {
+        struct w_rule r = all;
+        r.name = r.own_name = xasprintf("%s (%s=%s)", all.name, tag != NULL ? tag : "owner", value);
+        r.hosts = xmemdup(all.hosts, ((size_t)w->n_hosts + 1) * sizeof *all.hosts);
+        r.n_first = r.n_vms = (int)json_array_size(members);
+        r.vms = xcalloc((size_t)r.n_vms + 1, sizeof *r.vms);
+        for (int i = 0; i < r.n_vms; i++)
+            r.vms[i] = (int)json_integer_value(json_array_get(members, (size_t)i));
+        ARRAY_RESERVE(w->rules, *cap, (size_t)w->n_rules + 1);
+        w->rules[w->n_rules++] = r;
+    }
+    free(all.vms);
+    free(all.hosts);
 }
 
 static int look_up(const json_t *index, const char *name)
@@ -255,7 +324,8 @@ static void read_all(struct world *w)
     w->uuid_index = json_object();
     w->hosts = xcalloc(json_array_size(hosts) + 1, sizeof *w->hosts);
     w->vms = xcalloc(json_array_size(vms) + 1, sizeof *w->vms);
-    w->rules = xcalloc(json_array_size(rules) + 1, sizeof *w->rules);
+    size_t cap_rules = json_array_size(rules) + 1;
+    w->rules = xcalloc(cap_rules, sizeof *w->rules);
     for (; w->n_hosts < (int)json_array_size(hosts); w->n_hosts++) {
         read_host(json_array_get(hosts, (size_t)w->n_hosts), &w->hosts[w->n_hosts]);
         w->hosts[w->n_hosts].processor = world_processor(w, w->n_hosts);
@@ -266,8 +336,8 @@ static void read_all(struct world *w)
         enter(w->name_index, w->vms[w->n_vms].name, w->n_vms);
         enter(w->uuid_index, w->vms[w->n_vms].uuid, w->n_vms);
     }
-    for (; w->n_rules < (int)json_array_size(rules); w->n_rules++)
-        read_rule(w, json_array_get(rules, (size_t)w->n_rules), &w->rules[w->n_rules]);
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        add_rules(w, json_array_get(rules, i), &cap_rules);
     w->total = limit(limits, "total", 5);
     w->inflow = limit(limits, "inflow_per_host", 1);
     w->outflow = limit(limits, "outflow_per_host", 2);
@@ -301,6 +371,7 @@ int world_read(const char *json, size_t len, struct world *ret, struct err *err)
 void world_done(struct world *w)
 {
     for (int i = 0; i < w->n_rules; i++) {
+        free(w->rules[i].own_name);
         free(w->rules[i].vms);
         free(w->rules[i].hosts);
     }

@@ -35,6 +35,8 @@ struct w_rule {
     const char *scope;
     int64_t level, minimum, maximum;
     int *vms, n_vms;
+    int n_first;    /* separate: so many of vms are the first group */
+    char *own_name; /* of a rule for one owner or tag value, or NULL; owned */
     bool *hosts;    /* [n_hosts] named */
     int64_t before; /* violations in the state before */
 };

@@ -34,6 +34,30 @@ static bool is_hot(const struct model_host *h, struct fit_refusal *why)
     return true;
 }
 
+/* Is a VM of a separate rule's opposite group on its way to the host's domain? */
+static enum fit_code check_opposite_arrivals(const struct placing *x, int vm, int host,
+                                             struct fit_refusal *why)
+{
+    const struct state *s = x->s;
+    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
+        int rule = s->set_rule[s->set_rule_first[s->vm_set[i]]];
+        const struct inst_rule *r = &s->in->rules[rule < 0 ? ~rule : rule];
+        if (!r->hard || r->kind != INST_SEPARATE)
+            continue;
+        const struct inst_set *opposite = &s->in->sets[rule < 0 ? r->set : r->other];
+        const int *domain = s->in->domain[opposite->scope];
+        for (int k = 0; k < opposite->n; k++) {
+            const struct model_vm *other = &x->m->vms[opposite->members[k]];
+            if (other->in_flight_to != MODEL_NONE && domain[other->in_flight_to] == domain[host])
+                return fit_refuse(why, FIT_RULE_SEPARATE,
+                                  "rule %s keeps %s apart from %s, which is migrating to %s",
+                                  x->m->rules[r->origin].name, vm_label(&x->m->vms[vm]),
+                                  vm_label(other), x->m->hosts[other->in_flight_to].name);
+        }
+    }
+    return FIT_OK;
+}
+
 /* A VM that is being migrated counts on its source, but must not be met on its destination. */
 static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
                                     struct fit_refusal *why)
@@ -55,7 +79,7 @@ static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
                                   x->m->hosts[other->in_flight_to].name);
         }
     }
-    return FIT_OK;
+    return check_opposite_arrivals(x, vm, host, why);
 }
 
 /* A shut-off VM starts on another host only if its definition can be migrated there. */

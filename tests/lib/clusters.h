@@ -249,6 +249,16 @@ static inline json_t *cluster_rule(struct dice *d, int i, const struct cluster *
         json_object_set_new(r, "scope", json_string("failure_domain"));
     if (chance(d, 15))
         json_object_set_new(r, "level", json_integer(between(d, 1, 3)));
+    if (strcmp(type, "exclusive") == 0 && i % 2 == 0) { /* no roll, as above */
+        json_object_set_new(r, "type", json_string("separate"));
+        json_object_set_new(r, "apart_from", json_pack("{s:s}", "tier", "gold"));
+    }
+    if (strcmp(type, "anti-affinity") == 0 && i % 4 == 3)
+        json_object_set_new(r, "each", json_string("tag:tier"));
+    if (json_object_get(r, "select") != NULL && i % 2 == 1) {
+        json_object_del(r, "select");
+        json_object_set_new(r, "without_tags", json_pack("[s]", "tier"));
+    }
     return r;
 }
 

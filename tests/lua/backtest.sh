@@ -26,6 +26,24 @@ is one .pingpongs 0
 is one '[.day, .hosts] | @text' "[\"hour\",$(jq '.hosts | length' "$snapshots/hot-host.json")]"
 grep -q '</svg>' "$tmp/one.svg" || fail "no picture"
 
+# Each sample has its own external values: the policy acts only while the price is high and hv1 is marked.
+mkdir "$tmp/priced"
+for i in 0 1 2 3; do
+    jq --argjson i "$i" 'if $i >= 2 then .external.price = 40 | (.hosts[] | select(.name == "hv1")).external.dear = 1 else . end' \
+        "$tmp/hour/0$i.json" >"$tmp/priced/$i.json"
+done
+cat >"$tmp/priced.lua" <<'END'
+local P = policy { name = "priced", api = 1, goal = "drain", class = "drain" }
+function P.trigger(c) return (c.external.price or 0) > 30, "the price" end
+function P.sources(c) return c.hosts:where(function(h) return h.external.dear == 1 end) end
+return P
+END
+backtest dear "$tmp/priced.lua" --trace "$tmp/priced"
+is dear '.migrations > 0' true
+rm "$tmp/priced/2.json" "$tmp/priced/3.json"
+backtest cheap "$tmp/priced.lua" --trace "$tmp/priced"
+is cheap .migrations 0
+
 # Several policies: a is drained from the second sample on, and a guard with a parameter steers an optimiser.
 mkdir "$tmp/drain"
 for i in 0 1 2 3; do

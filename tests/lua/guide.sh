@@ -14,6 +14,18 @@ for test in "$tmp"/*_test.lua; do
 done
 [ $n -ge 3 ] || fail "$n examples were found"
 
+# The cookbook's policies are short, and the skeleton works and overwrites nothing.
+mkdir "$tmp/cookbook" "$tmp/new"
+awk -v OUT="$tmp/cookbook" -f "$src/tests/e2e/lib/lua-files.awk" "$src/docs/how-to/policy-cookbook.md"
+for policy in "$tmp"/cookbook/*.lua; do
+    [ "$(wc -l <"$policy")" -lt 30 ] || fail "$(basename "$policy") has 30 lines or more"
+done
+program=$(realpath "$skein")
+(cd "$tmp/new" && "$program" policy new mine && "$program" policy check mine.lua && "$program" policy test mine.lua) ||
+    fail "the policy from skein policy new"
+rm "$tmp/new/mine.lua"
+(cd "$tmp/new" && ! "$program" policy new mine 2>/dev/null && [ ! -e mine.lua ]) || fail "skein policy new beside existing tests"
+
 # What editors know is what there is: every hook, part and field is described.
 words=$(sed -nE 's/.*X\((cpu|mem|temp|power), ([a-z_]+),.*/\2/p' "$src"/planner/worker/api/parts.c
     sed -nE 's/^    X\([A-Z]+, "([a-z]+)", "[a-z ]+"\).*/\1/p' "$src/planner/worker/api/policy.h"

@@ -7,7 +7,7 @@ import { taggedHosts, tagText } from './tags.js'
 
 /**
  * @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View
- * @typedef {{type: string, enforcement?: string, vms?: string[], hosts?: string[], select?: Record<string, string>, select_hosts?: Record<string, string>, maximum?: number, minimum?: number}} Terms
+ * @typedef {{type: string, enforcement?: string, vms?: string[], hosts?: string[], select?: Record<string, string>, select_hosts?: Record<string, string>, without_tags?: string[], hosts_without_tags?: string[], apart_from?: Record<string, string>, each?: string, maximum?: number, minimum?: number}} Terms
  * @typedef {{name: string, rule: Terms, vms: (string | null)[], person: string, since: string}} Rule
  */
 
@@ -18,7 +18,10 @@ const listed = (links) => [...links.slice(0, NAMED).flatMap((link, i) => [i > 0 
 
 /** @param {Rule} one @param {View} view */
 function ruleRow({ name, rule, vms, person, since }, view) {
-  const bounds = [rule.minimum !== undefined && `minimum ${rule.minimum}`, rule.maximum !== undefined && `maximum ${rule.maximum}`]
+  const bounds = [rule.minimum !== undefined && `minimum ${rule.minimum}`, rule.maximum !== undefined && `maximum ${rule.maximum}`,
+    rule.each && `for each ${rule.each}`, rule.apart_from && `apart from VMs tagged ${tagText(rule.apart_from)}`,
+    rule.without_tags && `VMs without the tags ${rule.without_tags.join(' ')}`,
+    rule.hosts_without_tags && `hosts without the tags ${rule.hosts_without_tags.join(' ')}`]
   return [name, [rule.type, rule.enforcement ?? 'must', ...bounds].filter(Boolean).join(', '),
     rule.select ? `tagged ${tagText(rule.select)}` : listed((rule.vms ?? []).map((uuid, i) => vmLink(vms[i] ?? uuid, uuid))),
     rule.select_hosts ? `tagged ${tagText(rule.select_hosts)}` : listed((rule.hosts ?? []).map(hostLink)),

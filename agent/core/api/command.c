@@ -380,7 +380,9 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
     static const struct {
         const char *field;
         unsigned version;
-    } later[] = {{"maximum", VIEW_SPEAKS_MAXIMUM}, {"select_hosts", VIEW_SPEAKS_HOST_TAGS}};
+    } later[] = {{"maximum", VIEW_SPEAKS_MAXIMUM},     {"select_hosts", VIEW_SPEAKS_HOST_TAGS},
+                 {"without_tags", VIEW_SPEAKS_GROUPS}, {"hosts_without_tags", VIEW_SPEAKS_GROUPS},
+                 {"apart_from", VIEW_SPEAKS_GROUPS},   {"each", VIEW_SPEAKS_GROUPS}};
 
     int rc = rulebook_check(rule, err);
     if (rc < 0 || rule->rule == NULL)

@@ -156,6 +156,9 @@ int idle_placement_rule(const json_t *rule, const struct view *view,
     }
     if (select != NULL && !selects_a_vm(select, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the tags of placement rule %s match no VM", name);
+    json_t *second = json_object_get(rule, "apart_from");
+    if (second != NULL && !selects_a_vm(second, view, settings))
+        return err_set(err, ERR_NOT_FOUND, "the second group of placement rule %s has no VM", name);
     if (select_hosts != NULL && !selects_a_host(select_hosts, view, settings))
         return err_set(err, ERR_NOT_FOUND, "the host tags of placement rule %s match no host",
                        name);

@@ -93,6 +93,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_AUTO 13      /* standing orders with "until_revoked" */
 #define VIEW_SPEAKS_HA 13        /* the VM inventory and high availability */
 #define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
+#define VIEW_SPEAKS_GROUPS 13    /* rules with "each", "apart_from" or missing tags */
 #define VIEW_SPEAKS_TIMELINE 13  /* Entry.manual_move */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 

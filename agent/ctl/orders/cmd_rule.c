@@ -35,12 +35,27 @@ static char *about(const json_t *one)
     }
     json_object_foreach(json_object_get(rule, "select"), key, item)
         buf_addf(&b, "%s%s=%s", b.len > 0 ? " and " : "", key, json_string_value(item));
+    json_array_foreach(json_object_get(rule, "without_tags"), i, item)
+        buf_addf(&b, "%sno tag %s", b.len > 0 ? " and " : "", json_string_value(item));
+    if (json_is_string(json_object_get(rule, "each")))
+        buf_addf(&b, "%sfor each %s", b.len > 0 ? ", " : "", text_or(rule, "each", ""));
+    const char *joint = " apart from ";
+    json_object_foreach(json_object_get(rule, "apart_from"), key, item)
+    {
+        buf_addf(&b, "%s%s=%s", joint, key, json_string_value(item));
+        joint = " and ";
+    }
     json_array_foreach(json_object_get(rule, "hosts"), i, item)
         buf_addf(&b, "%s%s", i > 0 ? ", " : " : ", json_string_value(item));
     const char *between = " : ";
     json_object_foreach(json_object_get(rule, "select_hosts"), key, item)
     {
         buf_addf(&b, "%s%s=%s", between, key, json_string_value(item));
+        between = " and ";
+    }
+    json_array_foreach(json_object_get(rule, "hosts_without_tags"), i, item)
+    {
+        buf_addf(&b, "%sno tag %s", between, json_string_value(item));
         between = " and ";
     }
     return b.data != NULL ? buf_take(&b) : xstrdup("-");
@@ -81,13 +96,18 @@ static const char add_help[] =
     "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
     "operator or admin role.\n\n"
     "  --type TYPE             anti-affinity, affinity, run-on, not-on, spread, at-most,\n"
-    "                          exclusive, keep, or depends-on (the first VM shares a host with\n"
-    "                          one of the others)\n"
+    "                          exclusive, keep, separate (two groups share no host), or\n"
+    "                          depends-on (the first VM shares a host with one of the others)\n"
     "  --vms LIST              comma-separated VM names or UUIDs; the rule stores the UUIDs\n"
     "  --select TAGS           all VMs with these tags, such as \"role=web,tier=front\"\n"
+    "  --without KEYS          only VMs that have none of these tags; --select is optional\n"
+    "  --each owner|tag:KEY    apply the rule separately to the VMs of each owner, or of each\n"
+    "                          value of the tag; --select is optional\n"
+    "  --apart-from TAGS       for separate: the second group, all VMs with these tags\n"
     "  --hosts LIST            for run-on and not-on: the hosts\n"
     "  --select-hosts TAGS     for run-on and not-on: all current and future hosts with these\n"
     "                          tags\n"
+    "  --hosts-without KEYS    for run-on and not-on: only hosts that have none of these tags\n"
     "  --should                make the rule a preference that plans may violate (default: the\n"
     "                          rule is mandatory)\n"
     "  --weight N              the weight of a preference (default: 1)\n"
@@ -101,12 +121,16 @@ static const char add_help[] =
     "  skein rule add --type anti-affinity --vms db1,db2 --key olga.key db-apart\n"
     "  skein rule add --type spread --select role=web --minimum 2 --key olga.key web-spread\n"
     "  skein rule add --type at-most --select os=windows --maximum 2 --key olga.key licences\n"
+    "  skein rule add --type anti-affinity --each tag:service --key olga.key replicas\n"
+    "  skein rule add --type separate --select env=prod --apart-from env=test --key olga.key envs\n"
+    "  skein rule add --type not-on --without gpu --select-hosts gpu=yes --key olga.key gpus\n"
     "  skein rule add --type run-on --vms lic1 --hosts hv1,hv2 --key olga.key licensed\n"
     "  skein rule add --type run-on --select db=ora --select-hosts ora=yes --key olga.key ora\n";
 
 struct rule_args {
     struct sign_args sign;
     const char *type, *vms, *select, *hosts, *select_hosts;
+    const char *without, *hosts_without, *each, *apart_from;
     const char *weight, *scope, *level, *minimum, *maximum;
     bool should, dry_run;
 };
@@ -176,11 +200,33 @@ static int set_number(json_t *rule, const char *option, const char *text, struct
     return rc;
 }
 
+static int set_keys(json_t *rule, const char *field, const char *option, const char *text,
+                    struct err *err)
+{
+    if (text == NULL)
+        return 0;
+    json_object_set_new(rule, field, words_of(text));
+    if (json_array_size(json_object_get(rule, field)) == 0 || strchr(text, '=') != NULL)
+        return err_set(err, ERR_INVALID,
+                       "%s needs tag keys without values, such as \"gpu,licence\"", option);
+    return 0;
+}
+
+static int set_tags(json_t *rule, const char *field, const char *option, const char *text,
+                    struct err *err)
+{
+    json_t *tags = NULL;
+    int rc = text != NULL ? tags_of(option, text, &tags, err) : 0;
+    if (tags != NULL)
+        json_object_set_new(rule, field, tags);
+    return rc;
+}
+
 static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *rule =
-        json_pack("{s:s, s:s, s:s, s:s*}", "name", cli->operands[0], "type", a->type, "enforcement",
-                  a->should ? "should" : "must", "scope", a->scope);
+        json_pack("{s:s, s:s, s:s, s:s*, s:s*}", "name", cli->operands[0], "type", a->type,
+                  "enforcement", a->should ? "should" : "must", "scope", a->scope, "each", a->each);
     json_t *which = NULL;
     int rc;
     if (rule == NULL)
@@ -189,17 +235,17 @@ static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **re
         (rc = set_number(rule, "--level", a->level, err)) < 0 ||
         (rc = set_number(rule, "--minimum", a->minimum, err)) < 0 ||
         (rc = set_number(rule, "--maximum", a->maximum, err)) < 0 ||
-        (rc = a->vms != NULL ? vms_of(cli, a->vms, &which, err)
-                             : tags_of("--select", a->select, &which, err)) < 0)
+        (rc = set_tags(rule, "select", "--select", a->select, err)) < 0 ||
+        (rc = set_tags(rule, "select_hosts", "--select-hosts", a->select_hosts, err)) < 0 ||
+        (rc = set_tags(rule, "apart_from", "--apart-from", a->apart_from, err)) < 0 ||
+        (rc = set_keys(rule, "without_tags", "--without", a->without, err)) < 0 ||
+        (rc = set_keys(rule, "hosts_without_tags", "--hosts-without", a->hosts_without, err)) < 0 ||
+        (a->vms != NULL && (rc = vms_of(cli, a->vms, &which, err)) < 0))
         return rc;
-    json_object_set_new(rule, a->vms != NULL ? "vms" : "select", which);
+    if (which != NULL)
+        json_object_set_new(rule, "vms", which);
     if (a->hosts != NULL)
         json_object_set_new(rule, "hosts", words_of(a->hosts));
-    if (a->select_hosts != NULL) {
-        if ((rc = tags_of("--select-hosts", a->select_hosts, &which, err)) < 0)
-            return rc;
-        json_object_set_new(rule, "select_hosts", which);
-    }
     *ret = json_pack("{s:s, s:O}", "type", "rule-add", "rule", rule);
     return 0;
 }
@@ -208,7 +254,8 @@ static int check_args(const struct cli *cli, const struct rule_args *a)
 {
     if (a->type == NULL)
         return cli_usage(cli, "--type is missing");
-    if ((a->vms == NULL) == (a->select == NULL))
+    bool by_tags = a->select != NULL || a->without != NULL;
+    if (a->vms != NULL ? by_tags : !by_tags && a->each == NULL)
         return cli_usage(cli, "specify either --vms or --select");
     return 0;
 }
@@ -222,6 +269,10 @@ static int cmd_rule_add(int argc, char **argv)
                                          {"select", '\0', NULL, &args.select},
                                          {"hosts", '\0', NULL, &args.hosts},
                                          {"select-hosts", '\0', NULL, &args.select_hosts},
+                                         {"without", '\0', NULL, &args.without},
+                                         {"hosts-without", '\0', NULL, &args.hosts_without},
+                                         {"each", '\0', NULL, &args.each},
+                                         {"apart-from", '\0', NULL, &args.apart_from},
                                          {"should", '\0', &args.should, NULL},
                                          {"weight", '\0', NULL, &args.weight},
                                          {"scope", '\0', NULL, &args.scope},

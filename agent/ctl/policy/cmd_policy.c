@@ -12,7 +12,8 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein policy check [--roster FILE] [-o json] FILE...\n"
+    "usage: skein policy new NAME\n"
+    "       skein policy check [--roster FILE] [-o json] FILE...\n"
     "       skein policy test [-o json] FILE...\n"
     "       skein policy eval --snapshot FILE [OPTION]... FILE\n"
     "       skein policy explain [OPTION]... VM [HOST]\n"
@@ -21,6 +22,7 @@ static const char help[] =
     "       skein policy record export --to DIR [OPTION]... [DIRECTORY]...\n"
     "       skein policy list | shadow | promote | revert | auto | manual [OPTION]...\n"
     "\n"
+    "  new       Write a working policy and its tests, as a starting point\n"
     "  check     Check a policy's syntax, declaration, parameters and hooks\n"
     "  test      Run a policy's tests (NAME_test.lua) and the built-in property checks\n"
     "  eval      Evaluate a policy once, and show its trigger, hook calls and notes\n"
@@ -211,7 +213,7 @@ int cmd_policy(int argc, char **argv)
         {"record", NULL, cmd_policy_record}, {"list", NULL, cmd_policy_list},
         {"shadow", NULL, cmd_policy_shadow}, {"promote", NULL, cmd_policy_promote},
         {"revert", NULL, cmd_policy_revert}, {"auto", NULL, cmd_policy_auto},
-        {"manual", NULL, cmd_policy_manual},
+        {"manual", NULL, cmd_policy_manual}, {"new", NULL, cmd_policy_new},
     };
     return commands_run("skein policy", commands, ARRAY_SIZE(commands), help, argc, argv);
 }

@@ -12,6 +12,7 @@
 #include "proto/base/hash.h"
 
 int cmd_policy(int argc, char **argv); /* the others by their word, and `check` */
+int cmd_policy_new(int argc, char **argv);
 int cmd_policy_test(int argc, char **argv);
 int cmd_policy_explain(int argc, char **argv);
 int cmd_policy_eval(int argc, char **argv);

@@ -308,12 +308,13 @@ static void lower_rule(struct lower *l, int i, struct scope_list *scopes, int64_
     int scope = of_hosts ? 0 : find_scope(l, scopes, r);
     if (r->n_vms < (of_hosts ? 1 : 2))
         return;
-    int set = add_set(l, r->vms, two_sets ? 1 : r->n_vms, scope);
+    int n_first = r->type == RULE_SEPARATE ? r->n_first : 1;
+    int set = add_set(l, r->vms, two_sets ? n_first : r->n_vms, scope);
     if (l->in.sets[set].n == 0) {
         l->in.n_sets--;
         return;
     }
-    int other = two_sets ? add_set(l, r->vms + 1, r->n_vms - 1, scope) : -1;
+    int other = two_sets ? add_set(l, r->vms + n_first, r->n_vms - n_first, scope) : -1;
     add_rule(l, i, shape.kind, set, other, soft_weight);
 }
 

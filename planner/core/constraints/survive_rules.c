@@ -54,6 +54,8 @@ static bool vm_rule_counts(const struct lower *l, const struct inst_rule *r, con
         return set->n <= domains[set->scope];
     if (r->kind == INST_SPREAD)
         return r->minimum <= domains[set->scope];
+    if (r->kind == INST_SEPARATE)
+        return domains[set->scope] >= 2 && in->sets[r->other].n > 0;
     return r->kind != INST_BESIDE || in->sets[r->other].n > 0;
 }
 
@@ -187,6 +189,16 @@ static bool allows_beside(const struct instance *in, const struct restart_view *
            members_near(in, view, dependent, host) > 0;
 }
 
+static bool allows_separate(const struct instance *in, const struct restart_view *view,
+                            const struct inst_rule *rule, int vm, int host)
+{
+    const struct inst_set *first = &in->sets[rule->set];
+    bool is_first = false;
+    for (int i = 0; i < first->n; i++)
+        is_first = is_first || first->members[i] == vm;
+    return members_near(in, view, is_first ? &in->sets[rule->other] : first, host) == 0;
+}
+
 static bool allows_member(const struct instance *in, const struct restart_view *view,
                           const struct inst_rule *rule, int vm, int host)
 {
@@ -201,6 +213,8 @@ static bool allows_member(const struct instance *in, const struct restart_view *
         return near == 0 || spans_at_least(in, view, set, rule->minimum);
     case INST_BESIDE:
         return allows_beside(in, view, rule, vm, host);
+    case INST_SEPARATE:
+        return allows_separate(in, view, rule, vm, host);
     case INST_ALONE:
         return near == view->n_on[host] + view->took[host];
     case INST_PLACE:
@@ -240,7 +254,7 @@ bool restart_rules_order_matters(const struct restart_rules *r, const int *at, i
     const struct instance *in = &r->l->in;
     for (int i = r->first[vm]; i < r->first[vm + 1]; i++) {
         const struct inst_rule *rule = &in->rules[r->rule[i]];
-        if (rule->kind == INST_ALONE)
+        if (rule->kind == INST_ALONE || rule->kind == INST_SEPARATE)
             return true;
         for (int j = 0; j < n_members(in, rule); j++)
             if (member(in, rule, j) != vm && at[member(in, rule, j)] == at[vm])

@@ -237,7 +237,9 @@ struct model_rule {
     int64_t level; /* leading components of the failure domain; QUANTITY_UNKNOWN: all */
     int *vms;      /* for depends-on in the document's order: the first depends on the others */
     int n_vms;
-    int *hosts; /* run-on, not-on */
+    int n_first;   /* separate: so many of vms are the first group, and the rest are the second */
+    bool is_group; /* it is one of the rules that a rule with "each" stands for */
+    int *hosts;    /* run-on, not-on */
     int n_hosts;
     int64_t minimum, maximum; /* spread, at-most: domains */
 };

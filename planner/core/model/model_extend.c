@@ -110,23 +110,40 @@ static void resolve_dependency(struct model *m, const struct model *added, const
     }
 }
 
+/* The added VMs of a separate rule's first group go to the end of that group. */
+static void add_members(struct model *m, const struct model_rule *more, const int *position,
+                        struct model_rule *r)
+{
+    r->vms = grown(&m->arena, r->vms, r->n_vms, more->n_vms, sizeof *r->vms);
+    memmove(r->vms + r->n_first + more->n_first, r->vms + r->n_first,
+            (size_t)(r->n_vms - r->n_first) * sizeof *r->vms);
+    for (int j = 0; j < more->n_vms; j++)
+        r->vms[(j < more->n_first ? r->n_first : r->n_vms) + j] = position[more->vms[j]];
+    r->n_first += more->n_first;
+    r->n_vms += more->n_vms;
+}
+
+/* Both lists are sorted by name. A new owner or tag value adds a rule at the end. */
 static void join_rules(struct model *m, const struct model *added, const int *position,
                        const struct model_base *b)
 {
-    for (int i = 0, k = 0; i < m->n_rules; i++) { /* both lists are sorted by name */
-        struct model_rule *r = &m->rules[i];
-        while (k < added->n_rules && strcmp(added->rules[k].name, r->name) < 0)
-            k++;
-        if (k == added->n_rules || strcmp(added->rules[k].name, r->name) != 0)
-            continue;
+    int n_rules = m->n_rules;
+    for (int i = 0, k = 0; k < added->n_rules; k++) {
         const struct model_rule *more = &added->rules[k];
-        if (r->type == RULE_DEPENDS_ON) {
-            resolve_dependency(m, added, position, b, r);
-        } else if (more->n_vms > 0) {
-            r->vms = grown(&m->arena, r->vms, r->n_vms, more->n_vms, sizeof *r->vms);
-            for (int j = 0; j < more->n_vms; j++)
-                r->vms[r->n_vms++] = position[more->vms[j]];
+        while (i < n_rules && strcmp(m->rules[i].name, more->name) < 0)
+            i++;
+        struct model_rule *r = &m->rules[i];
+        if (i == n_rules || strcmp(r->name, more->name) != 0) {
+            if (!more->is_group)
+                continue;
+            r = &m->rules[m->n_rules++];
+            *r = *more;
+            r->n_vms = 0;
         }
+        if (r->type == RULE_DEPENDS_ON)
+            resolve_dependency(m, added, position, b, r);
+        else if (more->n_vms > 0)
+            add_members(m, more, position, r);
     }
 }
 
@@ -163,7 +180,7 @@ int model_extend(struct model_base *b, const json_t *vms, struct model **ret, st
     added->arena = (struct arena){0};
     m->hosts = grown(&m->arena, m->hosts, m->n_hosts, 1, sizeof *m->hosts);
     m->hosts[m->n_hosts++] = added->hosts[0];
-    m->rules = grown(&m->arena, m->rules, m->n_rules, 0, sizeof *m->rules);
+    m->rules = grown(&m->arena, m->rules, m->n_rules, added->n_rules, sizeof *m->rules);
     append_vms(m, added, vms, position);
     join_rules(m, added, position, b);
     *ret = m;

@@ -28,7 +28,10 @@ struct raw_rule {
     const char **vm_names, **host_names; /* in the arena */
     int n_vm_names, n_host_names;
     struct model_tags select, select_hosts;
-    bool has_select, has_select_hosts;
+    bool has_select, has_select_hosts; /* also if there is only a list of missing tags */
+    struct model_strings without_tags, hosts_without_tags;
+    struct model_tags apart_from;
+    const char *each; /* "owner", "tag:KEY" or NULL */
     int index;
     struct piece_text text;
 };

@@ -1,5 +1,6 @@
 /* model_resolve.c - what was read of a snapshot put in order, and names into indices. */
 #include "planner/core/model/model_parser.h"
+#include "planner/core/model/rule_groups.h"
 
 static int hosts_by_name(const void *a, const void *b)
 {
@@ -211,6 +212,15 @@ static bool tags_match(const struct model_tags *have, const struct model_tags *w
     return true;
 }
 
+static bool is_selected(const struct model_tags *have, const struct model_tags *want,
+                        const struct model_strings *without)
+{
+    for (int i = 0; i < without->n; i++)
+        if (model_tag(have, without->items[i]) != NULL)
+            return false;
+    return tags_match(have, want);
+}
+
 static void add_unique(int *list, int *n, int value)
 {
     for (int i = 0; i < *n; i++)
@@ -261,14 +271,32 @@ static void select_vms(struct parser *p, const struct raw_rule *raw, struct mode
     const struct model *m = p->m;
     int n = 0;
     for (int v = 0; v < m->n_vms; v++)
-        n += tags_match(&m->vms[v].tags, &raw->select);
+        n += is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags);
     r->vms = arena_array(p->c.arena, (size_t)n, sizeof *r->vms);
     for (int v = 0; v < m->n_vms; v++)
-        if (tags_match(&m->vms[v].tags, &raw->select))
+        if (is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags))
             r->vms[r->n_vms++] = v;
     if (n == 0) {
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         fields_warn(&p->c, &at, "rule %s selects no VM", r->name);
+    }
+}
+
+/* Appends the second group of a separate rule. A VM that matches both groups is in the first. */
+static void add_second_group(struct parser *p, const struct raw_rule *raw, struct model_rule *r)
+{
+    const struct model *m = p->m;
+    const int *first = r->vms;
+    r->n_first = r->n_vms;
+    r->vms = arena_array(p->c.arena, (size_t)m->n_vms, sizeof *r->vms);
+    for (int v = 0, k = 0; v < m->n_vms; v++)
+        if (k < r->n_first && first[k] == v)
+            r->vms[k++] = v;
+        else if (tags_match(&m->vms[v].tags, &raw->apart_from))
+            r->vms[r->n_vms++] = v;
+    if (r->n_vms == r->n_first) {
+        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
+        fields_warn(&p->c, &at, "rule %s selects no VM for its second group", r->name);
     }
 }
 
@@ -277,7 +305,7 @@ static void select_hosts(struct parser *p, const struct raw_rule *raw, struct mo
     const struct model *m = p->m;
     r->hosts = arena_array(p->c.arena, (size_t)m->n_hosts, sizeof *r->hosts);
     for (int h = 0; h < m->n_hosts; h++)
-        if (tags_match(&m->hosts[h].tags, &raw->select_hosts))
+        if (is_selected(&m->hosts[h].tags, &raw->select_hosts, &raw->hosts_without_tags))
             r->hosts[r->n_hosts++] = h;
     if (r->n_hosts == 0) {
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
@@ -316,13 +344,19 @@ static int resolve_rules(struct parser *p, const struct name_index *names)
         if (rc < 0)
             return rc;
         tidy_vms(r);
+        if (r->type == RULE_SEPARATE)
+            add_second_group(p, raw, r);
         if (raw->has_select_hosts)
             select_hosts(p, raw, r);
         else
             resolve_rule_hosts(p, raw, r);
+    }
+    rule_groups_expand(p);
+    for (int i = 0; i < m->n_rules; i++) {
+        const struct model_rule *r = &m->rules[i];
         for (int k = 0; r->must && r->type == RULE_KEEP && k < r->n_vms; k++)
             if (m->vms[r->vms[k]].keep_rule == MODEL_NONE)
-                m->vms[r->vms[k]].keep_rule = (int)i;
+                m->vms[r->vms[k]].keep_rule = i;
     }
     return 0;
 }

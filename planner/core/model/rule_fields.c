@@ -80,6 +80,12 @@ static int read_rule_select_hosts(struct fields_ctx *c, const struct jnode *v,
     return model_read_tags(c, v, w, &raw->select_hosts);
 }
 
+static int read_apart_from(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                           void *obj)
+{
+    return model_read_tags(c, v, w, &((struct raw_rule *)obj)->apart_from);
+}
+
 static const struct field rule_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_rule, name), NULL},
     {"type", FIELD_CALL, 0, read_rule_type},
@@ -93,9 +99,42 @@ static const struct field rule_fields[] = {
     {"hosts", FIELD_CALL, 0, read_rule_hosts},
     {"select", FIELD_CALL, 0, read_rule_select},
     {"select_hosts", FIELD_CALL, 0, read_rule_select_hosts},
+    {"without_tags", FIELD_STRINGS, offsetof(struct raw_rule, without_tags), NULL},
+    {"hosts_without_tags", FIELD_STRINGS, offsetof(struct raw_rule, hosts_without_tags), NULL},
+    {"apart_from", FIELD_CALL, 0, read_apart_from},
+    {"each", FIELD_STRING, offsetof(struct raw_rule, each), NULL},
     {"description", FIELD_ANY, 0, NULL},
     {0},
 };
+
+static int check_groups(struct fields_ctx *c, const struct raw_rule *raw, const struct where *w)
+{
+    enum rule_type type = raw->rule.type;
+    if (type == RULE_SEPARATE && raw->apart_from.n == 0)
+        return fields_bad(c, w,
+                          "a separate rule requires \"apart_from\", the tags of the second group");
+    if (type != RULE_SEPARATE && raw->apart_from.n > 0)
+        return fields_bad(c, w, "\"apart_from\" is valid only in separate rules");
+    if (raw->vm_names != NULL && raw->without_tags.n > 0)
+        return fields_bad(c, w, "\"vms\" and \"without_tags\" cannot be used together");
+    if (raw->hosts_without_tags.n > 0 &&
+        (raw->host_names != NULL || rule_type_info(type)->needs != NEEDS_HOSTS))
+        return fields_bad(
+            c, w,
+            "\"hosts_without_tags\" is valid only in run-on and not-on rules without \"hosts\"");
+    if (raw->each == NULL)
+        return 0;
+    if (strcmp(raw->each, "owner") != 0 &&
+        (strncmp(raw->each, "tag:", 4) != 0 || raw->each[4] == '\0'))
+        return fields_bad(c, w,
+                          "\"each\" must be \"owner\" or \"tag:KEY\", such as \"tag:service\"");
+    if (rule_type_info(type)->needs == NEEDS_HOSTS || type == RULE_KEEP ||
+        type == RULE_DEPENDS_ON || type == RULE_SEPARATE)
+        return fields_bad(c, w,
+                          "\"each\" is valid only in anti-affinity, affinity, spread, at-most and "
+                          "exclusive rules");
+    return 0;
+}
 
 static int check_rule(struct fields_ctx *c, const struct raw_rule *raw, const struct where *w)
 {
@@ -104,6 +143,9 @@ static int check_rule(struct fields_ctx *c, const struct raw_rule *raw, const st
         return fields_bad(c, w, "name is missing");
     if ((int)r->type < 0)
         return fields_bad(c, w, "type is missing");
+    int rc = check_groups(c, raw, w);
+    if (rc < 0)
+        return rc;
     enum rule_need needs = rule_type_info(r->type)->needs;
     if (raw->vm_names == NULL && !raw->has_select)
         return fields_bad(c, w, "the rule requires either \"vms\" or \"select\"");
@@ -144,6 +186,8 @@ int model_read_rule(struct fields_ctx *c, const struct jnode *v, const struct wh
                                       .maximum = QUANTITY_UNKNOWN},
                              .index = w->index};
     int rc = fields_read(c, rule_fields, v, w, ret);
+    ret->has_select |= ret->without_tags.n > 0 || (ret->each != NULL && ret->vm_names == NULL);
+    ret->has_select_hosts |= ret->hosts_without_tags.n > 0;
     if (rc == 0)
         rc = check_rule(c, ret, w);
     if (rc == 0 && ret->rule.scope == (enum rule_scope)SCOPE_UNSET)

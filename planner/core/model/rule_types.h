@@ -14,6 +14,7 @@
     X(AT_MOST, "at-most", TOGETHER, HOST, MAXIMUM)                                                 \
     X(DEPENDS_ON, "depends-on", BESIDE, HOST, NOTHING)                                             \
     X(EXCLUSIVE, "exclusive", ALONE, HOST, NOTHING)                                                \
+    X(SEPARATE, "separate", SEPARATE, HOST, NOTHING)                                               \
     X(KEEP, "keep", PLACE, HOST, NOTHING)
 
 enum rule_type {

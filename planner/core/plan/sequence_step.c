@@ -146,6 +146,9 @@ static bool set_is_free(const struct step *t, int set, int to)
     int domain = s->in->domain[s->in->sets[set].scope][to];
     for (int j = s->set_rule_first[set]; t->set_use[set] > 0 && j < s->set_rule_first[set + 1];
          j++) {
+        if (s->in->rules[s->set_rule[j] < 0 ? ~s->set_rule[j] : s->set_rule[j]].kind ==
+            INST_SEPARATE)
+            continue; /* see partners_free() */
         enum kind_step may = s->set_rule[j] < 0 ? STEP_ONE : kind_step(s, s->set_rule[j]);
         if (may == STEP_ONE || (may != STEP_KNOWN && is_entered(t, set, domain)) ||
             (may != STEP_APART && !all_find(t, set, domain, may == STEP_KNOWN)))
@@ -154,14 +157,19 @@ static bool set_is_free(const struct step *t, int set, int to)
     return true;
 }
 
-/* Where a rule speaks of two sets, both are taken by one move. */
-static bool partners_free(const struct step *t, int set)
+/* One move takes both sets of a depends-on rule. The groups of a separate rule move independently,
+ * but not to the same domain. */
+static bool partners_free(const struct step *t, int set, int to)
 {
     const struct state *s = t->s;
     for (int j = s->set_rule_first[set]; j < s->set_rule_first[set + 1]; j++) {
         int rule = s->set_rule[j] < 0 ? ~s->set_rule[j] : s->set_rule[j];
         const struct inst_rule *r = &s->in->rules[rule];
-        if (kind_of(r)->two_sets && (t->set_use[r->set] > 0 || t->set_use[r->other] > 0))
+        int domain = s->in->domain[s->in->sets[set].scope][to];
+        if (r->kind == INST_SEPARATE && r->hard &&
+            is_entered(t, set == r->set ? r->other : r->set, domain))
+            return false;
+        if (r->kind == INST_BESIDE && (t->set_use[r->set] > 0 || t->set_use[r->other] > 0))
             return false;
     }
     return true;
@@ -173,7 +181,7 @@ static bool sets_free(const struct step *t, int b, int to)
     for (int i = 0; i < block_size(t->l, b); i++) {
         int vm = block_members(t->l, b)[i];
         for (int k = s->vm_set_first[vm]; k < s->vm_set_first[vm + 1]; k++)
-            if (!set_is_free(t, s->vm_set[k], to) || !partners_free(t, s->vm_set[k]))
+            if (!set_is_free(t, s->vm_set[k], to) || !partners_free(t, s->vm_set[k], to))
                 return false;
     }
     return true;
@@ -195,7 +203,11 @@ static bool meets_another(const struct step *t, int vm, int to)
         const int *domain = in->domain[in->sets[r->set].scope];
         for (size_t i = 0; r->hard && kind_of(r)->both_ends && i < t->n_moves; i++) {
             int members = is_member(t->s, vm, r->set) + is_member(t->s, t->moves[i].vm, r->set);
-            if (domain[t->moves[i].to] == domain[to] && members == (kind_of(r)->of_hosts ? 1 : 2))
+            bool clash = members == (kind_of(r)->of_hosts ? 1 : 2);
+            if (r->kind == INST_SEPARATE) /* one of each group */
+                clash = members == 1 && (is_member(t->s, vm, r->other) ||
+                                         is_member(t->s, t->moves[i].vm, r->other));
+            if (domain[t->moves[i].to] == domain[to] && clash)
                 return true;
         }
     }

@@ -167,14 +167,15 @@ static void repair_rule(struct bounds *b, int rule, struct repairs *r)
         r->overlap = MAX(r->overlap, b->hits[vm]);
     }
     /* A move mends one violation, but any number where it leaves strangers behind. */
-    int64_t left = kind_of(x)->of_hosts ? 0 : MAX(now - menders, (int64_t)0);
+    bool mends_many = kind_of(x)->of_hosts || x->kind == INST_SEPARATE;
+    int64_t left = mends_many ? 0 : MAX(now - menders, (int64_t)0);
     if (x->kind == INST_APART || x->kind == INST_SPREAD)
         left = MAX(left,
                    (x->kind == INST_APART ? set->n : x->minimum) - j->l->in.n_domains[set->scope]);
     wrongs_add(&r->left,
                menders > 0 ? wrongs_at_least(j->s, rule, left) : wrongs_of_rule(j->s, rule));
     if (x->hard && menders > 0)
-        note_repair(r, kind_of(x)->of_hosts ? 1 : now - left);
+        note_repair(r, mends_many ? 1 : now - left);
 }
 
 static void repair_places(struct bounds *b, struct unit *u, struct repairs *r)

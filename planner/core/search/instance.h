@@ -30,6 +30,7 @@ enum inst_kind {
     INST_SPREAD,   /* the set in at least `minimum` domains; each one missing */
     INST_BESIDE,   /* each of the set has one of `other` in its domain; each one without */
     INST_ALONE,    /* no others on hosts of the set; each other one */
+    INST_SEPARATE, /* none of the set in a domain with one of `other`; each such pair */
     INST_PLACE     /* not counted: a VM and hosts, no other VM */
 };
 

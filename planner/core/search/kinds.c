@@ -132,6 +132,40 @@ static int64_t beside_change(const struct state *s, int rule, bool as_other, int
            (counts_get(o, to) == 0 ? counts_get(c, to) : 0);
 }
 
+/* ---- separate ---- */
+
+static int64_t separate_count(const struct inst_rule *r, const struct kind_member *m, int n)
+{
+    int64_t pairs = 0;
+    (void)r;
+    for (int i = 0; i < n; i++)
+        pairs += m[i].beside;
+    return pairs;
+}
+
+static int64_t separate_change(const struct state *s, int rule, bool as_other, int from, int to)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    const struct state_counts *opposite = &s->counts[as_other ? r->set : r->other];
+    return counts_get(opposite, to) - counts_get(opposite, from);
+}
+
+/* Does one of the VMs come to a domain in which the opposite group is, or to which it comes? */
+static bool groups_meet(const struct state *s, const struct inst_rule *r, const int *vms, int n,
+                        int host)
+{
+    const int *domain = s->in->domain[s->in->sets[r->set].scope];
+    bool first_comes = false, second_comes = false;
+    for (int i = 0; i < n; i++) {
+        if (domain[s->at[vms[i]]] == domain[host])
+            continue;
+        first_comes = first_comes || in_set(s, vms[i], r->set);
+        second_comes = second_comes || in_set(s, vms[i], r->other);
+    }
+    return (first_comes && (second_comes || counts_get(&s->counts[r->other], domain[host]) > 0)) ||
+           (second_comes && counts_get(&s->counts[r->set], domain[host]) > 0);
+}
+
 /* ---- alone ---- */
 
 static int64_t alone_count(const struct inst_rule *r, const struct kind_member *m, int n)
@@ -171,6 +205,11 @@ static const struct kind kinds[] = {
                      .by_presence = true,
                      .count = beside_count,
                      .change = beside_change},
+    [INST_SEPARATE] = {.two_sets = true,
+                       .both_ends = true,
+                       .only_grows = true,
+                       .count = separate_count,
+                       .change = separate_change},
     [INST_ALONE] = {.of_hosts = true,
                     .both_ends = true,
                     .only_grows = true,
@@ -211,9 +250,11 @@ static int64_t arrival(const struct inst_rule *r, int there, int on, int members
     return (there + members > 0 ? strangers + others : 0) - (there > 0 ? strangers : 0);
 }
 
-bool kind_breaks(const struct state *s, int rule, int64_t change, int from, int to)
+bool kind_breaks(const struct state *s, int rule, bool as_other, int64_t change, int from, int to)
 {
     const struct inst_rule *r = &s->in->rules[rule];
+    if (r->kind == INST_SEPARATE)
+        return counts_get(&s->counts[as_other ? r->set : r->other], to) > 0;
     if (gets_worse(s, rule, change) || scatters(s, r, from, to))
         return true;
     if (!kinds[r->kind].both_ends)
@@ -238,6 +279,8 @@ bool kind_breaks_together(const struct state *s, int rule, const int *vms, int n
     const int *domain = s->in->domain[s->in->sets[r->set].scope];
     bool bounded = r->kind == INST_TOGETHER && r->maximum > 1;
     int members = 0, others = 0;
+    if (r->kind == INST_SEPARATE)
+        return groups_meet(s, r, vms, n, host);
     if (!kinds[r->kind].both_ends && !bounded)
         return false;
     for (int i = 0; i < n; i++) {

@@ -40,7 +40,7 @@ int64_t kind_count(const struct inst_rule *r, struct kind_member *members, int n
 
 /* Would a VM's move make this hard rule worse than it was at the start, at its end or while it
  * runs? change: kind's. */
-bool kind_breaks(const struct state *s, int rule, int64_t change, int from, int to);
+bool kind_breaks(const struct state *s, int rule, bool as_other, int64_t change, int from, int to);
 
 /* of_hosts: what a stranger's move changes; and does it break the hard rule? */
 int64_t kind_change_by_stranger(const struct state *s, int rule, int from, int to);

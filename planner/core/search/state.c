@@ -95,7 +95,7 @@ static int64_t rules_delta(const struct state *s, int vm, int to, bool stop, int
             int64_t d = kind_of(r)->change(s, rule, s->set_rule[k] < 0, da, db);
             if (!r->hard)
                 soft += d * r->weight;
-            else if (kind_breaks(s, rule, d, da, db)) {
+            else if (kind_breaks(s, rule, s->set_rule[k] < 0, d, da, db)) {
                 *ret_broken = *ret_broken < 0 ? rule : *ret_broken;
                 if (stop)
                     return soft;

@@ -58,3 +58,13 @@ check "the values of a hanging server become nil" wait_until 30 policy_reads "ni
 check "the hanging server is a finding" wait_until 20 finding "cannot get external.cluster.price"
 kill -CONT $server
 check "the values return" wait_until 30 policy_reads "-1.25 30.0 0.5"
+
+# The same cluster accepts rules for groups, and its snapshots stay valid.
+rule() { skein rule add "$@" $(as operator); }
+check "a rule for each tag value is added" rule --type anti-affinity --each tag:service replicas
+check "and one for each owner" rule --type affinity --each owner --should together
+check "and one for two groups" rule --type separate --select env=prod --apart-from env=test environments
+check "and one for a missing tag" rule --type not-on --without gpu --select-hosts gpu=yes --should gpu-last
+check "a separate rule needs its second group" refused "apart_from" rule --type separate --select env=prod half
+check "the list describes the groups" eval 'skein rule list | grep -F "for each owner"'
+check "policies still run" policy_reads ""

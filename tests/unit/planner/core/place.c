@@ -78,6 +78,24 @@ static void test_rules_see_the_new_vm(void **state)
            "{" SMALL ",'name':'app'}", NULL, "c; a=RULE_DEPENDS_ON b=RULE_DEPENDS_ON");
 }
 
+static void test_group_rules_see_the_new_vm(void **state)
+{
+    (void)state;
+#define DB_AND_WEB                                                                                 \
+    THREE_HOSTS                                                                                    \
+    ",'vms':[" VM("db1", "a", 100, DB) "," VM("web1", "b", 100, ",'tags':{'role':'web'}") "],"
+    const char *separate = DB_AND_WEB RULE("separate", ",'apart_from':{'role':'web'}");
+    const char *each = DB_AND_WEB "'rules':[{'name':'r','type':'anti-affinity','each':'tag:role'}]";
+    const char *without =
+        DB_AND_WEB "'rules':[{'name':'r','type':'run-on','without_tags':['role'],'hosts':['b']}]";
+    expect(separate, "{" SMALL DB "}", NULL, "c; b=RULE_SEPARATE");
+    expect(separate, "{'like':'web1'}", NULL, "c; a=RULE_SEPARATE");
+    expect(each, "{'like':'web1'}", NULL, "c; b=RULE_ANTI_AFFINITY");
+    expect(each, "{" SMALL ",'tags':{'role':'new'},'count':4}", NULL,
+           "; a=RULE_ANTI_AFFINITY b=RULE_ANTI_AFFINITY c=RULE_ANTI_AFFINITY");
+    expect(without, "{" SMALL "}", NULL, "b; a=RULE_RUN_ON c=RULE_RUN_ON");
+}
+
 /* A spread rule holds with one member, so the second member must not join the first. */
 static void test_spread_counts_the_new_vm(void **state)
 {
@@ -111,13 +129,16 @@ static void test_n_plus(void **state)
 static void test_compatibility_and_temperature(void **state)
 {
     (void)state;
-    const char *cluster =
-        "'vms':[],'hosts':[" HOST("a", ",'networks':['br0'],'temperature':{'cpu_celsius':85,'cpu_"
-                                       "max_celsius':90}") "," HOST(
-            "b", ",'networks':[],'storage':[]") "," HOST("c",
-                                                         ",'networks':['br0'],'storage':[{'name':"
-                                                         "'p','shared':true,'mount':'nfs s:/x on "
-                                                         "/srv'}]") "]";
+    const char *cluster = "'vms':[],'hosts':[" HOST(
+        "a",
+        ",'networks':['br0'],'temperature':{'cpu_celsius':85,'cpu_"
+        "max_celsius':90}") "," HOST("b",
+                                     ",'networks':[],'storage':[]") "," HOST("c",
+                                                                             ",'networks':['br0'],'"
+                                                                             "storage':[{'name':"
+                                                                             "'p','shared':true,'"
+                                                                             "mount':'nfs s:/x on "
+                                                                             "/srv'}]") "]";
     expect(cluster, "{" SMALL ",'networks':['br0']}", NULL, "c; a=NO_HEADROOM b=NETWORK");
     expect(cluster, "{" SMALL ",'disks':['/srv/d.img']}", NULL, "c; a=UNKNOWN_STORAGE b=STORAGE");
     expect(cluster, "{'vcpus':17,'memory_mib':1}", NULL, "; a=VCPUS b=VCPUS c=VCPUS");
@@ -172,6 +193,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rules_see_the_new_vm),
+        cmocka_unit_test(test_group_rules_see_the_new_vm),
         cmocka_unit_test(test_spread_counts_the_new_vm),
         cmocka_unit_test(test_group_is_placed_jointly),
         cmocka_unit_test(test_n_plus),

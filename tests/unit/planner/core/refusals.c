@@ -144,6 +144,8 @@ static const struct {
     {"RULE_SPREAD", "{" RULE("'type':'spread','scope':'host','vms':['v','w'],'minimum':2")},
     {"RULE_AT_MOST", "{'w':{'host':'a'}," RULE("'type':'at-most','vms':['v','w','x'],'maximum':2")},
     {"RULE_EXCLUSIVE", "{" RULE("'type':'exclusive','vms':['w']")},
+    {"RULE_SEPARATE", "{'w':{'tags':{'env':'test'}}," RULE(
+                          "'type':'separate','vms':['v'],'apart_from':{'env':'test'}")},
     {"LIMIT", "{'limits':{'total':0}}"},
     {"N_PLUS", "{'limits':{'n_plus':1},'a':{'state':'cordoned'},'w':{'memory_mib':6000}}"},
 };
