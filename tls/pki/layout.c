@@ -1,6 +1,7 @@
 #include "tls/pki/layout.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -55,6 +56,22 @@ const char *layout_qemu(const char *out, const char *cluster)
     _cleanup_(freep) char *own = xasprintf("%s/libvirt-migrate", out);
     return file_exists(own) || is_others(out, "qemu/server-cert.pem", cluster) ? "libvirt-migrate"
                                                                                : "qemu";
+}
+
+int layout_link_migration(const char *out, bool move_existing, struct err *err)
+{
+    _cleanup_(freep) char *name = xasprintf("%s/libvirt-migrate", out);
+    _cleanup_(freep) char *parent = xasprintf("%s/qemu", out),
+                          *target = xasprintf("%s/qemu/skein", out);
+    struct stat st;
+    bool exists = lstat(name, &st) == 0;
+    if (exists && !(move_existing && S_ISDIR(st.st_mode)))
+        return 0;
+    if (file_make_directory(exists ? parent : target, 0755, err) < 0)
+        return -(int)err->code;
+    if ((exists && rename(name, target) < 0) || symlink("qemu/skein", name) < 0)
+        return err_set(err, ERR_IO, "cannot link %s to %s: %s", name, target, strerror(errno));
+    return 0;
 }
 
 const char *layout_libvirt(const char *out, const char *cluster)
@@ -115,7 +132,8 @@ static int put_qemu(const struct layout *l, const char *authorities, const char 
     _cleanup_(freep) char *home = xasprintf("%s/%s", l->out, folder);
     _cleanup_(freep) char *list = xasprintf("%s/ca-cert.pem", folder);
     int rc;
-    if ((rc = make_directory(l, folder, 0755, err)) < 0 ||
+    if ((strcmp(folder, "qemu") != 0 && (rc = layout_link_migration(l->out, false, err)) < 0) ||
+        (rc = make_directory(l, folder, 0755, err)) < 0 ||
         (rc = put_authorities(l, list, authorities, err)) < 0 ||
         (rc = put_qemu_end(l, folder, "server", chain, key, err)) < 0 ||
         (rc = put_qemu_end(l, folder, "client", chain, key, err)) < 0)

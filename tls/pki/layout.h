@@ -27,6 +27,10 @@ struct layout {
 
 /* Where these are below out, without a slash: "qemu" or "libvirt-migrate". */
 const char *layout_qemu(const char *out, const char *cluster);
+/* Creates out/libvirt-migrate as a symbolic link to qemu/skein, unless it exists. libvirt prefers
+ * that name, but its AppArmor profile lets QEMU read only below /etc/pki/qemu, and AppArmor checks
+ * the resolved path. With move_existing, an existing directory is moved there. */
+int layout_link_migration(const char *out, bool move_existing, struct err *err);
 /* Whose libvirt's server certificate is not ours: its client's stands for both. "server", "client"
  */
 const char *layout_libvirt(const char *out, const char *cluster);

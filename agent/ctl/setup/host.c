@@ -114,7 +114,7 @@ static int carry_out(const json_t *order, const struct changes *c, struct servic
     int rc;
     if (agent == NULL)
         return err_set(err, ERR_NOT_FOUND, "nothing was changed");
-    if ((rc = undo_begin(undo, err)) < 0 ||
+    if ((rc = undo_begin(undo, err)) < 0 || (rc = identity_link(undo, err)) < 0 ||
         (rc = identity_install(json_object_get(order, "files"), text_at(order, "authorities"), undo,
                                &changed, err)) < 0 ||
         (rc = changes_write(c, undo, err)) < 0 ||
@@ -151,7 +151,11 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
     s.qemu = c.qemu || new || again;
     s.agent = c.agent || new || again;
     services_look(&s);
-    if (c.n == 0 && !services_needed(&s)) {
+    if (identity_needs_link(&undo)) {
+        puts(HOST_PKI
+             "/libvirt-migrate: move to " HOST_PKI
+             "/qemu/skein and leave a link, so that AppArmor lets QEMU read the certificates");
+    } else if (c.n == 0 && !services_needed(&s)) {
         fputs(HOST_NOTHING, stdout);
         return 0;
     }

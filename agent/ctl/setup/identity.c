@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <grp.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
@@ -37,6 +38,7 @@ static const char *const touched[] = {"CA/cacert.pem",
                                       "CA/cacrl.pem",
                                       "libvirt/private/clientkey.pem",
                                       "libvirt/clientcert.pem",
+                                      "qemu/skein",
                                       "qemu",
                                       "qemu/ca-cert.pem",
                                       "qemu/ca-crl.pem",
@@ -163,7 +165,7 @@ static int put_files(const json_t *files, struct err *err)
                        "is missing");
     if ((rc = layout_put_rest(&l, err)) < 0 ||
         (identity_qemu_apart(cluster.name) &&
-         (rc = file_make_directory(HOST_PKI "/libvirt-migrate", 0755, err)) < 0) ||
+         (rc = layout_link_migration(HOST_PKI, false, err)) < 0) ||
         (rc = put_issuer(files, err)) < 0 ||
         (rc = put_use(&l, files, USE_QEMU, "qemu/server-cert.pem", "qemu/server-key.pem", err)) <
             0 ||
@@ -293,6 +295,21 @@ static int take_notes(struct undo *undo, struct err *err)
             return -(int)err->code;
     }
     return 0;
+}
+
+bool identity_needs_link(const struct undo *undo)
+{
+    struct stat st;
+    return lstat(HOST_PKI "/libvirt-migrate", &st) == 0 && S_ISDIR(st.st_mode) &&
+           undo_has_created(undo, HOST_PKI "/libvirt-migrate");
+}
+
+int identity_link(struct undo *undo, struct err *err)
+{
+    if (!identity_needs_link(undo))
+        return 0;
+    int rc = undo_file(undo, HOST_PKI "/qemu/skein", err);
+    return rc < 0 ? rc : layout_link_migration(HOST_PKI, true, err);
 }
 
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,

@@ -114,6 +114,12 @@ int undo_file(struct undo *u, const char *path, struct err *err)
     return save(u, err);
 }
 
+bool undo_has_created(const struct undo *u, const char *path)
+{
+    const json_t *note = json_object_get(files_of(u), path);
+    return note != NULL && json_object_get(note, "mode") == NULL;
+}
+
 int undo_unit(struct undo *u, const char *unit, struct err *err)
 {
     json_t *units = json_object_get(u->doc, "units");

@@ -20,6 +20,8 @@ bool undo_exists(const char *folder);
 
 /* Before it is changed: a file, or a folder, there or not. The folders above it, too. */
 int undo_file(struct undo *u, const char *path, struct err *err);
+/* True if the path did not exist before setup. */
+bool undo_has_created(const struct undo *u, const char *path);
 int undo_unit(struct undo *u, const char *unit, struct err *err);
 
 /* Did a setup end before its time? Then files may be new of which their readers do not know. */

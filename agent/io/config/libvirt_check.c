@@ -201,6 +201,34 @@ static void check_qemu_reads(const struct check *c)
     }
 }
 
+static bool file_mentions(const char *path, const char *word)
+{
+    _cleanup_(freep) char *text = NULL;
+    return file_read(path, 1 << 20, &text, NULL, &(struct err){0}) == 0 &&
+           strstr(text, word) != NULL;
+}
+
+/* libvirt's AppArmor profile does not let QEMU read libvirt-migrate, unless a local rule does. */
+static void check_apparmor(const struct check *c)
+{
+    char directory[256];
+    struct stat st;
+    _cleanup_(freep) char *legacy = xasprintf("%s/libvirt-migrate", c->host->pki);
+    libvirt_migration_pki(c->host->directory, c->host->pki, directory, sizeof directory);
+    if (strcmp(directory, legacy) != 0 || lstat(legacy, &st) < 0 || !S_ISDIR(st.st_mode) ||
+        !file_mentions("/sys/module/apparmor/parameters/enabled", "Y") ||
+        file_mentions("/etc/apparmor.d/abstractions/libvirt-qemu", "libvirt-migrate") ||
+        file_mentions("/etc/apparmor.d/local/abstractions/libvirt-qemu", "libvirt-migrate"))
+        return;
+    _cleanup_(freep) char *remedy =
+        xasprintf("run skein setup again, or: mv -T %s %s/qemu/skein && ln -s qemu/skein %s",
+                  legacy, c->host->pki, legacy);
+    finding_advise(
+        c->f, "NO_CERTIFICATE", remedy,
+        "libvirt's AppArmor profile does not let QEMU read %s, so migrations over TLS fail",
+        legacy);
+}
+
 /* Without it a move whose other host died waits for TCP, a quarter of an hour. */
 static void check_keepalive(const struct check *c, const struct virconf *conf, const char *file,
                             const char *restart)
@@ -235,6 +263,7 @@ void libvirt_check(const struct libvirt_host *host, struct hv_findings *f)
     check_service(&c);
     check_qemu(&c);
     check_qemu_reads(&c);
+    check_apparmor(&c);
     check_keepalive(&c, &c.serves, d->tls_conf, d->restart);
     check_keepalive(&c, &c.qemu, "qemu.conf", d->restart_qemu);
     if (two) {

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "proto/base/util.h"
 #include "tests/lib/test.h"
@@ -126,6 +127,19 @@ static void a_host_goes_on_serving_others(void **state _unused_)
         assert_string_equal(own, pem);
         assert_string_equal(layout_libvirt(folder, "dc1"), "client");
     }
+    /* AppArmor lets QEMU read only below qemu/. A directory of version 0.2.0 is moved there. */
+    _cleanup_(freep) char *name = xasprintf("%s/libvirt-migrate", folder),
+                          *target = xasprintf("%s/qemu/skein", folder);
+    _cleanup_(freep) char *before = read_in(folder, "qemu/skein/server-cert.pem");
+    assert_int_equal(unlink(name), 0);
+    assert_int_equal(rename(target, name), 0);
+    assert_ok(layout_link_migration(folder, false, &err), &err);
+    assert_false(file_exists(target));
+    assert_ok(layout_link_migration(folder, true, &err), &err);
+    _cleanup_(freep) char *moved = read_in(folder, "qemu/skein/server-cert.pem"),
+                          *linked = read_in(folder, "libvirt-migrate/server-cert.pem");
+    assert_string_equal(moved, before);
+    assert_string_equal(linked, before);
     _cleanup_(freep) char *command = xasprintf("rm -r %s", folder);
     assert_int_equal(system(command), 0);
 }
