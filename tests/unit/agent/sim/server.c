@@ -33,7 +33,7 @@ static void rest(int ms)
     nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL);
 }
 
-static void world_start(struct fixture *f)
+static void server_start(struct fixture *f)
 {
     f->world = fork();
     assert_true(f->world >= 0);
@@ -84,7 +84,7 @@ static int setup(void **state)
     snprintf(f->directory, sizeof f->directory, "/tmp/skein-world-XXXXXX");
     assert_non_null(mkdtemp(f->directory));
     snprintf(f->socket, sizeof f->socket, "%s/world", f->directory);
-    world_start(f);
+    server_start(f);
     for (size_t i = 0; i < ARRAY_SIZE(f->hosts); i++) {
         _cleanup_(freep) char *uri = xasprintf("sim:%s", f->socket);
         char name[8];
@@ -370,7 +370,7 @@ static void a_world_that_restarts_is_found_again(void **state)
     struct hv_result r = call(f, 0, HV_OBSERVE, "", "");
     assert_err(-(int)r.err.code, &r.err, ERR_UNAVAILABLE, "simulated world");
     int before = atomic_load(&f->changes);
-    world_start(f);
+    server_start(f);
     r = call(f, 0, HV_OBSERVE, "", "");
     assert_int_equal(r.err.code, ERR_OK);
     hv_result_done(&r);
