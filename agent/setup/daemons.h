@@ -7,6 +7,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The libvirt hook that the agent installs for high availability. */
+#define START_GATE_HOOK "/etc/libvirt/hooks/qemu.d/50-skein-start-gate"
+
 enum libvirt_kind {
     LIBVIRT_ALONE,   /* libvirtd opens its sockets itself: --listen */
     LIBVIRT_SOCKETS, /* libvirtd is given them by systemd, and refuses --listen */

@@ -15,6 +15,7 @@
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/services.h"
 #include "agent/ctl/setup/witness.h"
+#include "agent/setup/daemons.h"
 #include "agent/setup/virconf.h"
 #include "proto/canon.h"
 #include "tls/pki/beside.h"
@@ -216,7 +217,10 @@ int host_undo(enum host_consent consent, struct err *err)
     _cleanup_(freep) char *aside = xasprintf(STATE "/undone-%lld", (long long)time(NULL));
     bool new = json_object_get(json_object_get(json_object_get(undo.doc, "files"), HOST_AGENT_CONF),
                                "mode") == NULL;
-    if ((rc = services_stop(&undo, err)) < 0 || (rc = undo_files(&undo, aside, &kept, err)) < 0 ||
+    if ((rc = services_stop(&undo, err)) < 0)
+        return rc;
+    unlink(START_GATE_HOOK); /* without an agent, the hook would refuse every protected VM */
+    if ((rc = undo_files(&undo, aside, &kept, err)) < 0 ||
         (rc = services_restore(&undo, err)) < 0 || (new && (rc = keep_state(aside, err)) < 0) ||
         (rc = undo_forget(&undo, err)) < 0)
         return rc;

@@ -8,9 +8,9 @@
 
 #include <stdbool.h>
 
+#include "agent/setup/daemons.h"
 #include "proto/base/err.h"
 
-#define START_GATE_HOOK "/etc/libvirt/hooks/qemu.d/50-skein-start-gate"
 #define START_GATE_ARGUMENT "--start-gate-hook"
 
 /* In the agent's state directory. */
