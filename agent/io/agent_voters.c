@@ -78,7 +78,12 @@ static int state_replace(void *arg, uint64_t index, const void *bytes, size_t le
     if (rc < 0)
         return rc;
     agent_step(arg, &(struct event){.kind = EVENT_RESTORED, .index = index, .image = image});
+    const struct agent *a = arg;
+    bool refused = !a->stopping && state_index(node_state(a->node)) != image->index;
     skein__state_image__free_unpacked(image, NULL);
+    if (refused) /* a voter that continued would silently have another state than the others */
+        return err_set(err, ERR_INVALID,
+                       "the snapshot is invalid; start the agent with -d to see the cause");
     follow_agreed(arg);
     return 0;
 }
