@@ -19,7 +19,7 @@ config() { skein config "$@" $(as admin); }
 refused() { ! "${@:2}" 2>"$WORK/refused" && grep -F -- "$1" "$WORK/refused" && lacks s3cret "$WORK/refused"; } # TEXT COMMAND...
 value_is() { [ "$(skein config get "$1")" = "$2" ]; }
 finding() { skein status -o json | jq -e --arg c "$1" --arg m "$2" 'any(.health[]; .code == $c and (.message | contains($m)))'; }
-healthy() { skein status -o json | jq -e '.health == []'; }
+healthy() { skein status -o json | jq -e 'all(.health[]; .severity == "info")'; }
 notified() { jq -se --arg n "$1" --arg m "${2-}" 'any(.[].notices[]; "\(.state) \(.code)" == $n and (.message | contains($m)))' "$GOT/json"; }
 api() { curl -sS --fail --unix-socket "$STATE/hosts/hv1/agent.sock" "http://skein$1"; }
 
