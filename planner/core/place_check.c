@@ -26,10 +26,16 @@ static bool is_hot(const struct model_host *h, struct fit_refusal *why)
                  h->inlet_celsius >= h->inlet_max_celsius;
     if (!cpu && !inlet)
         return false;
-    fit_refuse(why, FIT_LOAD, "the %s temperature of %s is %.1f °C, and its maximum is %.1f °C",
-               cpu ? "CPU" : "inlet", h->name,
-               (double)(cpu ? h->cpu_celsius : h->inlet_celsius) / 1000,
-               (double)(cpu ? h->cpu_max_celsius : h->inlet_max_celsius) / 1000);
+    if (cpu)
+        fit_refuse(why, FIT_LOAD,
+                   "the CPU temperature of %s is %.1f °C, and must be more than %d °C below its "
+                   "maximum of %.1f °C",
+                   h->name, (double)h->cpu_celsius / 1000, HOT_MARGIN_CELSIUS,
+                   (double)h->cpu_max_celsius / 1000);
+    else
+        fit_refuse(why, FIT_LOAD,
+                   "the inlet temperature of %s is %.1f °C, and its maximum is %.1f °C", h->name,
+                   (double)h->inlet_celsius / 1000, (double)h->inlet_max_celsius / 1000);
     fit_relax(why, FIT_LOAD, NULL, QUANTITY_UNKNOWN, NULL, "cool %s", h->name);
     return true;
 }

@@ -66,7 +66,9 @@ static int transport_error(CURLcode rc, const struct cli *cli, const char *detai
                        "%s: %s; --tls-ca must be the host root CA (machines.pem), and the URL must "
                        "use a name or address from the agent's certificate",
                        cli->url, detail[0] != '\0' ? detail : curl_easy_strerror(rc));
-    if (rc == CURLE_SSL_CERTPROBLEM)
+    /* With GnuTLS, a key that does not match the certificate is a general connection error. */
+    if (rc == CURLE_SSL_CERTPROBLEM ||
+        (rc == CURLE_SSL_CONNECT_ERROR && strstr(detail, "error reading X.509") != NULL))
         return err_set(err, ERR_UNAUTHENTICATED,
                        "cannot load the key %s with the certificate %s; check the passphrase, and "
                        "that the certificate belongs to the key",

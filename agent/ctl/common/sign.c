@@ -58,8 +58,10 @@ int sign_check(const struct cli *cli, struct sign_args *args)
     if (args->key == NULL && cli_context_check(&err) < 0)
         return cli_usage(cli, "%s", err.msg);
     if (args->key == NULL)
-        return cli_usage(cli, "--key (or SKEIN_KEY) is missing: this command must be signed with "
-                              "your private key, and no context provides one");
+        return cli_usage(cli,
+                         "--key (or SKEIN_KEY) is missing: this command must be signed with your "
+                         "private key, and no context provides one (with --socket or SKEIN_SOCKET, "
+                         "a context applies only if you name it with --context)");
     if (args->lifetime != NULL &&
         duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
         return cli_usage(cli, "%s", err.msg);

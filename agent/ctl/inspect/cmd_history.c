@@ -145,6 +145,9 @@ int cmd_history(int argc, char **argv)
         return 2;
     if (since != NULL && duration_parse("--since", since, SINCE_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
+    if (since != NULL && since[strspn(since, "0123456789")] == '\0')
+        fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", since,
+                since);
     buf_addf(&path, "/v1/timeline?limit=%d", limit);
     if (since != NULL)
         buf_addf(&path, "&seconds=%lld", (long long)seconds);

@@ -61,6 +61,10 @@ int order_limits_version(const json_t *record, const char *name, const struct po
         const char *shipped = shipped_policy(name, &ret->len);
         ret->source = shipped != NULL ? xasprintf("%.*s", (int)ret->len, shipped) : NULL;
     }
+    const char *near = ret->source == NULL ? shipped_nearest(name) : NULL;
+    if (near != NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "policy %.64s has no active version; did you mean \"%s\"?", name, near);
     if (ret->source == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        "policy %.64s has no active version; try: skein policy list, skein policy "

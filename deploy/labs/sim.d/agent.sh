@@ -58,7 +58,7 @@ agent_configs() {
 
 # People first: a host is given the roster of its day.
 make_keys() {
-    local skein person i
+    local skein person i n=0 address=()
     skein=$(programs)/skein
     "$skein" init --cluster "$NAME" --directory "$STATE/pki" >>"$STATE/log/pki"
     mkdir "$STATE/people"
@@ -67,7 +67,10 @@ make_keys() {
         "$skein" cert issue --directory "$STATE/pki" --person "$person" --roles "$person" --out "$STATE/people" >>"$STATE/log/pki"
     done
     for i in $(hosts); do
-        "$skein" cert issue --directory "$STATE/pki" --host "$i" --dns "$i" --agent-only --out "$STATE/hosts/$i/pki" >>"$STATE/log/pki"
+        [ -z "$(cat "$STATE/https")" ] || address=(--ip "$(mesh_ip "$n")")
+        "$skein" cert issue --directory "$STATE/pki" --host "$i" --dns "$i" "${address[@]}" --agent-only \
+            --out "$STATE/hosts/$i/pki" >>"$STATE/log/pki"
+        n=$((n + 1))
     done
 }
 

@@ -122,12 +122,13 @@ up_agents() {
     ((${#longest} <= SOCKET_PATH_MAX)) ||
         die "$longest is too long for a socket's path: choose a shorter directory with SKEIN_SIM_ROOT"
     (cd "$STATE/hosts" && mkdir "${all[@]}")
-    make_keys
+    [ -n "$(cat "$STATE/https")" ] || make_keys
     # Two that begin at the same moment would choose the same addresses: one waits until the other's first agent listens.
     exec 8</tmp
     flock -w 120 8 || die "another cluster is stuck starting its first agent"
     choose_net >"$STATE/net"
     cp --remove-destination "$STATE/world" "$(net_record "$(cat "$STATE/net")")"
+    [ -z "$(cat "$STATE/https")" ] || make_keys # for HTTPS, the certificates must name the chosen addresses
     agent_configs
     agent_start "${all[0]}"
     exec 8<&-

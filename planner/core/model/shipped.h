@@ -9,6 +9,9 @@
 /* The Lua source of "balance" or "balance.lua", without a final NUL; NULL if there is none. */
 const char *shipped_policy(const char *name, size_t *ret_len);
 
+/* The shipped policy that a misspelt name probably means, or NULL. */
+const char *shipped_nearest(const char *name);
+
 /* Is there a shipped policy of this name with another source? Stored parameters are ignored. */
 bool shipped_differs(const char *name, const char *source, size_t len);
 

@@ -44,8 +44,14 @@ check "the certificate says where revocations are listed, which testssl.sh wants
 # ---- another certificate, without a restart
 hup() { kill -HUP "$(awk '{ print $1; exit }' "$STATE/hosts/hv1/agent")"; }
 shown() { echo | openssl s_client -connect "$ADDRESS:7443" 2>/dev/null | openssl x509 -noout -serial; }
+check "a simulated host's certificate names its address" prints hv3 over_https viewer hosts
+check "a key that does not match the certificate is diagnosed" prints "the certificate belongs to the key" \
+    fails over_https viewer hosts --tls-key "$PEOPLE/operator.key"
+"$SKEIN" cert issue --directory "$STATE/pki" --host hv1 --dns hv1 --agent-only --out "$WORK/name-only" >/dev/null
+cp "$WORK"/name-only/skein/host.{pem,key} "$STATE/hosts/hv1/pki/skein/"
+hup
+check "a certificate that does not name the address is refused" wait_until 5 fails over_https viewer hosts
 before=$(shown)
-check "a certificate that does not name the address is refused" fails over_https viewer hosts
 "$SKEIN" cert issue --directory "$STATE/pki" --host hv1 --dns hv1 --ip "$ADDRESS" --agent-only --out "$WORK/new" >/dev/null
 cp "$WORK"/new/skein/host.{pem,key} "$STATE/hosts/hv1/pki/skein/"
 chmod a+r "$STATE"/hosts/hv1/pki/skein/host.{pem,key}

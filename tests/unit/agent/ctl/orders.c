@@ -394,6 +394,20 @@ static void test_tokens(void **unused _unused_)
     assert_says("0123456789ab");
 }
 
+static void test_common_mistakes_are_explained(void **unused _unused_)
+{
+    can_status();
+    expect_error("cordon hv3", 2, "a context applies only if you name it with --context");
+    expect_error("policy auto --key @olga.key thermal-relief", 1,
+                 "did you mean \"thermal_relief\"?");
+    answer_with("GET", "/v1/timeline?limit=50&seconds=7", 200, "{\"records\":[]}");
+    answer_with("GET", "/v1/timeline?limit=50&seconds=604800", 200, "{\"records\":[]}");
+    assert_int_equal(skein("history --since 7"), 0);
+    assert_string_equal(complained, "note: --since 7 means seconds; for days, write --since 7d\n");
+    assert_int_equal(skein("history --since 7d"), 0);
+    assert_string_equal(complained, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -411,6 +425,7 @@ int main(void)
         TEST(test_rules),
         TEST(test_tokens),
         TEST(test_durations),
+        TEST(test_common_mistakes_are_explained),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
