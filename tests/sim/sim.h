@@ -251,8 +251,14 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(fences)                                                                                      \
     X(restarts)                                                                                    \
     X(starts_refused)                                                                              \
-    X(copies_removed) X(shutdowns) X(hangs) X(site_losses) X(deaths_in_migration)                  \
-        X(deaths_in_recovery) X(bmc_failures) X(bmc_lies)
+    X(copies_removed) /* obsolete definitions and copies of VMs */                                 \
+    X(shutdowns)                                                                                   \
+    X(hangs)                                                                                       \
+    X(site_losses) /* all hosts lose power */                                                      \
+    X(deaths_in_migration)                                                                         \
+    X(deaths_in_recovery)                                                                          \
+    X(bmc_failures) /* calls that fail */                                                          \
+    X(bmc_lies)
 
 struct sim_counts {
 #define X(name) uint64_t name;

@@ -321,6 +321,14 @@ static int check_upgraded(const struct api_context *c, struct err *err)
     return 0;
 }
 
+/* A host that died before the mesh admitted it is never declared dead, although its last summary
+ * may be known. */
+static bool is_up(const struct api_context *c, const struct view_host *host)
+{
+    return !remembered_host(host, c->step->conf) &&
+           (host->member || view_linked(host) || strcmp(host->name, c->step->conf->host) == 0);
+}
+
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err)
 {
     const struct view_host *host = view_find(c->view, command->host);
@@ -328,10 +336,10 @@ int api_check_ha(const struct api_context *c, const struct ha_command *command, 
         return -(int)err->code;
     if (command->verb == HA_ENABLE)
         return check_enable(c, &command->consent, err);
-    if (command->verb == HA_ACKNOWLEDGE && host != NULL && !remembered_host(host, c->step->conf))
+    if (command->verb == HA_ACKNOWLEDGE && is_up(c, host))
         return err_set(err, ERR_CONFLICT, "host %s is up, so it would report its VMs again",
                        command->host);
-    if (command->verb == HA_CONFIRM && host != NULL && !remembered_host(host, c->step->conf))
+    if (command->verb == HA_CONFIRM && is_up(c, host))
         return err_set(err, ERR_CONFLICT,
                        "the agent on %s is reachable, so the host is not powered off",
                        command->host);

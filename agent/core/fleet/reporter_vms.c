@@ -316,7 +316,10 @@ static bool describe(const struct reporter *r, const struct step *s, struct loca
 {
     Skein__VmReport next = *report;
     bool is_home = record == NULL || strcmp(record->host, s->conf->host) == 0;
-    if (!is_home || !is_read(vm) || !decide_protection(r, s, vm, record, &next))
+    /* The definition of a VM that may be running on another host is not replaced from here. */
+    bool runs_elsewhere = record != NULL && record->state == HA_RECORD(RUNNING) &&
+                          record->n_holders > 0 && ha_holder(record, s->conf->host) == NULL;
+    if (!is_home || runs_elsewhere || !is_read(vm) || !decide_protection(r, s, vm, record, &next))
         return false;
     /* A VM that is shut off keeps the detail that it had while it ran. */
     uint64_t compared = vm->presence == HA_PRESENCE(RUNS) ? UINT64_MAX : FINGERPRINT_XML;
@@ -356,8 +359,8 @@ static bool presence_differs(const struct node_conf *conf, const Skein__VmRecord
     if (is_active(presence))
         return holder == NULL || holder->boot != conf->boot ||
                (presence == HA_PRESENCE(RUNS) && !holder->runs);
-    return holder != NULL ||
-           (record->state == HA_RECORD(RUNNING) && strcmp(record->host, conf->host) == 0);
+    return holder != NULL || (record->state == HA_RECORD(RUNNING) && record->n_holders == 0 &&
+                              strcmp(record->host, conf->host) == 0);
 }
 
 /* Would a report that the VM is not defined here change its record (ha/statement.c)? */

@@ -76,6 +76,12 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
         return 0;
     if (vm->n_holders >= HA_HOLDERS_MAX && ha_holder(vm, host) == NULL)
         return err_set(err, ERR_LIMIT, "VM %s already has %d holders", vm->name, HA_HOLDERS_MAX);
+    /* Otherwise a failure of the destination would restart a VM that a user has shut down. */
+    if (claim->kind == HA_CLAIM(INCOMING) && vm->n_holders == 0 && vm->state == HA_RECORD(STOPPED))
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is recorded as stopped on %s, so it cannot arrive by migration; if "
+                       "it runs on a host that does not report to Skein, undefine it on %s first",
+                       vm->name, vm->host, vm->host);
     if (claim->kind == HA_CLAIM(INCOMING))
         return 0;
     if (check_no_other_holder(vm, host, err) < 0)
@@ -192,18 +198,40 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     ha_set_state(vm, HA_RECORD(RUNNING), at);
 }
 
+/* One host of a migration has released the VM, and the other has not reported yet. The record stays
+ * with a host that has the definition, because a record whose host has no definition is deleted,
+ * and the VM would lose its protection. */
+static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined, bool has_run)
+{
+    if (strcmp(vm->host, host) == 0 && !defined) {
+        ha_set_text(&vm->host, vm->holders[0]->host);
+    } else if (strcmp(vm->host, host) != 0 && defined && !has_run) {
+        /* The VM has arrived and stopped, or the migration has failed. In the second case, the
+         * source reports again that the VM runs. */
+        ha_set_text(&vm->host, host);
+        for (size_t i = 0; i < vm->n_holders; i++)
+            HA_SET(vm->holders[i], runs, 0);
+    }
+}
+
 static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__VmReport *r,
                             uint64_t boot, msec at)
 {
     notice_reboot(vm, host, boot, at);
+    const Skein__VmHolder *holder = ha_holder(vm, host);
+    bool is_involved = holder != NULL || strcmp(vm->host, host) == 0;
+    bool has_run = holder != NULL && holder->runs, crashed = r->presence == HA_PRESENCE(CRASHED);
+    bool defined = (crashed || r->presence == HA_PRESENCE(STOPPED)) && !ha_is_superseded(vm, host);
     ha_drop_holder(vm, host);
-    if (vm->state != HA_RECORD(RUNNING) || strcmp(vm->host, host) != 0)
+    if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;
-    if (vm->n_holders > 0) /* a migration has ended, and the destination has not reported yet */
-        ha_set_text(&vm->host, vm->holders[0]->host);
-    else
-        ha_set_state(
-            vm, r->presence == HA_PRESENCE(CRASHED) ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), at);
+    if (vm->n_holders > 0) {
+        follow_migration(vm, host, defined, has_run);
+        return;
+    }
+    if (defined)
+        ha_set_text(&vm->host, host);
+    ha_set_state(vm, crashed ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), at);
 }
 
 /* The host has no definition of the VM. Returns true if the record is obsolete. An interrupted VM

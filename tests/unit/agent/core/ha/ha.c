@@ -284,6 +284,49 @@ static void the_source_survives_a_migration(void **arg)
     assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
 }
 
+static void a_stopped_vm_cannot_arrive(void **arg)
+{
+    struct fixture *f = *arg;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_err(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err, ERR_CONFLICT, "recorded as stopped");
+    assert_ok(claim(f, "hv1", HA_CLAIM(START)), &f->err);
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+}
+
+static void assert_stopped_on(const struct fixture *f, const char *host)
+{
+    assert_non_null(db1(f));
+    assert_true(db1(f)->protect);
+    assert_int_equal(db1(f)->state, HA_RECORD(STOPPED));
+    assert_string_equal(db1(f)->host, host);
+}
+
+static void a_shutdown_before_a_migration_keeps_the_protection(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    report(f, "hv2", HA_PRESENCE(ABSENT));
+    assert_stopped_on(f, "hv1");
+}
+
+static void a_shutdown_after_a_migration_keeps_the_protection(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_stopped_on(f, "hv2");
+
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    assert_ok(claim(f, "hv3", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv3", HA_PRESENCE(STOPPED)); /* before it could report that the VM runs */
+    assert_false(ha_holder(db1(f), "hv2")->runs);
+    report(f, "hv2", HA_PRESENCE(ABSENT));
+    assert_stopped_on(f, "hv3");
+}
+
 static void a_vm_that_may_kill_hosts_waits(void **arg)
 {
     struct fixture *f = *arg;
@@ -372,6 +415,9 @@ int main(void)
         TEST(a_returning_host_cannot_start_its_old_definition),
         TEST(the_destination_dies_before_it_reports),
         TEST(the_source_survives_a_migration),
+        TEST(a_stopped_vm_cannot_arrive),
+        TEST(a_shutdown_before_a_migration_keeps_the_protection),
+        TEST(a_shutdown_after_a_migration_keeps_the_protection),
         TEST(a_vm_that_may_kill_hosts_waits),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
