@@ -1,5 +1,5 @@
 /* fence_devices.h - a host's fence devices, and the interface of the standard fence agents
- * (https://github.com/ClusterLabs/fence-agents, doc/FenceAgentAPI.md). Pure.
+ * (fencing.py in the package fence-agents). Pure.
  *
  * A fencer has one file for each host, DIRECTORY/HOST.conf. Each section is one device, and the
  * devices are tried in the order of the file:

@@ -11,6 +11,7 @@
 #define FENCE_ADDRESS_SIZE 64 /* "[2001:db8::7]:22" */
 #define FENCE_ADDRESSES_MAX 2 /* mesh and migration */
 #define FENCE_GUESTS_MAX 8
+#define FENCE_LEASE_SIZE 256
 
 enum fence_op {
     FENCE_OP_LIST,   /* read the configured devices -> devices */
@@ -18,12 +19,14 @@ enum fence_op {
     FENCE_OP_OFF,
     FENCE_OP_ON,
     FENCE_OP_PROBE, /* does the host's libvirt or one of its VMs respond? -> alive */
+    FENCE_OP_LEASE, /* acquire and release a sanlock lease; ERR_CONFLICT: it is held */
 };
 
 /* The host is the job's move.to. */
 struct fence_call {
     enum fence_op op;
     char device[FENCE_ID_SIZE]; /* STATUS, OFF, ON */
+    char lease[FENCE_LEASE_SIZE];
     /* PROBE */
     msec timeout;
     char addresses[FENCE_ADDRESSES_MAX][FENCE_ADDRESS_SIZE]; /* none: resolve the host's name */

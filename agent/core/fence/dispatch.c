@@ -278,7 +278,8 @@ void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c
     size_t n = ha_hosts(state_ha(c->state), &hosts);
     for (size_t i = 0; i < n; i++)
         if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]) &&
-            state_fence_verified(c->state, hosts[i]->host))
+            (state_fence_verified(c->state, hosts[i]->host) ||
+             state_fence_has_leases(c->state, hosts[i]->host)))
             order_loss(d, c, hosts[i]);
     if (fence_drill_is_open(drill, now.wall))
         order_drill(d, c, drill);

@@ -77,28 +77,34 @@ void fence_text(char ret[FENCE_MESSAGE_SIZE], const char *fmt, ...)
     snprintf(ret, FENCE_MESSAGE_SIZE, "%s", label);
 }
 
-void fence_note(const struct fence_context *c, Skein__FenceNote *note, Skein__FenceVerb verb,
-                const char *device, const char *message)
+void fence_note_change(const struct fence_context *c, Skein__FenceNote *note,
+                       Skein__FenceChange *change)
 {
     struct step *s = c->step;
-    Skein__FenceChange change = SKEIN__FENCE_CHANGE__INIT;
     _cleanup_(host_signed_freep) Skein__HostSigned *signed_change = NULL;
     struct err err = {0};
     if (c->leader[0] == '\0')
         return;
-    change.has_verb = 1;
-    change.verb = verb;
-    change.about = note->about;
-    change.device = (char *)device;
-    change.message = (char *)message;
-    if (verb != 0 && host_signed_make(s->conf->trust, s->conf->host, &change.base, s->now.wall,
-                                      &signed_change, &err) < 0)
+    change->has_verb = change->verb != 0;
+    change->about = note->about;
+    if (change->has_verb && host_signed_make(s->conf->trust, s->conf->host, &change->base,
+                                             s->now.wall, &signed_change, &err) < 0)
         effect_notice(s, "fencing of %s: cannot sign: %s", note->about->host, err.msg);
     note->has_change = signed_change != NULL;
     if (note->has_change)
         note->change.data = codec_pack(&signed_change->base, &note->change.len);
     FENCE_SEND(s, c->leader, NOTE, note, note);
     free(TAKE_PTR(note->change.data));
+}
+
+void fence_note(const struct fence_context *c, Skein__FenceNote *note, Skein__FenceVerb verb,
+                const char *device, const char *message)
+{
+    Skein__FenceChange change = SKEIN__FENCE_CHANGE__INIT;
+    change.verb = verb;
+    change.device = (char *)device;
+    change.message = (char *)message;
+    fence_note_change(c, note, &change);
 }
 
 /* ---- the fencer's cases ---- */
@@ -243,6 +249,11 @@ void fence_frame(struct fence *f, struct fence_context context, const char *from
     }
     route(f, c, from, (const Skein__FenceFrame *)frame);
     step_cases(f, c);
+}
+
+void fence_heard(struct fence *f, const struct step *s, const char *host)
+{
+    fence_voter_heard(f->voter, s, host);
 }
 
 void fence_hv(struct fence *f, struct fence_context context, const struct hv_result *result)

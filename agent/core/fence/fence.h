@@ -1,4 +1,5 @@
-/* fence.h - proves that a lost host is off, with a standard fence agent. Pure; runs on every agent.
+/* fence.h - proves that a lost host is off, with a standard fence agent or a lease. Pure; runs on
+ * every agent.
  *
  * An agent can have four roles:
  * - The leader (dispatch.c) tells the fencers about open losses and drills, and proposes the
@@ -30,6 +31,7 @@ struct fence *fence_new(void);
 void fence_free(struct fence *f);
 
 void fence_role(struct fence *f, struct fence_context c); /* c->leader has changed */
+void fence_heard(struct fence *f, const struct step *s, const char *host); /* any frame */
 void fence_frame(struct fence *f, struct fence_context c, const char *from,
                  const ProtobufCBinaryData *bytes);
 void fence_hv(struct fence *f, struct fence_context c, const struct hv_result *result);

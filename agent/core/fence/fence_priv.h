@@ -42,6 +42,8 @@ void fence_text(char ret[FENCE_MESSAGE_SIZE], const char *fmt, ...)
 /* Sends a note to the leader. If verb is not 0, the note carries a signed change. */
 void fence_note(const struct fence_context *c, Skein__FenceNote *note, Skein__FenceVerb verb,
                 const char *device, const char *message);
+void fence_note_change(const struct fence_context *c, Skein__FenceNote *note,
+                       Skein__FenceChange *change);
 
 /* ---- poll.c: a fencer's question to the voters ---- */
 
@@ -72,6 +74,22 @@ bool fence_poll_majority(const struct fence_poll *p, const struct step *s, fence
 const struct fence_vote *fence_poll_find(const struct fence_poll *p, const struct step *s,
                                          fence_test *test, const void *arg); /* or NULL */
 
+/* ---- leases.c: part of the work on a loss. Starts as all zeros. ---- */
+
+struct fence_leases {
+    uint64_t job;
+    size_t next;
+    msec act_at;
+    char uuid[UUID_SIZE], lease[FENCE_LEASE_SIZE]; /* of the last attempt */
+    bool acquired;
+    char error[FENCE_MESSAGE_SIZE]; /* why the last attempt was not even possible */
+};
+
+bool fence_leases_exist(const struct fence_poll *poll, const struct step *s);
+void fence_leases_hv(struct fence_leases *l, const struct step *s, const struct hv_result *result);
+void fence_leases_step(struct fence_leases *l, const struct fence_context *c,
+                       const struct fence_poll *poll);
+
 /* ---- voter.c ---- */
 
 struct fence_voter *fence_voter_new(void);
@@ -79,6 +97,7 @@ void fence_voter_free(struct fence_voter *v);
 void fence_voter_role(struct fence_voter *v, const struct fence_context *c);
 void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, const char *from,
                        const Skein__FenceAsk *ask);
+void fence_voter_heard(struct fence_voter *v, const struct step *s, const char *host);
 void fence_voter_pong(struct fence_voter *v, const struct step *s, const char *from);
 void fence_voter_tick(struct fence_voter *v, const struct step *s);
 

@@ -12,12 +12,11 @@
  *   the power-off is not committed                      request it, which uses the hourly limit
  *   otherwise                                           run "off" on the first working device
  *
- * The result of "off" is never a proof. Only a separate "status" is. */
+ * The result of "off" is never a proof. Only a separate "status" is. While the host shows no sign
+ * of life, the fencer also tries the sanlock leases of its VMs (leases.c). */
 #include "agent/core/fence/fence_priv.h"
 
-/* Gossip declares a host dead about this long after the host's last message. */
-#define DETECTION_MS 3000
-#define WATCH_MIN_MS 2000
+#define WATCH_MIN_MS 2000  /* voters and probes try for this long, however short the timeout is */
 #define RANK_DELAY_MS 3000 /* a fencer leaves this much time to each fencer before it */
 /* The first probe runs beside the first status query, and must not delay its proof. */
 #define FIRST_PROBE_MS 400
@@ -47,12 +46,14 @@ struct fence_loss {
     unsigned rank;
     struct device devices[FENCE_HOST_DEVICES_MAX];
     size_t n_devices;
+    struct fence_leases leases;
 
     uint64_t probe_job;
     msec probe_began, probe_at;     /* of the last probe; when the next one is due */
     msec probed_at;                 /* when the last probe ended; 0: none has */
     msec silent_since;              /* the start of the first probe without a sign of life */
     char alive[FENCE_MESSAGE_SIZE]; /* the last probe's sign of life, or its error */
+    bool has_lived;                 /* any probe has found a sign of life */
 
     const struct device *proof; /* NULL: there is none yet */
     char said[FENCE_MESSAGE_SIZE];
@@ -108,7 +109,8 @@ static bool has_addresses(const Skein__FenceAnswer *a, const void *arg _unused_)
 
 static bool agrees(const Skein__FenceAnswer *a, const void *wait)
 {
-    return a->open && a->reason == NULL && (msec)a->unreachable_ms >= *(const msec *)wait;
+    return a->open && a->reason == NULL && a->unreachable_ms >= WATCH_MIN_MS &&
+           (msec)a->silent_ms >= *(const msec *)wait;
 }
 
 static bool grants(const Skein__FenceAnswer *a, const void *wait)
@@ -183,6 +185,7 @@ static void probed(struct fence_loss *l, const struct fence_context *c, struct f
     bool alive = l->alive[0] != '\0';
     l->probe_job = 0;
     l->probed_at = now;
+    l->has_lived = l->has_lived || alive;
     l->probe_at = now + (alive ? PROBE_ALIVE_EVERY_MS : PROBE_EVERY_MS);
     if (alive || l->silent_since == 0)
         l->silent_since = alive ? 0 : l->probe_began;
@@ -227,6 +230,7 @@ static void device_answered(struct fence_loss *l, struct step *s, struct device 
 void fence_loss_hv(struct fence_loss *l, const struct fence_context *c, struct fence_checks *k,
                    const struct hv_result *result)
 {
+    fence_leases_hv(&l->leases, c->step, result);
     if (result->job == l->probe_job)
         probed(l, c, k, result);
     for (size_t i = 0; i < l->n_devices; i++)
@@ -304,14 +308,13 @@ static void consider_power_off(struct fence_loss *l, const struct fence_context 
                                struct news *news)
 {
     struct step *s = c->step;
-    msec wait = MAX(c->consent->fence_timeout - DETECTION_MS, (msec)WATCH_MIN_MS) +
-                (msec)l->rank * RANK_DELAY_MS;
+    msec wait = c->consent->fence_timeout + (msec)l->rank * RANK_DELAY_MS;
     struct device *d = find_switch(l, s->now.mono, news);
     const struct fence_vote *objection = fence_poll_find(&l->poll, s, objects, NULL);
     if (d == NULL)
         return;
-    /* The probes start a moment after the voters' own attempts. */
-    bool silent = s->now.mono - l->silent_since >= wait - FENCE_FRESH_MS;
+    /* After a sign of life, the whole timeout starts again. */
+    bool silent = s->now.mono - l->silent_since >= (l->has_lived ? wait : WATCH_MIN_MS);
     if (!silent || !fence_poll_majority(&l->poll, s, agrees, &wait)) {
         news->blocked = objection != NULL;
         if (objection != NULL)
@@ -345,7 +348,13 @@ static void decide(struct fence_loss *l, const struct fence_context *c, struct n
         fence_text(news->text, "querying the power status");
     } else if ((l->proof = find_proof(l)) == NULL) {
         consider_power_off(l, c, news);
+        fence_leases_step(&l->leases, c, &l->poll);
     }
+    if (l->n_devices == 0 && !news->blocked)
+        fence_text(news->text, "%s",
+                   l->leases.error[0] != '\0'
+                       ? l->leases.error
+                       : "waiting for the sanlock leases of its VMs to expire");
 }
 
 static bool is_switching(const struct fence_loss *l)
@@ -383,7 +392,7 @@ bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
     if (!fence_poll_majority(&l->poll, s, fence_is_open, NULL))
         return true;
     take_devices(l, s, k);
-    if (l->n_devices == 0)
+    if (l->n_devices == 0 && !fence_leases_exist(&l->poll, s))
         return true;
     if (l->proof == NULL)
         decide(l, c, &news);

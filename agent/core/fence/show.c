@@ -36,9 +36,10 @@ static json_t *drill_json(const struct fence_dispatch *d, const struct fence_con
     if (drill == NULL)
         return json_null();
     const struct fence_news *news = fence_dispatch_news(d, drill->about);
-    const char *state = "failed", *message = drill->message;
+    const char *state = "failed", *message = drill->message, *fencer = drill->fencer;
     if (fence_drill_is_open(drill, c->step->now.wall)) {
         state = "running";
+        fencer = news != NULL ? news->fencer : NULL;
         message = news != NULL ? news->note->message : "waiting for a fencer";
     } else if (!drill->ended) {
         message = "no fencer finished the drill; check that the host is powered on";
@@ -47,7 +48,7 @@ static json_t *drill_json(const struct fence_dispatch *d, const struct fence_con
     }
     return json_pack("{s:s, s:I, s:s, s:s, s:s?, s:s?}", "host", drill->about->host, "number",
                      (json_int_t)drill->about->drill, "person", drill->person, "state", state,
-                     "fencer", news != NULL ? news->fencer : drill->fencer, "message", message);
+                     "fencer", fencer, "message", message);
 }
 
 /* NULL unless the host is lost, and a fencer works on the loss. */

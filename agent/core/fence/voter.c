@@ -4,6 +4,12 @@
 
 #define PING_EVERY_MS 500
 #define REACHED_FOR_MS 2000 /* after a response, the host counts as reachable */
+#define LEASES_MAX 8        /* in one answer */
+/* Gossip declares a host dead about this long after the host's last message. A voter that has no
+ * connection of its own to the host assumes the minimum. */
+#define DETECTION_MIN_MS 3000
+#define DETECTION_MAX_MS 6000
+#define NEIGHBOURS 64
 /* A longer time without a leader is a loss of quorum, and a shorter one is an election. */
 #define ELECTION_MS 5000
 /* A host that has not been seen since the quorum returned gets this much time to reconnect, because
@@ -14,12 +20,20 @@
 struct watch {
     char host[HV_NAME_MAX];
     msec since; /* the first ping without a response */
+    msec silent_since;
     msec asked_at, ping_at, reached_at;
     char guests[FENCE_GUESTS_MAX][FENCE_ADDRESS_SIZE];
     size_t n_guests;
+    bool has_leases;
 };
 
 struct fence_voter {
+    /* The last frame from each host, by the hash of its name. A collision only loses an entry. */
+    struct neighbour {
+        uint64_t hash;
+        msec heard_at;
+    } neighbours[NEIGHBOURS];
+
     struct watch *watches;
     size_t n, cap;
     msec leaderless_since; /* 0: a leader is known, or none has been known yet */
@@ -74,11 +88,34 @@ static struct watch *find_watch(const struct fence_voter *v, const char *host)
     return NULL;
 }
 
+/* FNV-1a */
+static uint64_t hash_of(const char *name)
+{
+    uint64_t hash = UINT64_C(14695981039346656037);
+    for (; *name != '\0'; name++)
+        hash = (hash ^ (uint8_t)*name) * UINT64_C(1099511628211);
+    return hash;
+}
+
+void fence_voter_heard(struct fence_voter *v, const struct step *s, const char *host)
+{
+    uint64_t hash = hash_of(host);
+    v->neighbours[hash % NEIGHBOURS] = (struct neighbour){hash, s->now.mono};
+}
+
+static msec last_heard(const struct fence_voter *v, const char *host, msec now)
+{
+    uint64_t hash = hash_of(host);
+    const struct neighbour *n = &v->neighbours[hash % NEIGHBOURS];
+    return n->hash == hash && now - n->heard_at <= DETECTION_MAX_MS ? n->heard_at
+                                                                    : now - DETECTION_MIN_MS;
+}
+
 void fence_voter_pong(struct fence_voter *v, const struct step *s, const char *from)
 {
     struct watch *w = find_watch(v, from);
     if (w != NULL)
-        w->since = w->reached_at = s->now.mono;
+        w->since = w->silent_since = w->reached_at = s->now.mono;
 }
 
 /* The first address of each VM, so that many VMs are represented. */
@@ -106,9 +143,10 @@ static struct watch *watch(struct fence_voter *v, const struct fence_context *c,
     if (w == NULL) {
         ARRAY_RESERVE(v->watches, v->cap, v->n + 1);
         w = &v->watches[v->n++];
-        *w = (struct watch){.since = now};
+        *w = (struct watch){.since = now, .silent_since = last_heard(v, host, now)};
         snprintf(w->host, sizeof w->host, "%s", host);
         find_guests(w, state_ha(c->state));
+        w->has_leases = state_fence_has_leases(c->state, host);
     }
     w->asked_at = now;
     if (now >= w->ping_at) {
@@ -153,6 +191,7 @@ struct answer_parts {
     struct err reason;
     char *verified[FENCE_VERIFIED_MAX], *addresses[FENCE_ADDRESSES_MAX], *guests[FENCE_GUESTS_MAX];
     char address_texts[FENCE_ADDRESSES_MAX][FENCE_ADDRESS_SIZE];
+    Skein__FenceLease lease_items[LEASES_MAX], *leases[LEASES_MAX]; /* "lease" is owned */
 };
 
 static void add_addresses(const struct view_host *host, Skein__FenceAnswer *a,
@@ -165,6 +204,21 @@ static void add_addresses(const struct view_host *host, Skein__FenceAnswer *a,
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (address_of(texts[i], parts->address_texts[i]))
             a->addresses[a->n_addresses++] = parts->address_texts[i];
+}
+
+static void add_leases(const struct ha *ha, Skein__FenceAnswer *a, struct answer_parts *parts)
+{
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms_of(ha, a->about->host, &vms);
+    a->leases = parts->leases;
+    for (size_t i = 0; i < n && a->n_leases < LEASES_MAX; i++) {
+        Skein__FenceLease *item = &parts->lease_items[a->n_leases];
+        skein__fence_lease__init(item);
+        item->uuid = vms[i]->uuid;
+        item->lease = fence_lease_of(vms[i], a->about->host);
+        if (item->lease != NULL)
+            a->leases[a->n_leases++] = item;
+    }
 }
 
 static void answer_loss(struct fence_voter *v, const struct fence_context *c, Skein__FenceAnswer *a,
@@ -185,10 +239,13 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
         w->since = MAX(w->since, MAX(seen->summary_mono, seen->capability_mono));
     a->reachable = w->reached_at != 0 && now.mono - w->reached_at < REACHED_FOR_MS;
     a->unreachable_ms = (uint32_t)MIN(now.mono - w->since, (msec)UINT32_MAX);
+    a->silent_ms = (uint32_t)MIN(now.mono - w->silent_since, (msec)UINT32_MAX);
     a->granted = state_fence_granted(c->state, about->host, about->loss);
     if (state_fence_check(c->state, about->host, about->loss, now.wall, &parts->reason) == 0)
         check_quiet(v, c, about->host, &parts->reason);
     add_addresses(view_find(c->view, about->host), a, parts);
+    if (w->has_leases)
+        add_leases(state_ha(c->state), a, parts);
     a->guests = parts->guests;
     for (size_t i = 0; i < w->n_guests; i++)
         a->guests[a->n_guests++] = w->guests[i];
@@ -218,7 +275,7 @@ void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, con
         !fence_is_fencer(ha_consent(state_ha(c->state)), conf, from))
         return;
     a.has_asked_at = a.has_open = a.has_proven = a.has_reachable = 1;
-    a.has_unreachable_ms = a.has_granted = 1;
+    a.has_unreachable_ms = a.has_silent_ms = a.has_granted = 1;
     a.about = ask->about;
     a.asked_at = ask->asked_at;
     if (ask->about->drill != 0)
@@ -231,4 +288,6 @@ void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, con
         a.verified[a.n_verified++] = verified[i]->device;
     a.reason = parts.reason.code != ERR_OK ? parts.reason.msg : NULL;
     FENCE_SEND(c->step, from, ANSWER, answer, &a);
+    for (size_t i = 0; i < a.n_leases; i++)
+        free(a.leases[i]->lease);
 }

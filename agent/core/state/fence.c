@@ -189,10 +189,53 @@ static int grant(struct state *st, const Skein__FenceChange *change, const char 
     return 0;
 }
 
+char *fence_lease_of(const Skein__VmRecord *vm, const char *host)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    struct err err;
+    if (!vm->protect || vm->n_holders != 1 || ha_holder(vm, host) == NULL ||
+        vm->definition == NULL || strcmp(vm->definition->host, host) != 0 ||
+        host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+        return NULL;
+    const Skein__VmDetail *detail = ((const Skein__VmDefinition *)m)->vm;
+    return detail != NULL && detail->lease != NULL ? xstrdup(detail->lease) : NULL;
+}
+
+bool state_fence_has_leases(const struct state *st, const char *host)
+{
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms_of(st->ha, host, &vms);
+    for (size_t i = 0; i < n; i++) {
+        _cleanup_(freep) char *lease = fence_lease_of(vms[i], host);
+        if (lease != NULL)
+            return true;
+    }
+    return false;
+}
+
+static int prove_lease(struct state *st, const Skein__FenceChange *change, struct err *err)
+{
+    const char *host = change->about->host;
+    const Skein__HostRecord *record = ha_host(st->ha, host);
+    const Skein__FenceLease *acquired = change->lease;
+    if (acquired == NULL || acquired->uuid == NULL || acquired->lease == NULL)
+        return err_set(err, ERR_INVALID, "the change names no lease");
+    const Skein__VmRecord *vm = ha_vm(st->ha, acquired->uuid);
+    _cleanup_(freep) char *lease = vm != NULL ? fence_lease_of(vm, host) : NULL;
+    if (!ha_is_lost(record) || record->loss != change->about->loss)
+        return err_set(err, ERR_STALE, "the loss is closed");
+    if (lease == NULL || strcmp(lease, acquired->lease) != 0)
+        return err_set(err, ERR_STALE, "the VM does not hold that lease on %s", host);
+    ha_remove_holder(st->ha, acquired->uuid, host, HA_PROOF(LEASE), state_ha_time(st));
+    return 0;
+}
+
 static int apply_to_loss(struct state *st, const Skein__FenceChange *change, const char *fencer,
                          struct err *err)
 {
     Skein__LossProof proof = SKEIN__LOSS_PROOF__INIT;
+    if (change->verb == FENCE_VERB(PROVE_LEASE))
+        return prove_lease(st, change, err);
     if (state_fence_device(st, change->about->host, change->device) == NULL)
         return err_set(err, ERR_DENIED, "the device has not passed a drill");
     if (change->verb == FENCE_VERB(GRANT))
@@ -285,7 +328,8 @@ static const char *event_of(const Skein__FenceChange *change)
                                          [FENCE_VERB(VERIFY)] = "fence.verified",
                                          [FENCE_VERB(END)] = "fence.drill_passed",
                                          [FENCE_VERB(REVOKE)] = "fence.revoked",
-                                         [FENCE_VERB(PROVE)] = "fence.proven"};
+                                         [FENCE_VERB(PROVE)] = "fence.proven",
+                                         [FENCE_VERB(PROVE_LEASE)] = "fence.lease_expired"};
     bool failed = change->verb == FENCE_VERB(END) && change->message != NULL;
     return failed ? "fence.drill_failed" : events[change->verb];
 }

@@ -28,6 +28,11 @@ bool state_fence_granted(const struct state *st, const char *host, uint64_t loss
 int state_fence_check(const struct state *st, const char *host, uint64_t loss, msec wall,
                       struct err *err);
 
+/* The lease that a protected VM holds on this host, which is its only holder, or NULL. To be freed.
+ */
+char *fence_lease_of(const Skein__VmRecord *vm, const char *host);
+bool state_fence_has_leases(const struct state *st, const char *host);
+
 const Skein__FenceDrill *state_fence_drill(const struct state *st);  /* or NULL */
 bool fence_drill_is_open(const Skein__FenceDrill *drill, msec wall); /* NULL is fine */
 

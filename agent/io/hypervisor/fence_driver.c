@@ -128,7 +128,7 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
     uint64_t version;
-    REQUIRE(call->op != FENCE_OP_PROBE);
+    REQUIRE(call->op != FENCE_OP_PROBE && call->op != FENCE_OP_LEASE);
     if (call->op == FENCE_OP_LIST) {
         ret->devices = list(directory);
         return 0;

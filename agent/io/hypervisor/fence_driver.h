@@ -7,7 +7,8 @@
 #include "agent/core/base/fence_call.h"
 #include "proto/base/err.h"
 
-/* All operations except FENCE_OP_PROBE. directory: see agent/setup/fence_devices.h. */
+/* All operations except FENCE_OP_PROBE and FENCE_OP_LEASE. directory: see
+ * agent/setup/fence_devices.h. */
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,
                       struct fence_result *ret, struct err *err);
 

@@ -61,11 +61,11 @@ static void advance(struct targets *t, size_t i)
 {
     int status = 0;
     socklen_t len = sizeof status;
-    if (t->states[i] == TARGET_ACCEPTED) {
-        settle(t, i, TARGET_RESPONDED);
-    } else if (getsockopt(t->fds[i].fd, SOL_SOCKET, SO_ERROR, &status, &len) < 0 || status != 0) {
+    bool connecting = t->states[i] == TARGET_CONNECTING;
+    if (connecting &&
+        (getsockopt(t->fds[i].fd, SOL_SOCKET, SO_ERROR, &status, &len) < 0 || status != 0)) {
         settle(t, i, status == ECONNREFUSED ? TARGET_REFUSED : TARGET_UNREACHABLE);
-    } else if (!knock_send(t->fds[i].fd)) {
+    } else if (!connecting || !knock_send(t->fds[i].fd)) {
         settle(t, i, TARGET_RESPONDED);
     } else {
         t->states[i] = TARGET_ACCEPTED;

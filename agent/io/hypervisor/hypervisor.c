@@ -6,6 +6,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/sanlock.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "agent/io/hypervisor/none.h"
 #include "agent/io/hypervisor/sim.h"
@@ -77,6 +78,7 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
     }
     (*ret)->manager = conf->manager;
     (*ret)->power = conf->power;
+    (*ret)->has_leases = strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
@@ -130,6 +132,8 @@ static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv
 {
     struct hv_move move = job->move;
     struct err unanswered;
+    if (job->fence->op == FENCE_OP_LEASE)
+        return sanlock_try_lease(job->fence->lease, &ret->err);
     if (job->fence->op != FENCE_OP_PROBE)
         return fence_driver_call(hv->fence_directory, move.to, job->fence, &ret->fence, &ret->err);
     if (hv->ops != &hypervisor_sim_ops)
@@ -168,6 +172,8 @@ static int call_observe(struct hypervisor *hv, const Skein__Sought *sought, stru
 {
     firewall_keep(hv->firewall);
     int rc = hv->ops->observe(hv, &ret->detail, &ret->clock, &ret->err);
+    if (rc == 0 && hv->has_leases)
+        sanlock_find_leases(ret->detail);
     if (rc == 0 && sought != NULL)
         answer_sought(sought, ret->detail->capability);
     return rc;

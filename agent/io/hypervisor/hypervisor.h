@@ -114,6 +114,7 @@ struct hypervisor {
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */
     char *hooks;                    /* likewise: the folder of the gate rules' hooks; never NULL */
     char *fence_directory;          /* likewise */
+    bool has_leases;                /* its VMs run on this machine, and may hold sanlock leases */
 };
 
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).

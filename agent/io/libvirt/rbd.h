@@ -1,0 +1,17 @@
+/* rbd.h - shuts a failed host's Ceph client out, with the programs of the package ceph-common. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_RBD_H
+#define SKEIN_AGENT_IO_LIBVIRT_RBD_H
+
+#include <libvirt/libvirt.h>
+
+#include "agent/core/base/hv.h"
+
+/* Blocklists the clients that hold the exclusive locks of the VM's images, and removes those locks.
+ * librbd does the same by itself, but only after 30 s. Call this only with proof that the VM's old
+ * copy has stopped. A failure is logged, because the VM can start anyway. */
+void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *definition);
+
+/* Adds a finding if the Ceph user of a running VM cannot blocklist a client. */
+void rbd_examine(virConnectPtr conn, struct hv_findings *ret);
+
+#endif

@@ -1,0 +1,115 @@
+/* Fence device files, and the interface of the fence agents. */
+#include "agent/setup/fence_devices.h"
+
+#include "proto/base/util.h"
+#include "tests/lib/test.h"
+
+#define BMC "[bmc]\nagent = fence_ipmilan\nip = 192.0.2.13\nusername = ada\npassword = hunter2\n"
+
+static void parse(const char *text, struct fence_devices *ret)
+{
+    struct err err = {0};
+    assert_ok(fence_devices_parse(text, ret, &err), &err);
+}
+
+static void a_file_survives_being_rewritten(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices first = {0}, second = {0};
+    parse("# rack 4\r\n[ bmc ]\r\n  agent=fence_ipmilan\r\npassword = \" a=b #c \"\r\n\r\n"
+          "[pdu]\nagent = /opt/pdu\npower-timeout = 5\nplug = \"\"7\"\"",
+          &first);
+    _cleanup_(freep) char *text = fence_devices_format(&first);
+    parse(text, &second);
+    assert_int_equal(second.n, 2);
+    assert_string_equal(second.items[0].name, "bmc");
+    assert_string_equal(fence_device_get(&second.items[0], "password"), " a=b #c ");
+    assert_string_equal(fence_device_get(&second.items[1], "power_timeout"), "5");
+    assert_string_equal(fence_device_get(&second.items[1], "plug"), "\"7\"");
+}
+
+static void errors_name_the_line_but_no_value(void **state _unused_)
+{
+    static const char *const cases[][2] = {
+        {"agent = fence_ipmilan", "line 1: expected a device name"},
+        {BMC "hunter2", "line 6: expected"},
+        {BMC "password = hunter2", "password is set twice"},
+        {BMC "action = reboot", "Skein chooses the action"},
+        {BMC "missing-as-off = 1", "does not prove"},
+        {BMC "[bmc]", "two devices have the name bmc"},
+        {"[bmc]\nagent = ../bin/sh", "such as fence_ipmilan"},
+        {"[bmc]\nip = 192.0.2.13", "has no agent"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fence_devices devices = {0};
+        struct err err = {0};
+        assert_err(fence_devices_parse(cases[i][0], &devices, &err), &err, ERR_INVALID,
+                   cases[i][1]);
+        assert_null(strstr(err.msg, "hunter2"));
+    }
+}
+
+static bool has_same_id(const char *other)
+{
+    _cleanup_(fence_devices_done) struct fence_devices a = {0}, b = {0};
+    char ids[2][17];
+    parse(BMC, &a);
+    parse(other, &b);
+    fence_device_id(&a.items[0], ids[0], sizeof ids[0]);
+    fence_device_id(&b.items[0], ids[1], sizeof ids[1]);
+    return strcmp(ids[0], ids[1]) == 0;
+}
+
+static void only_the_outlet_decides_the_id(void **state _unused_)
+{
+    assert_true(
+        has_same_id("[x]\npassword=new\nlogin_timeout=9\nip=192.0.2.13\nagent=fence_ipmilan"));
+    assert_false(has_same_id("[bmc]\nagent=fence_ipmilan\nip=192.0.2.14"));
+    assert_false(has_same_id(BMC "target=0x82"));
+}
+
+static void the_ipmi_password_goes_into_the_environment(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    parse(BMC "[pdu]\nagent=fence_apc\npassword=hunter3", &devices);
+    _cleanup_(fence_command_done) struct fence_command ipmi =
+        fence_command_make(&devices.items[0], "off", "/lib/wrapper");
+    _cleanup_(fence_command_done) struct fence_command pdu =
+        fence_command_make(&devices.items[1], "status", "/lib/wrapper");
+    assert_string_equal(ipmi.program, "/usr/sbin/fence_ipmilan");
+    assert_string_equal(ipmi.input, "ip=192.0.2.13\nusername=ada\nipmitool_path=/lib/wrapper\n"
+                                    "power_wait=0\naction=off\n");
+    assert_string_equal(ipmi.password_variable, "IPMI_PASSWORD=hunter2");
+    assert_string_equal(pdu.input, "password=hunter3\naction=status\n");
+    assert_null(pdu.password_variable);
+}
+
+static void off_needs_both_the_exit_status_and_the_text(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    const struct fence_device *bmc = &devices.items[0];
+    struct err err = {0};
+    bool on = true;
+    parse(BMC, &devices);
+    assert_ok(fence_command_result(bmc, 2, "warning\nStatus: OFF\n", &on, &err), &err);
+    assert_false(on);
+    assert_ok(fence_command_result(bmc, 0, "Status: ON\n", &on, &err), &err);
+    assert_true(on);
+    assert_err(fence_command_result(bmc, 2, "python3: can't open file\n", &on, &err), &err, ERR_IO,
+               "exit status 2: python3");
+    assert_err(fence_command_result(bmc, 1, "Status: OFF\n", &on, &err), &err, ERR_IO, "status 1");
+    assert_err(
+        fence_command_result(bmc, 1, "12:00 ERROR: hunter2 is wrong\n\nSee -h\n", NULL, &err), &err,
+        ERR_IO, "1: ******* is wrong");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_file_survives_being_rewritten),
+        cmocka_unit_test(errors_name_the_line_but_no_value),
+        cmocka_unit_test(only_the_outlet_decides_the_id),
+        cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
+        cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
