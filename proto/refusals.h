@@ -395,6 +395,10 @@ enum refusal_by {
       "start libvirtd-tls.socket or virtproxyd-tls.socket")                                        \
     X(LIBVIRT_SYNTAX, OF_HOST, FINAL, BY_DOCTOR, "libvirt rejects one of its configuration files", \
       "correct the reported line")                                                                 \
+    X(CEPH_BLOCKLIST, OF_HOST, ADVICE, BY_DOCTOR,                                                  \
+      "a failed host's Ceph client cannot be blocklisted",                                         \
+      "give the Ceph user the capabilities mon 'profile rbd' and osd 'profile rbd' (ceph auth "    \
+      "caps)")                                                                                     \
     X(NO_POSTCOPY, OF_HOST, ADVICE, BY_DOCTOR,                                                     \
       "the kernel does not allow QEMU to use post-copy migration",                                 \
       "set vm.unprivileged_userfaultfd = 1 (sysctl)")                                              \

@@ -428,6 +428,7 @@ static void detail_received(struct node *node, struct step *s, const char *from,
 static void frame_received(struct node *node, struct step *s, const char *from,
                            const Skein__Frame *frame)
 {
+    fence_heard(node->fence, s, from);
     if (frame->kind_case != SKEIN__FRAME__KIND_GOSSIP)
         membership_used(node->membership, s, from);
     switch (frame->kind_case) {

@@ -67,7 +67,7 @@ set_target_properties(hv-driver liar hostile insider PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Preloaded into agents that a script stops at a state of their journal, and into libvirtd.
-foreach(stop journal-stop finish-stop asleep)
+foreach(stop journal-stop finish-stop asleep watchdog)
     add_library(${stop} MODULE programs/${stop}.c)
     target_link_libraries(${stop} PRIVATE ${CMAKE_DL_LIBS})
     set_target_properties(${stop} PROPERTIES

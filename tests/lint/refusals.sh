@@ -89,7 +89,7 @@ check() { # WHAT BY TEST...: the codes that BY names (a pattern); those given ar
     for code in $(comm -12 <(echo "$declared") <(echo "$given") | comm -23 - <(provoked "$@")); do say "no test provokes $code, of the $what"; done
 }
 
-tests_of_hosts=(tests/unit/agent/core/fleet/disk_check.c tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/*/{62-doctor,65-san,40-definitions,71-vm-state}.sh)
+tests_of_hosts=(tests/unit/agent/core/fleet/disk_check.c tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/*/{62-doctor,65-san,40-definitions,71-vm-state,78-ceph}.sh)
 check planner BY_PLANNER tests/unit/planner/*.c tests/unit/planner/*/*.c tests/lua/*.sh policies/*_test.lua < <(of_planner)
 check checker BY_CHECKER tests/unit/planner/check/*.c < <(in_code planner/check)
 check host 'BY_(DOCTOR|PRECHECK|DESTINATION)' "${tests_of_hosts[@]}" < <(of_hosts)

@@ -94,7 +94,7 @@ static const struct {
      "NFSv4 keeps a dead host's locks for one lease period (90 s on a default Linux server); NFSv3 "
      "keeps them until the host returns or you clear them on the server"},
     {"rbd", NULL, "protocol='rbd'",
-     "Ceph RBD delays the first write by 30 s, unless the dead host's client is blocklisted"},
+     "Ceph RBD delays the first write by 30 s if skein doctor reports CEPH_BLOCKLIST"},
     {"cephfs", "ceph", NULL, "CephFS keeps a dead host's locks until it evicts the client (300 s)"},
     {"gluster", "gluster", "protocol='gluster'", "Gluster keeps a dead host's locks for 42 s"},
 };

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/rbd.h"
 #include "tls/pki/file.h"
 
 static void examine_pools(virConnectPtr conn, struct hv_findings *f)
@@ -112,4 +113,5 @@ void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv
     examine_processor(conn, ret);
     examine_sensors(sensors, ret);
     examine_postcopy(conn, ret);
+    rbd_examine(conn, ret);
 }

@@ -6,6 +6,7 @@
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/rbd.h"
 #include "proto/codec.h"
 
 static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
@@ -109,6 +110,9 @@ static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
     if ((job->definition != NULL ? define(conn, job, &dom, err)
                                  : libvirt_domain(conn, move->uuid, &dom, err)) < 0)
         return -(int)err->code;
+    _cleanup_(freep) char *text = move->restarts ? virDomainGetXMLDesc(dom, 0) : NULL;
+    if (text != NULL && virDomainIsActive(dom) == 0)
+        rbd_evict_old_clients(conn, move->vm, text);
     /* Memory that was saved during an earlier stay on this host does not match the disks. */
     unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
     if (virDomainCreateWithFlags(dom, flags) < 0)

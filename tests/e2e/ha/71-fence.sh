@@ -103,14 +103,15 @@ lab link hv2 down
 check "a host that is cut off with its BMC is not taken as off" wait_until 20 finding hv3 FENCE_BLOCKED "device bmc failed"
 check "the finding has the command to confirm the loss" \
     shows hv3 'any(.health[]; .remedy | contains("skein ha confirm hv2"))' status
-check "its VM runs on, and is not started elsewhere" eval 'booted 1 mail && is_writing mail'
+check "its VM runs on, and is not started elsewhere" eval 'booted 1 mail && guest_is mail hv2'
 
 # ---- bad BMCs ----
 
 lab bmc stuck hv2
 lab bmc start hv2
-check "a BMC that accepts the command and does nothing is no proof" \
-    eval 'wait_until 20 power_offs_are hv2 3 && wait_until 20 finding hv3 FENCE_BLOCKED "device bmc failed" && booted 1 mail'
+check "the fencer powers the host off when the BMC is back" wait_until 20 fails power_offs_are hv2 2
+sleep 35 # the fence agent gives up after about 25 s
+check "a BMC that accepts the command and does nothing is no proof" eval 'booted 1 mail && guest_is mail hv2'
 lab bmc honest hv2
 check "the VM restarts once the BMC works" wait_until 30 booted 2 mail
 lab start hv2 power
