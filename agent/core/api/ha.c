@@ -38,7 +38,11 @@ const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *
         return NULL;
     if (vm->obstacle != NULL)
         return vm->obstacle;
-    return ha_consent(state_ha(c->state)) == NULL ? HA_OBSTACLE_DISABLED : HA_OBSTACLE_PENDING;
+    if (ha_consent(state_ha(c->state)) == NULL)
+        return HA_OBSTACLE_DISABLED;
+    return ha_failed_unprotected(vm) || ha_is_lost(ha_host(state_ha(c->state), vm->host))
+               ? HA_OBSTACLE_FAILED_UNPROTECTED
+               : HA_OBSTACLE_PENDING;
 }
 
 /* A holder that is not lost has claimed the VM in order to start it. */

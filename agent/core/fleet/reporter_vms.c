@@ -296,7 +296,7 @@ static bool same_text(const char *a, const char *b)
 static bool decide_protection(const struct reporter *r, const struct step *s, struct local_vm *vm,
                               const Skein__VmRecord *record, Skein__VmReport *report)
 {
-    bool wanted = wants_protection(r, vm);
+    bool wanted = wants_protection(r, vm) && !ha_failed_unprotected(record);
     bool gated = r->gate_list != NULL && strstr(r->gate_list, vm->uuid) != NULL;
     report->has_protect = report->protect = wanted && gated;
     report->obstacle = (char *)(wanted && !gated ? HA_OBSTACLE_NO_GATE : find_obstacle(r, vm));

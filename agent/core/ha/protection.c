@@ -18,7 +18,7 @@ static const struct ha_obstacle obstacles[] = {
      "mount /var/lib/libvirt/swtpm from shared storage on all hosts"},
     {HA_OBSTACLE_DISKS_DIFFER,
      "the running VM's disks differ from its definition, or a disk is being copied",
-     "wait for the block job to end, or repeat the disk change with virsh --config"},
+     "wait for the block job to end, or apply the disk change with both virsh --live and --config"},
     {HA_OBSTACLE_NO_GATE, "the start gate is not active on the VM's host",
      "check the agent's log on that host"},
     {HA_OBSTACLE_NO_DEFINITION, "the agent cannot read or sign the VM's definition",
@@ -29,6 +29,8 @@ static const struct ha_obstacle obstacles[] = {
      "upgrade Skein on that host"},
     {HA_OBSTACLE_PENDING, "the VM's host has not reported its protection yet",
      "wait a few seconds, and check that the host is up"},
+    {HA_OBSTACLE_FAILED_UNPROTECTED, "the VM was not protected when its host failed",
+     "start the VM with virsh when its host is back, or see skein ha definition --help"},
 };
 
 const struct ha_obstacle *ha_obstacle_describe(const char *code)
@@ -63,4 +65,13 @@ const char *ha_obstacle_of(const Skein__VmDetail *vm)
     if (vm->nvram_path != NULL && !ha_accepts_fresh_nvram(vm))
         return HA_OBSTACLE_LOCAL_NVRAM;
     return NULL;
+}
+
+/* Only the interruptions of protected VMs are recorded. */
+bool ha_failed_unprotected(const Skein__VmRecord *vm)
+{
+    if (vm == NULL || vm->protect || vm->state != SKEIN__RECORD_STATE__RECORD_INTERRUPTED)
+        return false;
+    return vm->n_interruptions == 0 ||
+           vm->interruptions[vm->n_interruptions - 1]->at_ms < vm->down_since_ms;
 }

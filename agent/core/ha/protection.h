@@ -20,6 +20,7 @@
 #define HA_OBSTACLE_NO_SPACE "INVENTORY_FULL"
 #define HA_OBSTACLE_OLD_AGENT "OLD_AGENT"
 #define HA_OBSTACLE_PENDING "PENDING"
+#define HA_OBSTACLE_FAILED_UNPROTECTED "FAILED_UNPROTECTED"
 
 /* The VM tag that allows a restart with the default UEFI variables. */
 #define HA_TAG_FRESH_NVRAM "ha.fresh-nvram"
@@ -33,5 +34,8 @@ struct ha_obstacle {
 const struct ha_obstacle *ha_obstacle_describe(const char *code);
 /* The first obstacle that a VM's details show, or NULL. */
 const char *ha_obstacle_of(const Skein__VmDetail *vm);
+/* True if the VM is down, and was not protected when its host failed. Such a VM must not become
+ * protected before it runs or is acknowledged, because that would restart it. vm may be NULL. */
+bool ha_failed_unprotected(const Skein__VmRecord *vm);
 
 #endif

@@ -178,7 +178,7 @@ static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Ske
     if (!r->has_fingerprint)
         return;
     take_definition(ha, vm, r);
-    bool wanted = r->protect && ha->consent_vote != NULL;
+    bool wanted = r->protect && ha->consent_vote != NULL && !ha_failed_unprotected(vm);
     HA_SET(vm, protect, wanted && vm->definition != NULL);
     ha_set_text(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
 }

@@ -159,13 +159,19 @@ static int cmd_enable(int argc, char **argv)
     if ((per_hour != NULL && (rc = parse_per_hour(&cli, per_hour, command)) != 0) ||
         (rc = sign_check(&cli, &sign)) != 0)
         return rc;
-    if (ha_fetch(&cli, "-", &ha, &err) < 0) /* only to detect an old leader */
+    if (ha_fetch(&cli, "-", &ha, &err) < 0) /* no host has this name, so no VMs are listed */
         return cli_failed(&err);
+    text_tidy_json(&ha);
+    if (json_is_true(json_object_get(ha, "enabled"))) {
+        _cleanup_(freep) char *previous = ha_options_text(ha);
+        fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
+    }
     if ((rc = ask(&cli, &sign, enable_warning)) != 0)
         return rc;
-    return submit(&cli, &sign, TAKE_PTR(command),
-                  "High availability is enabled. To see which VMs are protected, run: skein ha "
-                  "status");
+    _cleanup_(freep) char *done = xasprintf(
+        "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
+        tags[0] != NULL ? "the VMs with the selected tags" : "all VMs");
+    return submit(&cli, &sign, TAKE_PTR(command), done);
 }
 
 static const char disable_help[] =
@@ -326,8 +332,8 @@ static const char acknowledge_help[] =
     "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
     "restarts them. Their definitions stay in the inventory. This also works while high\n"
     "availability is disabled. Requires the operator or admin role.\n\n"
-    "  --host HOST             all VMs of this host that are down or in an unknown "
-    "state\n" SIGN_HELP "\n"
+    "  --host HOST             all VMs of this host that are down or in an unknown state;\n"
+    "                          protected VMs first need proof that the host is off\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein ha acknowledge test1 test2\n"
     "  skein ha acknowledge --host hv2\n";

@@ -48,6 +48,24 @@ static void print_names(const json_t *list)
         printf(" and %zu more", json_array_size(list) - NAMED_HOSTS);
 }
 
+static void add_option(struct buf *text, const json_t *list, const char *first, const char *next)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        buf_addf(text, "%s%s", i == 0 ? first : next, json_string_value(json_array_get(list, i)));
+}
+
+char *ha_options_text(const json_t *ha)
+{
+    struct buf text = {0};
+    buf_addf(&text, "--fence-timeout %llds --fences-per-hour %lld%s",
+             (long long)number_at(ha, "consent.fence_timeout_s"),
+             (long long)number_at(ha, "consent.fences_per_hour"),
+             json_is_true(json_at(ha, "consent.power_on")) ? " --power-on" : "");
+    add_option(&text, json_at(ha, "consent.fencers"), " --fencers ", ",");
+    add_option(&text, json_at(ha, "consent.tags"), " --tag ", " --tag ");
+    return buf_take(&text);
+}
+
 static void print_consent(const json_t *ha)
 {
     const json_t *tags = json_at(ha, "consent.tags");
@@ -60,6 +78,8 @@ static void print_consent(const json_t *ha)
     print_names(tags);
     printf(" (by %s at %.19sZ).\n", text_or(ha, "consent.person", "?"),
            text_or(ha, "consent.at", "?"));
+    _cleanup_(freep) char *options = ha_options_text(ha);
+    printf("Options: %s\n", options);
     if (text_at(ha, "consent.problem") != NULL)
         printf("No VM is restarted: %s. As an admin, run skein ha enable again.\n",
                text_at(ha, "consent.problem"));
@@ -109,7 +129,9 @@ static void print_losses(const json_t *ha)
             continue;
         printf("Host %s has been lost since %.19sZ. ", host, text_or(h, "lost_at", "?"));
         if (json_is_true(json_object_get(h, "proven")))
-            printf("It is proven to be off (%s: %s).\n", text_or(h, "last_proof.kind", "?"),
+            printf("It is proven to be off (%s by %s).\n",
+                   strcmp(text_or(h, "last_proof.kind", ""), "fence") == 0 ? "fence device queried"
+                                                                           : "confirmed",
                    text_or(h, "last_proof.by", "?"));
         else if (holds_protected_vms(ha, host))
             printf("If it is powered off, run: skein ha confirm %s\n", host);
@@ -162,6 +184,10 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         buf_adds(&detail, text_or(vm, "waiting", "being restarted"));
     if (code[0] != '\0' && !eligible)
         json_object_set_new(notes, code, json_string(text_or(vm, "obstacle.remedy", "?")));
+    if (code[0] != '\0' && strcmp(text_or(vm, "availability", ""), "down") == 0)
+        json_object_set_new(notes, "down",
+                            json_string("to accept that a VM stays down, run: skein ha "
+                                        "acknowledge VM"));
     for (size_t i = 0; i < json_array_size(delays); i++) {
         const char *type = text_or(json_array_get(delays, i), "type", "?");
         buf_addf(&detail, "%sstorage delay: %s", detail.len > 0 ? "; " : "", type);
@@ -176,7 +202,7 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
     table_set(t, 4, detail.len > 0 ? detail.data : "");
 }
 
-static void print_vms(const json_t *list)
+static void print_vms(const json_t *list, const char *host)
 {
     static const struct table_column columns[] = {{.name = "VM"},
                                                   {.name = "HOST"},
@@ -194,7 +220,10 @@ static void print_vms(const json_t *list)
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     for (size_t i = 0; i < n; i++)
         add_vm(t, vms[i], notes);
-    puts(n > 0 ? "" : "The inventory has no VMs.");
+    if (n == 0)
+        printf("The inventory has no VMs%s%s.", host != NULL ? " of " : "",
+               host != NULL ? host : "");
+    puts("");
     table_print(t, stdout);
     if (json_object_size(notes) > 0)
         puts("");
@@ -213,6 +242,24 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
     return rc < 0 ? rc : ha_add_capacity(ha, snapshot, err);
 }
 
+/* A host without VMs may be missing from the inventory, and a removed host may still be in it. */
+static int check_host(const struct cli *cli, const json_t *ha, const char *host, struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    size_t i;
+    const json_t *h;
+    if (host == NULL || json_array_size(json_object_get(ha, "hosts")) > 0)
+        return 0;
+    if (cli_call(cli, "/v1/hosts", NULL, &answer, err) < 0)
+        return -(int)err->code;
+    json_array_foreach(json_object_get(answer, "hosts"), i, h)
+    {
+        if (strcmp(text_or(h, "name", ""), host) == 0)
+            return 0;
+    }
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", host);
+}
+
 int cmd_ha_status(int argc, char **argv)
 {
     const char *host = NULL;
@@ -224,7 +271,7 @@ int cmd_ha_status(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, 1);
     if (rc != CLI_GO)
         return rc;
-    if (ha_fetch(&cli, host, &ha, &err) < 0 ||
+    if (ha_fetch(&cli, host, &ha, &err) < 0 || check_host(&cli, ha, host, &err) < 0 ||
         (cli.n_operands > 0 && vm_find(json_object_get(ha, "vms"), cli.operands[0], &vm, &err) < 0))
         return cli_failed(&err);
     if (add_capacity(&cli, ha, &err) < 0)
@@ -240,6 +287,6 @@ int cmd_ha_status(int argc, char **argv)
     print_cluster(ha);
     print_losses(ha);
     print_capacity(json_object_get(ha, "capacity"));
-    print_vms(json_object_get(ha, "vms"));
+    print_vms(json_object_get(ha, "vms"), host);
     return 0;
 }

@@ -53,11 +53,21 @@ static node_t find_disk(node_t devices, node_t like)
     return NULL;
 }
 
-/* A restart from the stored definition would lose what the VM has written to such a disk. */
+static bool is_written(node_t disk)
+{
+    return xml_child(disk, "readonly") == NULL && xml_child(disk, "transient") == NULL;
+}
+
+/* A restart from the stored definition would lose what the VM has written to a disk that only the
+ * running VM has. A disk that only the definition has may be local, or in use by another VM. */
 static bool disks_differ(node_t stored, node_t live)
 {
+    foreach (disk, stored, "disk") {
+        if (is_written(disk) && find_disk(live, disk) == NULL)
+            return true;
+    }
     foreach (disk, live, "disk") {
-        if (xml_child(disk, "readonly") != NULL || xml_child(disk, "transient") != NULL)
+        if (!is_written(disk))
             continue;
         node_t next = find_disk(stored, disk);
         if (next == NULL || xml_child(disk, "mirror") != NULL ||

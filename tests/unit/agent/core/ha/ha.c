@@ -180,6 +180,31 @@ static void time_alone_removes_no_holder(void **arg)
                "skein ha confirm hv1");
 }
 
+static void a_vm_that_failed_unprotected_stays_down(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    f->now.at += MINUTE;
+    report_vm(f, "hv2", DB1, HA_PRESENCE(RUNS), false);
+    fence(f, "hv2");
+    f->boot++;
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "not protected");
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    assert_true(db1(f)->protect);
+}
+
+static void a_vm_that_failed_protected_regains_its_protection(void **arg)
+{
+    struct fixture *f = *arg;
+    f->boot++;
+    report_vm(f, "hv1", DB1, HA_PRESENCE(STOPPED), false); /* the storage is not mounted yet */
+    f->now.at += MINUTE;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_ok(check_restart(f), &f->err);
+}
+
 static void one_host_gets_the_restart(void **arg)
 {
     struct fixture *f = *arg;
@@ -406,6 +431,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(time_alone_removes_no_holder),
+        TEST(a_vm_that_failed_unprotected_stays_down),
+        TEST(a_vm_that_failed_protected_regains_its_protection),
         TEST(one_host_gets_the_restart),
         TEST(a_proof_names_one_loss),
         TEST(a_statement_from_before_the_proof_is_void),

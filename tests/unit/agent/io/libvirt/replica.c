@@ -34,6 +34,7 @@ static void live_disk_changes_are_found(void **state _unused_)
         {DOMAIN(DISK("vda", "<source file='/srv/a.overlay'/>")), true},
         {DOMAIN(DISK("vda", "<source file='/srv/a.qcow2'/><mirror/>")), true},
         {DOMAIN(VDA DISK("vdb", "<source file='/srv/b.qcow2'/>")), true},
+        {DOMAIN(""), true},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
