@@ -74,7 +74,7 @@ for command in $(offered ''); do
     [ "$command" != version ] || continue
     words=$(offered "$command" '')
     case $command in
-    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | host)
+    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | host | config | ha)
         for word in $words; do check "$command" "$word"; done
         ;;
     *) check "$command" ;;

@@ -275,7 +275,8 @@ static int check_revoke(const struct cli *cli, const struct options *o)
     int ways = (o->n_files > 0) + (o->host != NULL) + (o->person != NULL);
     if (ways == 0)
         return cli_usage(cli, "an argument is missing");
-    return ways == 1 ? 0 : cli_usage(cli, "specify either certificates, --host or --person");
+    return ways == 1 ? 0
+                     : cli_usage(cli, "specify only one of: certificate files, --host, --person");
 }
 
 static int revoke_named(struct authority *a, const struct options *o, struct err *err)

@@ -172,8 +172,8 @@ int fleet_meet(struct fleet *f, struct err *err)
         struct fleet_host *h = &f->hosts[i];
         if (!json_is_true(json_object_get(h->facts, "libvirt")) && !fleet_is_witness(f, h))
             return err_set(err, ERR_UNSUPPORTED,
-                           "libvirt is not installed on %s; install it, exclude the host with "
-                           "--limit, or name it with --witness",
+                           "libvirt is not installed on %s; install libvirt, exclude the host with "
+                           "--limit, or make the host a witness with --witness",
                            h->to->name);
         if (name_of(f, h, err) < 0 || address_of(f, h, err) < 0 || check_twice(f, i, err) < 0)
             return -(int)err->code;

@@ -158,12 +158,16 @@ int host_check_device(const Skein__BlockDisk *disk, const struct device *here, s
                        "DEVICE_ABSENT: disk %s: the destination has no block device %s; map %s to "
                        "the destination and rescan, or activate the volume (lvchange -ay)",
                        target, path, there);
+    if (!same && here->id[0] == '\0')
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "DEVICE_DIFFERS: disk %s: %s cannot be identified on the destination: %s",
+                       target, path, here->why);
     if (!same)
         return err_set(
             err, ERR_INCOMPATIBLE,
             "DEVICE_DIFFERS: disk %s: %s is %s on the destination, but %s on the source; use a "
             "path in /dev/disk/by-id, or give the multipath map the same alias on all hosts",
-            target, path, here->id[0] != '\0' ? here->id : here->why, there);
+            target, path, here->id, there);
     if (here->sectors != disk->sectors)
         return err_set(err, ERR_INCOMPATIBLE,
                        "DEVICE_SIZE: disk %s: %s has %llu sectors on the destination, but %llu on "

@@ -19,7 +19,7 @@ finding_says() { # CODE REGEX
     skein_on "$alive" status -o json | jq -e --arg code "$1" --arg text "$2" 'any(.health[]; .code == $code and (.message | test($text)))'
 }
 no_finding() { skein_on "$alive" status -o json | jq -e --arg code "$1" 'all(.health[]; .code != $code)'; }
-definition_has() { skein_on "$alive" ha definition "$1" 2>&1 | grep -q -- "$2"; }
+definition_has() { skein_on "$alive" ha definition "$1" 2>&1 | has -- "$2"; }
 
 for vm in db1 db2 old1; do
     lab guest add "$vm" --host "$dead" --memory 64

@@ -77,5 +77,5 @@ check "and leave no host for another database" exits 1 terminal 'skein place --l
 check "50 concurrent requests overbook no host" prints "2 2 2 2 ." race "--vcpus 1 --memory-mib 24576"
 # shellcheck disable=SC2016 # expanded by the terminal
 check "all remaining memory is reserved" terminal 'for mib in 8192 2048 512; do while skein place --vcpus 1 --memory-mib $mib -o name; do :; done; done'
-other=$(hosts_named | grep -vx "$(guest_host web1)" | head -n 1)
+other=$(hosts_named | grep -vx "$(guest_host web1)" | sed -n 1p)
 check "a migration respects the reservations" prints "MEMORY" terminal "skein migrate web1 $other 2>&1 || :"

@@ -63,7 +63,7 @@ check "web1 is protected" wait_until 10 desk_shows '.vms[0].protected' ha status
 
 gated() {
     on hv1 virsh dumpxml --inactive web1 | on hv2 sh -c 'cat >/run/web1.xml; virsh define /run/web1.xml'
-    wait_until 10 on hv2 grep -rq "$(on hv1 virsh domuuid web1 | head -n 1)" /var/lib/skein/start-gate
+    wait_until 10 on hv2 grep -rq "$(on hv1 virsh domuuid web1 | sed -n 1p)" /var/lib/skein/start-gate
     fails on hv2 virsh start web1 2>"$WORK/refusal"
     has "may be running on hv1" <"$WORK/refusal" || { cat "$WORK/refusal" && return 1; }
     on hv2 virsh undefine web1

@@ -109,7 +109,7 @@ check "the guest runs on hv2" runs hv2 web1
 check "another guest starts on hv1" machines guest hv1 web2 # web1 is held after its manual migration
 machines heat hv1 80
 check "the guest leaves a hot host by itself" wait_until 60 fails runs hv1 web2
-check "and the chat is told" wait_until 20 desk 'grep thermal chat | grep -q web2'
+check "and the chat is told" wait_until 20 desk 'grep thermal chat | grep web2'
 machines heat hv1 45
 desk 'mv offline skein-identity'
 
@@ -138,7 +138,7 @@ for host in hv4 hv1; do check "the guest moves to $host by one command" moves $h
 check "a second guest is shut off on hv1" eval 'machines guest hv1 off1 && on hv1 virsh destroy off1'
 renews() { on "$1" sh -c "skein cert rotate --from $2:7444 && systemctl reload skein-agent"; } # HOST ISSUER
 check "hv3 and hv4 have certificates from that issuer" eval 'renews hv3 192.0.2.1 && renews hv4 192.0.2.1'
-check "the cluster knows the shut-off guest" wait_until 20 desk 'skein vms | grep -q off1'
+check "the cluster knows the shut-off guest" wait_until 20 desk 'skein vms | grep off1'
 check "one command removes hv1" prints "removed host hv1" step "skein host remove"
 check "all documented commands were run" all_steps_run
 check "no guest stayed behind" eval '[ -z "$(on hv1 virsh list --all --name)" ]'

@@ -20,7 +20,7 @@ url_of() { skein hosts -o json | jq -re --arg h "$1" '.hosts[] | select(.name ==
 servers() { by "$1" context list -o json | jq -r '.contexts[0].servers[].host'; }
 knows() { by "$1" hosts >/dev/null && [ "$(servers "$1" | wc -l)" = "$2" ]; }
 automatic() { by admin policy list | has '^thermal_relief .* auto '; }
-FIRST=$(hosts_named | head -n 1)
+FIRST=$(hosts_named | sed -n 1p)
 
 # ---- contexts
 
@@ -42,7 +42,7 @@ check "--context overrides the variable" eval 'SKEIN_SOCKET=/nonexistent by admi
 check "an unknown context is named" refused 'no context "dc2"' by admin --context dc2 status
 sim agent stop "$FIRST"
 check "the client fails over" by admin hosts
-check "and asks another host first from then on" test "$(servers admin | head -n 1)" != "$FIRST"
+check "and asks another host first from then on" test "$(servers admin | sed -n 1p)" != "$FIRST"
 sim agent start "$FIRST"
 
 # ---- users

@@ -19,7 +19,9 @@ static void text_and_back(void **state _unused_)
     char text[TOKEN_TEXT_SIZE];
     token_format(&token, text);
     assert_string_equal(text, "skein1:dc-1.lab:" ROOT ":" PEOPLE ":" SECRET);
-    assert_ok(token_parse("\xef\xbb\xbf skein1:dc1:" ROOT ":" PEOPLE ":" SECRET " \r\n", &again, &err), &err);
+    assert_ok(
+        token_parse("\xef\xbb\xbf skein1:dc1:" ROOT ":" PEOPLE ":" SECRET " \r\n", &again, &err),
+        &err);
     assert_ok(token_parse(text, &again, &err), &err);
     assert_string_equal(again.cluster, token.cluster);
     assert_string_equal(again.machines, ROOT);

@@ -190,9 +190,9 @@ static void person_can_sign_once_issued(void **state)
 static void usage_is_told(void **state)
 {
     (void)state;
-    expect(
-        cmd_cert, "cert", 2,
-        "missing command; choose one of issue, issuer, list, revoke, rotate, rotate-root, publish");
+    expect(cmd_cert, "cert", 2,
+           "missing command; choose one of issue, issuer, list, revoke, renew-crl, rotate, "
+           "rotate-root, publish");
     expect(cmd_cert, "cert isue", 2, "unknown command \"isue\"; did you mean \"issue\"?");
     expect(cmd_cert, "cert --help", 0, "Examples:");
     expect(cmd_cert, "cert issue --help", 0, "Examples:");

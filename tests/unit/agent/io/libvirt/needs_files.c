@@ -201,7 +201,8 @@ static void devices_must_be_the_same(void **state)
         {true, true, "naa.6b", 8,
          "DEVICE_DIFFERS: disk vda: /dev/mapper/a is naa.6b on the destination"},
         {true, true, "", 8,
-         "DEVICE_DIFFERS: disk vda: /dev/mapper/a is nameless on the destination"},
+         "DEVICE_DIFFERS: disk vda: /dev/mapper/a cannot be identified on the destination: "
+         "nameless"},
         {true, true, "naa.6a", 16, "DEVICE_SIZE"},
         {false, true, "naa.6a", 8, "DEVICE_SAME"}, /* copied onto itself */
         {false, true, "naa.6b", 8, NULL},
