@@ -1,5 +1,6 @@
 /* witness.c - sees everything and believes nobody: turns what happens into facts for the checker.
  * It has its own copy of the shared state, of all that was committed at the moment it was. */
+#include "agent/core/fleet/view.h"
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
 
@@ -599,41 +600,15 @@ void witness_planning(struct sim *s, const struct sim_host *h)
 }
 
 /* Whom this agent takes for dead, or does not know, by its own API. */
-static void see_dead(struct sim *s, struct sim_host *h, const struct effect *answer)
-{
-    _cleanup_json_ json_t *doc = json_loadb((const char *)answer->data, answer->len, 0, NULL);
-    const json_t *list = json_is_array(doc) ? doc : json_object_get(doc, "hosts"), *o;
-    bool alive[SIM_HOSTS_MAX] = {false};
-    size_t i;
-    json_array_foreach(list, i, o)
-    {
-        int index = sim_host_index(s, json_string_value(json_object_get(o, "name")));
-        if (index >= 0)
-            alive[index] = json_is_true(json_object_get(o, "alive"));
-    }
-    for (int k = 0; k < s->n_hosts; k++)
-        if (!alive[k])
-            witness_fact(s,
-                         (struct fact){.kind = FACT_DEAD, .host = h->name, .to = s->hosts[k].name});
-}
-
+/* Reads the host's own view, because /v1/hosts is answered with the leader's help. */
 static void ask_for_dead(struct sim *s, struct sim_host *h)
 {
-    Skein__ApiCall c = SKEIN__API_CALL__INIT;
-    struct effects out = {0};
-    c.method = (char *)"GET";
-    c.path = (char *)"/v1/hosts";
-    struct event event = {.kind = EVENT_API, .token = 1, .call = &c};
-    node_step(h->node, &event, agent_time(s, h), &out);
-    bool answered = false;
-    for (size_t i = 0; i < out.n; i++)
-        if (out.items[i].kind == EFFECT_ANSWER && out.items[i].status == 200) {
-            see_dead(s, h, &out.items[i]);
-            answered = true;
-        }
-    if (!answered)
-        sim_fail(s, "%s does not say which hosts it knows", h->name);
-    effects_clear(&out);
+    for (int k = 0; k < s->n_hosts; k++) {
+        const struct view_host *seen = view_find(node_view(h->node), s->hosts[k].name);
+        if (&s->hosts[k] != h && (seen == NULL || !seen->member || seen->gone))
+            witness_fact(s,
+                         (struct fact){.kind = FACT_DEAD, .host = h->name, .to = s->hosts[k].name});
+    }
 }
 
 static void same_images(struct sim *s)
