@@ -83,8 +83,9 @@ static int check_depth(const char *text, const char *what, struct err *err)
     _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
     yaml_event_t event;
     int depth = 0;
-    if (parser_open(&parser, text, what, err) < 0)
-        return -(int)err->code;
+    int rc = parser_open(&parser, text, what, err);
+    if (rc < 0)
+        return rc;
     while (yaml_parser_parse(&parser, &event)) {
         yaml_event_type_t type = event.type;
         size_t line = event.start_mark.line + 1;
@@ -104,8 +105,9 @@ int yaml_json_read(const char *text, const char *what, json_t **ret, struct err 
 {
     _cleanup_(yaml_parser_delete) yaml_parser_t parser = {0};
     struct reader r = {.nodes = 0};
-    if (check_depth(text, what, err) < 0 || parser_open(&parser, text, what, err) < 0)
-        return -(int)err->code;
+    int rc;
+    if ((rc = check_depth(text, what, err)) < 0 || (rc = parser_open(&parser, text, what, err)) < 0)
+        return rc;
     if (!yaml_parser_load(&parser, &r.document))
         return err_set(err, ERR_INVALID, "%s, line %zu: %s", what, parser.problem_mark.line + 1,
                        parser.problem != NULL ? parser.problem : "invalid YAML");

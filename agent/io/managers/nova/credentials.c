@@ -90,7 +90,7 @@ static int read_clouds_yaml(const char *text, json_t *clouds, struct err *err)
     const char *name;
     json_t *cloud;
     if (yaml_json_read(text, "clouds.yaml", &doc, err) < 0)
-        return -(int)err->code;
+        return -ERR_INVALID;
     json_object_foreach(json_object_get(doc, "clouds"), name, cloud)
     {
         if (json_is_object(cloud))
