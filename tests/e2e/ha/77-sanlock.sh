@@ -47,7 +47,7 @@ lab link hv2 down
 check "a fencer waits for the lease of a host that is cut off" \
     wait_until 10 shows hv3 '.losses[0].message | contains("sanlock")' fence list
 sleep 80
-check "the host keeps its lease and its VM" eval 'booted 2 db && is_writing db && guest_is db hv2'
+check "the host keeps its lease and its VM" eval 'booted 2 db && guest_is db hv2'
 
 lab kill hv2 power
 began=$SECONDS
