@@ -80,7 +80,10 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
         "is off: %s",
         h->host, seen != NULL && seen->left ? " since its agent was stopped" : "", names.n,
         vms_word(names.n), names_text(&names));
-    json_array_append_new(health, health_finding(CHECK_HOST_LOST, h->host, message));
+    json_t *finding = health_finding(CHECK_HOST_LOST, h->host, message);
+    if (seen != NULL && seen->left)
+        json_object_set_new(finding, "agent_stopped", json_true());
+    json_array_append_new(health, finding);
     return names.n;
 }
 

@@ -84,6 +84,8 @@ static msec compare(struct ledger *l, const json_t *wanted, const json_t *told, 
     msec longest = -1;
     json_object_foreach((json_t *)(uintptr_t)wanted, key, notice)
     {
+        if (json_object_get(told, key) == NULL && wanted_is_urgent(notice))
+            json_object_set_new(l->since, key, json_integer(now - l->after));
         msec lasted = json_object_get(told, key) == NULL ? differs(l, since, key, now) : -1;
         longest = MAX(longest, lasted);
     }

@@ -200,8 +200,19 @@ json_t *wanted_no_more(const char *key, const struct state *state)
     return notice_of(finding, check, "over");
 }
 
+bool wanted_is_urgent(const json_t *notice)
+{
+    return strcmp(text_of(notice, "code"), health_check(CHECK_HOST_LOST)->code) == 0 &&
+           !json_is_true(json_object_get(notice, "agent_stopped"));
+}
+
 bool wanted_perhaps(const json_t *wanted, const char *key)
 {
+    /* These findings come from the voters' records, so they end while the host is still down. */
+    const struct health_check *check = check_of_key(key);
+    if (check == health_check(CHECK_HOST_LOST) || check == health_check(CHECK_VMS_DOWN) ||
+        check == health_check(CHECK_FENCE_BLOCKED))
+        return false;
     _cleanup_(freep) char *silent =
         xasprintf("%s %s", health_check(CHECK_HOST_SILENT)->code, about_of(key));
     return json_object_get(wanted, silent) != NULL;

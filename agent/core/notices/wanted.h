@@ -19,6 +19,9 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
 json_t *wanted_no_more(const char *key, const struct state *state);
 /* Is nothing said when it is over? */
 bool wanted_ends_silently(const char *key);
+/* True if the notice is sent without the usual delay. An agent that was stopped in an orderly way,
+ * as in an upgrade, is not urgent. */
+bool wanted_is_urgent(const json_t *notice);
 /* It is not among the wanted: is that only because nothing is heard of its host? */
 bool wanted_perhaps(const json_t *wanted, const char *key);
 bool wanted_knows(const char *code);

@@ -55,6 +55,27 @@ static void what_lasts_is_told_once_together_and_when_it_is_over(void **state _u
     world_free(w);
 }
 
+static void a_lost_host_is_announced_at_once_and_ends_while_it_is_silent(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(ledger_freep) struct ledger *l = ledger_new("r", NULL, AFTER);
+    _cleanup_json_ json_t *lost = json_array(), *silent = json_array();
+    find(lost, CHECK_HOST_LOST, "hv3");
+    json_object_set_new(json_array_get(lost, 0), "agent_stopped", json_true());
+    expect(l, w, lost, 0, true, "");
+    json_object_del(json_array_get(lost, 0), "agent_stopped");
+    expect(l, w, lost, 1000, true, "open SKEIN_HOST_LOST hv3");
+    find(silent, CHECK_HOST_SILENT, "hv3");
+    find(silent, CHECK_VMS_DOWN, "hv3");
+    expect(l, w, silent, AFTER, true, "");
+    expect(l, w, silent, 2 * AFTER, true,
+           "open SKEIN_VMS_DOWN hv3; open SKEIN_HOST_SILENT hv3; over SKEIN_HOST_LOST hv3");
+    json_array_remove(silent, 1);
+    expect(l, w, silent, 3 * AFTER, true, "");
+    expect(l, w, silent, 4 * AFTER, true, "over SKEIN_VMS_DOWN hv3");
+    world_free(w);
+}
+
 static void a_silent_host_has_not_become_cool(void **state _unused_)
 {
     struct world *w = world_new("hv1");
@@ -226,6 +247,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_lasts_is_told_once_together_and_when_it_is_over),
+        cmocka_unit_test(a_lost_host_is_announced_at_once_and_ends_while_it_is_silent),
         cmocka_unit_test(a_silent_host_has_not_become_cool),
         cmocka_unit_test(the_next_planner_goes_on_from_the_state),
         cmocka_unit_test(approvers_are_reminded_before_a_plan_expires),
