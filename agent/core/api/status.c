@@ -378,6 +378,11 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
         else if (json_integer_value(json_object_get(policy, "failures")) > 0)
             add_health(health, CHECK_POLICY_FAILS, name != NULL ? name : "", "policy %s fails: %s",
                        name != NULL ? name : "?", outcome != NULL ? outcome : "see the log");
+        else if (json_is_true(json_object_get(policy, "blocked")))
+            add_health(
+                health, CHECK_POLICY_BLOCKED, name != NULL ? name : "",
+                "policy %s has been triggered for at least 15 minutes, but cannot move any VM: %s",
+                name != NULL ? name : "?", outcome != NULL ? outcome : "see the log");
     }
     json_object_update(o, duty);
     json_decref(duty);

@@ -83,6 +83,8 @@
       "for details, run: skein report @")                                                          \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
       "fix the policy, or run: skein policy revert @")                                             \
+    X(POLICY_BLOCKED, "warning", "a thermal or safety policy cannot move any VM",                  \
+      "for a VM that should move, run: skein policy explain VM")                                   \
     X(ORDER_EXPIRES, "warning", "a standing order expires soon",                                   \
       "add a new standing order, or make the policy automatic without expiry: skein policy auto "  \
       "@")                                                                                         \

@@ -437,6 +437,7 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
                         const char *nothing, const struct evaluated *answer)
 {
     remember_answer(e, failure != NULL ? NULL : answer);
+    leader_track_blocked(e, s, nothing != NULL && !e->in_shadow ? answer : NULL);
     if (failure != NULL) {
         leader_unwanted(e);
         leader_question_failed(d, s, &e->q, e->policy, failure);

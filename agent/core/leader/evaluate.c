@@ -37,6 +37,7 @@ void leader_evaluators_reset(struct leader *d, struct step *s)
         reset(&e->q, s);
         e->disagreed = 0;
         leader_unwanted(e);
+        leader_track_blocked(e, s, NULL);
         e->digest[0] = e->broken[0] = e->heard[0] = '\0';
         e->proven = false;
     }

@@ -123,6 +123,8 @@ struct evaluator {
     msec disagreed_since; /* mono: the first of them */
     unsigned wanted;      /* evaluations in a row that proposed moves */
     msec wanted_since;    /* of the world: the first of them */
+    msec blocked_since;   /* mono: triggered without a possible move since then; 0: not so */
+    bool blocked;         /* this has lasted long enough for a health finding */
 };
 
 /* What is planned without a policy, one at a time. */
@@ -259,6 +261,11 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
  * changes, every second. */
 void leader_explain(struct leader *d, const struct step *s, const struct view *view,
                     const struct state *state);
+
+/* ---- leader/blocked.c ---- */
+
+/* Updates e->blocked after an evaluation. empty: the answer if it has no moves, otherwise NULL. */
+void leader_track_blocked(struct evaluator *e, const struct step *s, const struct evaluated *empty);
 
 /* ---- leader/origins.c ---- */
 

@@ -297,6 +297,8 @@ static json_t *version_state(const struct evaluator *e)
     if (e->broken[0] != '\0')
         json_object_set_new(o, "broken",
                             json_pack("{s:s, s:s}", "digest", e->broken, "reason", e->broken_why));
+    if (e->blocked)
+        json_object_set_new(o, "blocked", json_true());
     return o;
 }
 

@@ -62,9 +62,12 @@ int receiver_parse(const char *text, struct receiver *ret, struct err *err)
                        "expected exactly one email address, as in mail:ops@example.org");
     if (r.form != FORM_MAIL && !is_url(rest) &&
         (r.form != FORM_JSON || strncmp(rest, "command:/", 9) != 0))
-        return err_set(err, ERR_INVALID,
-                       "expected slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, a "
-                       "plain URL or command:/PATH");
+        return err_set(
+            err, ERR_INVALID, "%s",
+            begins(text, "command:")
+                ? "a command: receiver needs an absolute path, and is allowed only in agent.conf"
+                : "expected slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS or a "
+                  "plain URL");
     if (r.form != FORM_NTFY)
         r.address = xstrdup(rest);
     else if (split_topic(rest, &r, err) < 0)

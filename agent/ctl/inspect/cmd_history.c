@@ -126,6 +126,19 @@ static int fetch_for(const struct cli *cli, const char *base, const char *word, 
     return -ERR_NOT_FOUND;
 }
 
+/* Explains an empty result if the whole history has no record of the user. */
+static void note_unknown_user(const struct cli *cli, const char *user)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct err err = {0};
+    if (fetch(cli, "/v1/timeline?limit=1", "user", user, &doc, &err) == 0 &&
+        number_at(doc, "total") == 0)
+        fprintf(stderr,
+                "note: no user \"%.64s\" appears in the history; for the users' names, run: skein "
+                "user list\n",
+                user);
+}
+
 int cmd_history(int argc, char **argv)
 {
     const char *since = NULL, *user = NULL, *limit_text = NULL;
@@ -161,5 +174,7 @@ int cmd_history(int argc, char **argv)
         cli_print_json(doc);
     else
         print_history(&cli, doc);
+    if (user != NULL && number_at(doc, "total") == 0)
+        note_unknown_user(&cli, user);
     return 0;
 }

@@ -125,6 +125,19 @@ static int look_at_cluster(struct removal *r, struct err *err)
     return look_at_vms(r, err);
 }
 
+static int no_such_host(const struct removal *r, struct err *err)
+{
+    const json_t *hosts = json_object_get(r->hosts, "hosts");
+    _cleanup_(freep) const char **names = xcalloc(json_array_size(hosts) + 1, sizeof *names);
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        names[i] = text_or(json_array_get(hosts, i), "name", "");
+    const char *near = nearest_word(r->host, names);
+    if (near != NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; did you mean \"%s\"?", r->host,
+                       near);
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", r->host);
+}
+
 static int look_at_certificates(struct removal *r, struct err *err)
 {
     _cleanup_json_ json_t *issued = NULL;
@@ -144,7 +157,7 @@ static int look_at_certificates(struct removal *r, struct err *err)
     }
     r->has_ssh = fleet_knows(r->directory, r->host);
     if (rc == 0 && !known && !r->listed)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", r->host);
+        return no_such_host(r, err);
     return rc;
 }
 

@@ -25,6 +25,20 @@ static void test_status(void **unused _unused_)
     world_free(w);
 }
 
+static void test_status_of_a_blocked_policy(void **unused _unused_)
+{
+    struct world *w = world_new("hv1");
+    policy_is_blocked = true;
+    call(w, "GET", "/v1/status", NULL, NULL);
+    policy_is_blocked = false;
+    _cleanup_json_ json_t *o = answered(w, 200);
+    assert_string_equal(text_at(o, "health.1.code"), "SKEIN_POLICY_BLOCKED");
+    assert_string_equal(text_at(o, "health.1.about"), "thermal_relief");
+    assert_non_null(strstr(text_at(o, "health.1.message"), "cannot move any VM: hv1 is hot"));
+    assert_non_null(strstr(text_at(o, "health.1.remedy"), "skein policy explain"));
+    world_free(w);
+}
+
 /* An alarm of the log alone would be seen by nobody. */
 static void test_status_of_few_files(void **unused _unused_)
 {
@@ -528,6 +542,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_status),
+        cmocka_unit_test(test_status_of_a_blocked_policy),
         cmocka_unit_test(test_status_of_few_files),
         cmocka_unit_test(test_status_of_silent_hosts),
         cmocka_unit_test(test_status_without_planner),

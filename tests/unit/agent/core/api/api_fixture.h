@@ -75,8 +75,13 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
+static bool policy_is_blocked;
+
 json_t *leader_status(const struct leader *d _unused_)
 {
+    if (policy_is_blocked)
+        return json_pack("{s:[{s:s, s:s, s:b}]}", "policies", "name", "thermal_relief", "outcome",
+                         "hv1 is hot", "blocked", true);
     return json_pack("{s:s, s:[{s:s, s:s, s:i}]}", "idle_reason", "nothing is hot", "policies",
                      "name", "thermal_relief", "outcome", "line 3: no such field", "failures", 2);
 }

@@ -92,6 +92,8 @@ static void invalid_changes_are_refused(void **state)
         {"limits.min_gain", "nan", "from 0 to 100"},
         {"plans.lifetime_s", "2y", "a duration such as"},
         {"notices.to", "slack:s3cret", "expected slack:URL"},
+        {"notices.to", "slak:https://a.example/s3cret", "mail:ADDRESS or a plain URL"},
+        {"notices.to", "command:notify", "only in agent.conf"},
         {"notices.to", "json:command:/bin/true", "cannot run a program"},
         {"report.export", "command:/bin/true", "cannot run a program"},
         {"report.export", "slack:https://a.example/s3cret", "expected an https://"},
