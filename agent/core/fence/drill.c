@@ -245,6 +245,14 @@ static void take_devices(struct fence_drill *d, struct step *s, const Skein__Fen
     test_device(d, s);
 }
 
+/* A missing device is reported first, so that nobody drains the host in vain. */
+static bool lacks_devices(struct fence_drill *d, struct step *s, const struct fence_checks *k)
+{
+    Skein__FenceDevice *const *devices;
+    return fence_report_devices(fence_checks_report(k), host_of(d), &devices) == 0 &&
+           fence_poll_majority(&d->poll, s, fence_is_open, NULL);
+}
+
 static void begin(struct fence_drill *d, struct step *s, const struct fence_checks *k)
 {
     const struct fence_vote *intent = fence_poll_find(&d->poll, s, has_intent, NULL);
@@ -256,8 +264,9 @@ static void begin(struct fence_drill *d, struct step *s, const struct fence_chec
     } else if (d->failure[0] != '\0') {
         if (fence_poll_majority(&d->poll, s, fence_is_open, NULL))
             fail(d, s);
-    } else if (intent == NULL && is_safe(d, s) &&
-               (fence_checks_listed_at(k) >= d->stage_at || s->now.mono - d->stage_at > LIST_MS)) {
+    } else if (intent == NULL &&
+               (fence_checks_listed_at(k) >= d->stage_at || s->now.mono - d->stage_at > LIST_MS) &&
+               (lacks_devices(d, s, k) || is_safe(d, s))) {
         take_devices(d, s, fence_checks_report(k));
     }
 }

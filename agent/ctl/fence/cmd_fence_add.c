@@ -242,6 +242,31 @@ static void print_result(const struct change *c, const json_t *result)
     printf("\n");
 }
 
+/* A device may be added before its host joins, or while the agent is stopped, so these are only
+ * warnings. */
+static void warn_of_unusable_device(const struct cli *cli, const char *host)
+{
+    _cleanup_json_ json_t *status = NULL, *answer = NULL;
+    const json_t *h;
+    struct err err;
+    size_t i;
+    if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
+        cli_call(cli, "/v1/hosts", NULL, &answer, &err) < 0)
+        return;
+    if (strcmp(text_or(status, "host", ""), host) == 0)
+        fprintf(stderr, "warning: %s never fences itself; add the device on two other fencers\n",
+                host);
+    json_array_foreach(json_object_get(answer, "hosts"), i, h)
+    {
+        if (strcmp(text_or(h, "name", ""), host) == 0)
+            return;
+    }
+    fprintf(stderr,
+            "warning: the cluster has no host %s; if the name is wrong, run: skein fence remove "
+            "%s\n",
+            host, host);
+}
+
 static int make_change(const struct cli *cli, const struct change *c)
 {
     _cleanup_json_ json_t *results = json_array();
@@ -270,6 +295,8 @@ static int make_change(const struct cli *cli, const struct change *c)
         cli_print_json(doc);
     } else if (c->device != NULL && !failed) {
         printf("Skein uses a new device only after a drill: skein fence drill %s\n", c->host);
+        if (c->on == NULL)
+            warn_of_unusable_device(cli, c->host);
     }
     return failed ? 1 : 0;
 }

@@ -22,6 +22,21 @@ wrong_password() {
 }
 check "a device with a wrong password is not saved" wrong_password
 check "a password on the command line is refused" fails lab exec hv3 skein fence add hv2 fence_ipmilan ip=10.77.0.102 password=x
+unusable_device() {
+    lab exec hv1 skein fence add --no-check "$1" fence_ipmilan ip=10.77.0.101 </dev/null 2>"$WORK/warning"
+    has "$2" <"$WORK/warning"
+    lab exec hv1 skein fence remove "$1"
+}
+check "a device of an unknown host causes a warning" unusable_device hv9 "has no host hv9"
+check "so does a host's own device" unusable_device hv1 "never fences itself"
+drill_without_device() {
+    lab guest add busy --host hv2 --memory 32
+    wait_until 10 shows hv3 '.vms == 1' status
+    prints "has no fence device" fails admin_on hv3 fence drill hv2
+    lab guest remove busy
+    wait_until 10 shows hv3 '.vms == 0' status
+}
+check "a drill reports a missing device before a running VM" drill_without_device
 check "a working device is saved" prints "the power is on" add_bmc hv3 hv2
 { add_bmc hv1 hv2 && add_bmc hv3 hv1 && add_bmc hv2 hv1; } >/dev/null
 check "a device without a drill is a finding" wait_until 5 finding hv3 FENCE_UNVERIFIED "has not passed a drill"
