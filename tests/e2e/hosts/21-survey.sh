@@ -113,10 +113,11 @@ check "agents have a snapshot" wait_until 30 agents_see
 # models, secrets and filters, how fast guests write); links to shared storage, which only a host's own agent lists.
 lasting() {
     jq -S '{limits, hosts: .hosts | map(
-                del(.observed_at, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
+                del(.observed_at, .net_mbps, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
                 del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
                 del(.cpu.features, .cpu.usable_models, .offers)),
-            vms: .vms | map(del(.cpu_used_cores, .memory_used_mib) | del(.cpu_without, .dirty_mib_s) | del(.needs[]? | select(startswith("link"))))}' "$1"
+            vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
+                del(.cpu_without, .dirty_mib_s) | del(.needs[]? | select(startswith("link"))))}' "$1"
 }
 advice() {
     "$SKEIN" survey --snapshot "$1" -o advice |
