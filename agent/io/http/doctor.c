@@ -319,20 +319,25 @@ static char *more_files(const char *unit)
 static void check_files_of(const char *daemon, struct hv_findings *f)
 {
     char line[256];
-    unsigned long limit = 0, pid = 0;
+    static const char row[] = "Max open files";
+    unsigned long pid = 0;
     _cleanup_(freep) char *own = xasprintf("/run/%s.pid", daemon);
     _cleanup_(freep) char *remedy = more_files(daemon);
     FILE *file = fopen(own, "re");
-    if (file == NULL || fscanf(file, "%lu", &pid) != 1)
-        pid = 0;
+    if (file != NULL && fgets(line, sizeof line, file) != NULL)
+        pid = strtoul(line, NULL, 10);
     if (file != NULL)
         fclose(file);
     _cleanup_(freep) char *path = xasprintf("/proc/%lu/limits", pid);
     file = pid != 0 ? fopen(path, "re") : NULL;
-    while (file != NULL && fgets(line, sizeof line, file) != NULL)
-        if (sscanf(line, "Max open files %lu", &limit) == 1 && limit < FILES_LEAST)
+    while (file != NULL && fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, row, strlen(row)) != 0)
+            continue;
+        unsigned long limit = strtoul(line + strlen(row), NULL, 10); /* 0 if "unlimited" */
+        if (limit > 0 && limit < FILES_LEAST)
             finding_add(f, "FEW_FILES", remedy, "the open file limit of %s is only %lu", daemon,
                         limit);
+    }
     if (file != NULL)
         fclose(file);
 }
