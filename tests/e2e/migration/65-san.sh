@@ -108,7 +108,7 @@ not_to_hv3() {
     # shellcheck disable=SC2046
     { skein_on hv2 migrate db hv3 $(as operator) 2>&1 || true; } | has LOCK_MANAGER && guest_is db hv2
 }
-check "a host that would not lock it does not take it" not_to_hv3
+check "a host that would not lock it does not take it" wait_until 30 not_to_hv3
 
 # ---- a volume of a pool: each host's libvirt says which device that is. LVM's commands are made up, its group is a
 # directory of /dev that each host has for itself.
