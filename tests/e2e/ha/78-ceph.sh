@@ -69,7 +69,7 @@ virsh_on hv2 dumpxml db | sed -e "s|<source protocol='nbd' name='db'>|<auth user
 <source protocol='rbd' name='vms/db'>|" -e "s|<host name='10.77.0.254'[^>]*>|<host name='$MONITOR' port='6789'/>|" >"$WORK/db.xml"
 virsh_on hv2 define "$WORK/db.xml" >/dev/null
 virsh_on hv2 start db >/dev/null
-witness_log() { in_net rados -p vms get "$first_object" - | head -c 4096 | tr -d '\0'; }
+witness_log() { in_net rados -p vms get "$first_object" - >"$WORK/object" && head -c 4096 "$WORK/object" | tr -d '\0'; }
 first_object=$(in_net rbd info --format json vms/db | jq -r .block_name_prefix).0000000000000000
 check "the VM writes to RBD" wait_until 10 booted 1 db
 
