@@ -221,8 +221,9 @@ def provided(release: Release, kind: str, released: set[str]) -> set[str]:
     if kind == "command":  # an alias counts even if the help no longer lists it
         return {name for name in released if release.accepts(name.split())}
     if kind == "json-key":  # the key may have moved into a table
-        metric_rows = re.findall(r"^ +X\((\w+, \w+, \w+, \w+, \w+),", release.sources(), re.M)
-        return set(re.findall(r'"([a-z][a-z0-9_]+)\\?"', release.sources())) | {row.split(", ")[4] for row in metric_rows}
+        sources = release.sources()
+        metric_keys = re.findall(r"^ +X\((?:\w+, ){4}(\w+),", sources, re.M)  # the fifth column of the metric table
+        return set(re.findall(r'"([a-z][a-z0-9_]+)\\?"', sources) + metric_keys)
     if kind == "policy-code":  # a code in the source proves nothing, because the policy may never emit it
         return set(tested_policy_codes(release))
     return set(EXTRACTORS[kind](release))
