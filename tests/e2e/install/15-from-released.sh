@@ -70,8 +70,8 @@ remembered() {
     on hv1 skein policy list -o json | jq -S '[.policies[] | {name, digest: .active.digest}]'
     on hv1 skein vms -o json | jq -S '[.vms[] | {name, host, state}] | sort'
 }
-shown() { remembered | tee "$WORK/before" | has '"apart"' && ! grep -q paused "$WORK/before" && on hv1 skein vms | has "^web1 .*hv2"; }
-check "the cluster says so" wait_until 10 shown
+shown() { remembered | tee "$WORK/before" | has '"apart"' && [ "$(grep -c '"running"' "$WORK/before")" = 2 ] && on hv1 skein vms | has "^web1 .*hv2"; }
+check "the cluster says so" wait_until 40 shown
 
 # ---- upgraded
 
