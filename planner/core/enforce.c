@@ -80,7 +80,7 @@ static int64_t gain_of(const struct enforce *e, const int *vms, int n, int host)
     return sat_sub(-price, change.should);
 }
 
-/* Add the VM's moves that mend something, without asking the policy. */
+/* Add the VM's moves that repair a rule, without asking the policy. */
 static void list_repairs(struct enforce *e, int vm)
 {
     struct solve *x = e->x;

@@ -6,7 +6,7 @@
 
 #define DAY ((msec)86400000)
 #define CERTIFICATE_NOTICE_MS (30 * DAY)
-#define EXPIRED_REPORTED_MS (14 * DAY) /* after that, nobody seems to miss the certificate */
+#define EXPIRED_REPORTED_MS (14 * DAY) /* an older certificate is assumed to be unused */
 
 static bool is_own(const struct api_context *c, const struct view_host *h)
 {

@@ -13,7 +13,7 @@
 #define FENCE_ASK_EVERY_MS 250
 #define FENCE_NOTE_EVERY_MS 1000
 #define FENCE_FRESH_MS 1500  /* an answer counts for this long after the question was sent */
-#define FENCE_FORGET_MS 5000 /* a case of which nobody speaks for this long is dropped */
+#define FENCE_FORGET_MS 5000 /* a case without messages for this long is dropped */
 
 /* ---- fence.c ---- */
 

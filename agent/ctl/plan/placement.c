@@ -1,5 +1,6 @@
 #include "agent/ctl/plan/placement.h"
 
+#include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -9,7 +10,6 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define SNAPSHOT_MAX ((size_t)1 << 30)
 #define HOSTS_SHOWN 20 /* of each list, without -o wide */
 
 static void warn(const char *text)

@@ -25,7 +25,7 @@ bool counter_rate_is_due(const struct counter_rate *rate, msec now);
 /* count may be QUANTITY_UNKNOWN. The rate is then unknown, as it is after a counter reset. */
 void counter_rate_add(struct counter_rate *rate, int64_t count, msec now);
 
-/* Thousandths of so many counts per second, or QUANTITY_UNKNOWN. */
+/* The rate in thousandths of a unit per second, or QUANTITY_UNKNOWN. */
 milli counter_rate_milli(const struct counter_rate *rate, double counts_per_unit);
 
 #endif

@@ -17,7 +17,7 @@
 #define ARGUMENTS_MAX 24
 #define DEFAULT_CONFIG "/etc/ceph/ceph.conf"
 /* The permission is tested with an address that is reserved for documentation (RFC 5737). */
-#define NOBODY "192.0.2.0:0/1"
+#define UNUSED_ADDRESS "192.0.2.0:0/1"
 
 static void add_base64(struct buf *to, const unsigned char *data, size_t len)
 {
@@ -141,7 +141,7 @@ void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *defin
 static void examine_user(virConnectPtr conn, const char *vm, const struct rbd_disk *disk,
                          msec deadline, struct hv_findings *f)
 {
-    const char *const add[] = {"ceph", "osd", "blocklist", "add", NOBODY, "1", NULL};
+    const char *const add[] = {"ceph", "osd", "blocklist", "add", UNUSED_ADDRESS, "1", NULL};
     char output[OUTPUT_MAX];
     struct err err;
     if (run(conn, disk, add, deadline, output, &err) == 0 || err.code == ERR_TIMEOUT)
