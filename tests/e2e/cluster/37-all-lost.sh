@@ -39,6 +39,9 @@ check "a voter is replaced" wait_until 60 replaced
 sim agent start "${voters[2]}"
 read -r -a later <<<"$(voters_of "$other")"
 note "voters ${later[*]}"
+# After the loss, only the other hosts remember the new voters. They learn of a replacement up to a few seconds later.
+all_know_voters() { for host in hv1 hv2 hv3 hv4 hv5; do [ "$(voters_of $host)" = "${later[*]}" ] || return 1; done; }
+check "every host knows the new voters" wait_until 60 all_know_voters
 lose "${later[@]}"
 says_lost() { EYE=${later[0]} skein status | has "3 of 3 voters have lost their state"; }
 check "an operator is told that nobody can vote" wait_until 20 says_lost
