@@ -4,8 +4,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,6 +12,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/hypervisor/hypervisor.h"
 #include "agent/survey/facts.h"
+#include "proto/base/process.h"
 #include "proto/codec.h"
 
 #define ANSWER_MAX (512u << 10)
@@ -122,14 +121,10 @@ int look_begin(const struct target *target, msec patience, struct look *ret, str
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return err_set(err, ERR_IO, "a pipe: %m");
-    pid_t parent = getpid(), pid = fork();
+    const int files[] = {PROCESS_NULL, PROCESS_NULL, PROCESS_NULL};
+    pid_t pid = process_fork(SIGKILL, files, ARRAY_SIZE(files));
     if (pid == 0) {
-        int null = open("/dev/null", O_RDWR | O_CLOEXEC);
         setpgid(0, 0);
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (null < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0 ||
-            getppid() != parent)
-            _exit(1);
         look(target, patience, ends[1]);
     }
     close(ends[1]);
@@ -152,8 +147,7 @@ bool look_take(struct look *l)
             buf_add(&l->said, bytes, (size_t)n);
     if (n != 0 && (errno == EAGAIN || errno == EINTR) && clock_mono() < l->until)
         return false;
-    kill(-l->pid, SIGKILL);
-    waitpid(l->pid, NULL, 0);
+    process_kill_group(l->pid);
     close(l->fd);
     l->pid = 0;
     return true;

@@ -3,12 +3,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "planner/worker/request.h"
+#include "proto/base/process.h"
 
 /* Above the numbers that the process's own files get, so that dup2 does not meet them. */
 #define FD_FROM 32
@@ -27,21 +26,13 @@ struct fork_server *fork_server_new(void)
     return s;
 }
 
-static int wait_for(pid_t pid)
-{
-    int status = 0;
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return status;
-}
-
 void fork_server_rest(struct fork_server *s)
 {
     REQUIRE(!s->busy);
     if (s->pid == 0)
         return;
     close(s->control); /* which ends it */
-    wait_for(s->pid);
+    process_wait(s->pid);
     s->control = -1;
     s->pid = 0;
 }
@@ -63,47 +54,28 @@ pid_t fork_server_pid(const struct fork_server *s)
 
 /* ---- its process */
 
-static int add_files(posix_spawn_file_actions_t *fa, int control)
-{
-    int rc = posix_spawn_file_actions_addopen(fa, 0, "/dev/null", O_RDONLY, 0);
-    for (int fd = 1; rc == 0 && fd <= 2; fd++) {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-        if (fd == 2)
-            break; /* its report is wanted */
+#define WORKER_STDERR PROCESS_INHERIT /* keeps the sanitizer's report */
+#else
+#define WORKER_STDERR PROCESS_NULL
 #endif
-        rc = posix_spawn_file_actions_addopen(fa, fd, "/dev/null", O_WRONLY, 0);
-    }
-    if (rc == 0)
-        rc = posix_spawn_file_actions_adddup2(fa, control, WORKER_FD_CONTROL);
-    if (rc == 0)
-        rc = posix_spawn_file_actions_addclosefrom_np(fa, WORKER_FD_CONTROL + 1);
-    return rc;
-}
 
 /* No environment, no blocked or handled signals, no files but one. What the linker looks up later
  * it would look up again in each copy. */
 static int spawn(int control, pid_t *ret)
 {
-    char *argv[] = {"skein-policy-worker", WORKER_ARGUMENT, NULL};
-    char *envp[] = {"LD_BIND_NOW=1", "ASAN_OPTIONS=detect_leaks=0", NULL};
-    posix_spawn_file_actions_t fa;
-    posix_spawnattr_t attr;
-    sigset_t none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawn_file_actions_init(&fa);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &none);
-    posix_spawnattr_setsigdefault(&attr, &all);
-    posix_spawnattr_setpgroup(&attr, 0); /* a terminal's ^C is the parent's to answer */
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-                                        POSIX_SPAWN_SETPGROUP);
-    int rc = add_files(&fa, control);
-    if (rc == 0)
-        rc = posix_spawn(ret, "/proc/self/exe", &fa, &attr, argv, envp);
-    posix_spawn_file_actions_destroy(&fa);
-    posix_spawnattr_destroy(&attr);
-    return rc;
+    const char *const argv[] = {"skein-policy-worker", WORKER_ARGUMENT, NULL};
+    const char *const env[] = {"LD_BIND_NOW=1", "ASAN_OPTIONS=detect_leaks=0", NULL};
+    const int files[] = {PROCESS_NULL, PROCESS_NULL, WORKER_STDERR, [WORKER_FD_CONTROL] = control};
+    const struct process_conf conf = {.argv = argv,
+                                      .path = "/proc/self/exe",
+                                      .env = env,
+                                      .files = files,
+                                      .n_files = ARRAY_SIZE(files),
+                                      .close_others = true,
+                                      .group = PROCESS_NEW_GROUP, /* the parent handles Ctrl-C */
+                                      .signals = PROCESS_SIGNALS_RESET_ALL};
+    return process_spawn(&conf, ret);
 }
 
 static int start(struct fork_server *s, struct err *err)
@@ -180,7 +152,7 @@ int fork_server_end(struct fork_server *s)
     int status = -1;
     if (run > 0) {
         kill(run, SIGKILL); /* not yet reaped, so the pid is still its own */
-        status = wait_for(run);
+        status = process_wait(run);
     }
     s->busy = false;
     if (status != 0)

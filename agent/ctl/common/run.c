@@ -2,12 +2,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/base/process.h"
 #include "proto/base/util.h"
 
 /* In memory: nothing of it, which may be a key, comes to a disk. */
@@ -41,16 +40,11 @@ static char *all_of(int fd, size_t *ret_len)
 int run_start(const char *const argv[], const char *input, size_t len, struct run *ret,
               struct err *err)
 {
-    posix_spawn_file_actions_t files;
     int in = memory_of(input, input != NULL ? len : 0);
     *ret = (struct run){.out = memory_of(NULL, 0), .errors = memory_of(NULL, 0)};
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&files, ret->out, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, ret->errors, STDERR_FILENO);
-    int rc =
-        posix_spawnp(&ret->pid, argv[0], &files, NULL, (char *const *)(uintptr_t)argv, environ);
-    posix_spawn_file_actions_destroy(&files);
+    const int files[] = {in, ret->out, ret->errors};
+    const struct process_conf conf = {.argv = argv, .files = files, .n_files = ARRAY_SIZE(files)};
+    int rc = in < 0 || ret->out < 0 || ret->errors < 0 ? errno : process_spawn(&conf, &ret->pid);
     close(in);
     if (rc == 0)
         return 0;
@@ -59,17 +53,9 @@ int run_start(const char *const argv[], const char *input, size_t len, struct ru
     return err_set(err, ERR_IO, "%s: %s", argv[0], strerror(rc));
 }
 
-static int wait_for(const struct run *run)
-{
-    int status = 0;
-    while (waitpid(run->pid, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
 int run_end_bytes(struct run *run, char **ret_out, size_t *ret_len)
 {
-    int status = wait_for(run);
+    int status = process_exit_code(process_wait(run->pid));
     *ret_out = all_of(run->out, ret_len);
     close(run->errors);
     return status;
@@ -77,7 +63,7 @@ int run_end_bytes(struct run *run, char **ret_out, size_t *ret_len)
 
 int run_end(struct run *run, char **ret_out, char **ret_errors)
 {
-    int status = wait_for(run);
+    int status = process_exit_code(process_wait(run->pid));
     char *out = all_of(run->out, NULL), *errors = all_of(run->errors, NULL);
     if (ret_out != NULL)
         *ret_out = TAKE_PTR(out);
@@ -86,16 +72,6 @@ int run_end(struct run *run, char **ret_out, char **ret_errors)
     free(out);
     free(errors);
     return status;
-}
-
-/* The last line that says something. */
-static const char *last_line(char *text)
-{
-    size_t n = strlen(text);
-    while (n > 0 && strchr("\r\n \t", text[n - 1]) != NULL)
-        text[--n] = '\0';
-    const char *line = strrchr(text, '\n');
-    return line != NULL ? line + 1 : text;
 }
 
 int run_program(const char *const argv[], const char *input, char **ret_out, struct err *err)
@@ -109,7 +85,7 @@ int run_program(const char *const argv[], const char *input, char **ret_out, str
     if (status != 0)
         return err_set(err, ERR_IO, "%s%s%s failed with exit status %d: %s", argv[0],
                        argv[1] != NULL ? " " : "", argv[1] != NULL ? argv[1] : "", status,
-                       last_line(errors[0] != '\0' ? errors : out));
+                       process_last_line(errors[0] != '\0' ? errors : out));
     if (ret_out != NULL)
         *ret_out = TAKE_PTR(out);
     return 0;

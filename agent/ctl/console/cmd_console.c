@@ -1,6 +1,5 @@
 /* skein console: the fleet as a web page, for the person at this machine. */
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -8,6 +7,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/console/server.h"
 #include "agent/ctl/console/tunnel.h"
+#include "proto/base/process.h"
 #include "proto/canon.h"
 
 static const char help[] =
@@ -27,10 +27,10 @@ static const char help[] =
 /* Only where somebody sits in front of a desktop, and not as root. */
 static void open_browser(char *address)
 {
-    char *argv[] = {(char *)"xdg-open", address, NULL};
+    const char *const argv[] = {"xdg-open", address, NULL};
     pid_t pid;
     if (getuid() != 0 && (getenv("DISPLAY") != NULL || getenv("WAYLAND_DISPLAY") != NULL))
-        posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ);
+        process_spawn(&(struct process_conf){.argv = argv}, &pid);
 }
 
 static void serve(struct console_server *server, bool browser)

@@ -1,13 +1,11 @@
 #include "agent/ctl/console/tunnel.h"
 
-#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "proto/base/process.h"
 #include "proto/base/util.h"
 
 #define LOOK_EVERY_US 20000
@@ -39,15 +37,12 @@ static pid_t start_ssh(bool again)
 {
     _cleanup_(freep) char *forward = xasprintf("%s:%s", here, there);
     _cleanup_(freep) char *address = xasprintf("ssh://%s", destination);
-    pid_t parent = getpid(), ssh = fork();
+    pid_t ssh = process_fork(SIGTERM, (const int[]){PROCESS_NULL}, 1);
     if (ssh != 0)
         return ssh;
-    int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    if (null >= 0 && dup2(null, 0) == 0 && getppid() == parent)
-        execlp("ssh", "ssh", again ? "-NoBatchMode=yes" : "-N", "-S", "none",
-               "-oExitOnForwardFailure=yes", "-oServerAliveInterval=15", "-L", forward, "--",
-               address, NULL);
+    execlp("ssh", "ssh", again ? "-NoBatchMode=yes" : "-N", "-S", "none",
+           "-oExitOnForwardFailure=yes", "-oServerAliveInterval=15", "-L", forward, "--", address,
+           NULL);
     perror("ssh");
     _exit(1);
 }
@@ -57,7 +52,7 @@ static void *keep_open(void *unused _unused_)
 {
     for (unsigned pause = 1;; pause = MIN(2 * pause, PAUSE_MAX_S)) {
         if (running > 0)
-            waitpid(running, NULL, 0);
+            process_wait(running);
         if (unlink(here) == 0) { /* it had got there */
             pause = 1;
             fprintf(stderr, "skein: the connection to %s was lost; reconnecting\n", destination);
@@ -84,7 +79,7 @@ int tunnel_open(const char *host, const char **socket, struct err *err)
     if (running < 0)
         return err_set(err, ERR_IO, "cannot start ssh: %m");
     while (access(here, F_OK) < 0) {
-        if (waitpid(running, NULL, WNOHANG) != 0)
+        if (process_ended(running, NULL))
             return err_set(err, ERR_UNAVAILABLE, "cannot connect to %.100s with ssh", host);
         usleep(LOOK_EVERY_US);
     }

@@ -2,7 +2,6 @@
  * without running as one. */
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/agent_program.h"
@@ -10,6 +9,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/process.h"
 #include "proto/canon.h"
 
 static const char help[] =
@@ -32,23 +32,23 @@ static json_t *ask(const char *config)
 {
     _cleanup_(freep) char *program = agent_program();
     const char *const args[] = {program, "--sensors", config != NULL ? "-c" : NULL, config, NULL};
-    int ends[2], status = 0;
+    int ends[2];
+    pid_t pid;
     if (program == NULL || pipe2(ends, O_CLOEXEC) < 0)
         return NULL;
     fflush(NULL);
-    pid_t pid = fork();
-    if (pid == 0) {
-        if (dup2(ends[1], STDOUT_FILENO) >= 0)
-            execv(program, (char *const *)(uintptr_t)args);
-        perror("error: skein-agent");
-        _exit(127);
-    }
+    const int files[] = {PROCESS_INHERIT, ends[1]};
+    const struct process_conf conf = {
+        .argv = args, .path = program, .files = files, .n_files = ARRAY_SIZE(files)};
+    int rc = process_spawn(&conf, &pid);
+    if (rc != 0)
+        fprintf(stderr, "error: skein-agent: %s\n", strerror(rc));
     close(ends[1]);
     FILE *answer = fdopen(ends[0], "r");
     json_t *doc = answer != NULL ? json_loadf(answer, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
     if (answer != NULL)
         fclose(answer);
-    if (pid < 0 || waitpid(pid, &status, 0) != pid || status != 0) {
+    if (rc != 0 || process_wait(pid) != 0) {
         json_decref(doc);
         return NULL;
     }

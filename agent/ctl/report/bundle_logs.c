@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
+#include "proto/base/process.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -19,19 +19,18 @@
 /* Its exit status. to: where its standard output goes; NULL: where ours does. */
 static int run(const char *const *argv, const char *to)
 {
-    int status = 0;
+    int out =
+        to != NULL ? open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : PROCESS_INHERIT;
+    if (to != NULL && out < 0)
+        return 126;
+    const int files[] = {PROCESS_INHERIT, out};
+    const struct process_conf conf = {.argv = argv, .files = files, .n_files = ARRAY_SIZE(files)};
+    pid_t pid;
     fflush(NULL);
-    pid_t pid = fork();
-    if (pid == 0) {
-        int fd = to != NULL ? open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
-        if (to != NULL && (fd < 0 || dup2(fd, STDOUT_FILENO) < 0)) /* the copy outlives exec */
-            _exit(126);
-        execvp(argv[0], (char *const *)(uintptr_t)argv);
-        _exit(127);
-    }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid)
-        return 127;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128;
+    int rc = process_spawn(&conf, &pid);
+    if (to != NULL)
+        close(out);
+    return rc == 0 ? process_exit_code(process_wait(pid)) : 127;
 }
 
 /* ---- this host ---- */

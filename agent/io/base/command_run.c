@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -13,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/io/base/clock.h"
+#include "proto/base/process.h"
 #include "proto/base/util.h"
 
 #define LOOK_MS 5 /* between two looks whether a silent one has ended */
@@ -24,28 +23,21 @@ extern char **environ;
 static int spawn(const char *const *argv, const char *variable, int its, pid_t *ret,
                  struct err *err)
 {
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attr;
-    sigset_t usual;
-    sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE);
-    posix_spawn_file_actions_init(&files);
-    posix_spawnattr_init(&attr);
-    for (int fd = 0; fd <= 2; fd++)
-        posix_spawn_file_actions_adddup2(&files, its, fd);
-    posix_spawn_file_actions_addclosefrom_np(&files, 3);
-    posix_spawnattr_setsigdefault(&attr, &usual);
-    posix_spawnattr_setpgroup(&attr, 0);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF);
     size_t n = 0, first = variable != NULL;
     while (environ[n] != NULL)
         n++;
-    _cleanup_(freep) char **env = xcalloc(n + 2, sizeof *env);
-    env[0] = (char *)(uintptr_t)variable;
+    _cleanup_(freep) const char **env = xcalloc(n + 2, sizeof *env);
+    env[0] = variable;
     memcpy(env + first, environ, n * sizeof *env);
-    int rc = posix_spawnp(ret, argv[0], &files, &attr, (char *const *)(uintptr_t)argv, env);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attr);
+    const int files[] = {its, its, its};
+    const struct process_conf conf = {.argv = argv,
+                                      .env = env,
+                                      .files = files,
+                                      .n_files = ARRAY_SIZE(files),
+                                      .close_others = true,
+                                      .group = PROCESS_NEW_GROUP,
+                                      .signals = PROCESS_SIGNALS_RESET_PIPE};
+    int rc = process_spawn(&conf, ret);
     if (rc == 0)
         return 0;
     return err_set(err, rc == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", argv[0], strerror(rc));
@@ -95,15 +87,14 @@ static bool attend(struct talk *t, pid_t pid, msec patience, int *ret_status)
     while (!ended) {
         struct pollfd p = {.fd = t->fd, .events = (short)(POLLIN | (t->left > 0 ? POLLOUT : 0))};
         poll(&p, 1, LOOK_MS);
-        ended = waitpid(pid, ret_status, WNOHANG) == pid;
+        ended = process_ended(pid, ret_status);
         if (t->left > 0 && !ended)
             tell(t);
         listen_to(t);
         if ((p.revents & POLLHUP) != 0 && !ended) /* poll would not wait any more */
             nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
         if (!ended && clock_mono() >= until) {
-            kill(-pid, SIGKILL);
-            waitpid(pid, ret_status, 0);
+            process_kill_group(pid);
             return false;
         }
     }

@@ -5,7 +5,6 @@
 #include <math.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include "agent/io/base/clock.h"
 #include "proto/base/installed.h"
 #include "proto/base/log.h"
+#include "proto/base/process.h"
 #include "proto/base/util.h"
 
 #define EVERY 10000      /* inlet and watts follow within half a minute */
@@ -70,26 +70,15 @@ struct bmc *bmc_new(const struct bmc_conf *conf)
 
 static int spawn(const struct bmc *b, int answer, pid_t *ret)
 {
-    char *envp[] = {NULL};
-    posix_spawn_file_actions_t fa;
-    posix_spawnattr_t attr;
-    sigset_t none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawn_file_actions_init(&fa);
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setsigmask(&attr, &none);
-    posix_spawnattr_setsigdefault(&attr, &all);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    posix_spawn_file_actions_addopen(&fa, 0, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&fa, answer, 1);
-    posix_spawn_file_actions_adddup2(&fa, answer, 2); /* why it failed */
-    int rc = posix_spawn_file_actions_addclosefrom_np(&fa, 3);
-    if (rc == 0)
-        rc = posix_spawn(ret, b->arguments[0], &fa, &attr, b->arguments, envp);
-    posix_spawn_file_actions_destroy(&fa);
-    posix_spawnattr_destroy(&attr);
-    return rc;
+    const int files[] = {PROCESS_NULL, answer, answer}; /* standard error has the failure's cause */
+    const struct process_conf conf = {.argv = (const char *const *)b->arguments,
+                                      .path = b->arguments[0],
+                                      .env = (const char *const[]){NULL},
+                                      .files = files,
+                                      .n_files = ARRAY_SIZE(files),
+                                      .close_others = true,
+                                      .signals = PROCESS_SIGNALS_RESET_ALL};
+    return process_spawn(&conf, ret);
 }
 
 static void ask(struct bmc *b, msec now)
@@ -122,11 +111,7 @@ static void ask(struct bmc *b, msec now)
 static void log_failure(const struct bmc *b)
 {
     char *text = b->text.data != NULL ? b->text.data : (char[]){""};
-    size_t n = strlen(text);
-    while (n > 0 && text[n - 1] == '\n')
-        text[--n] = '\0';
-    const char *line = strrchr(text, '\n');
-    log_info("the BMC is not responding; will retry: %.200s", line != NULL ? line + 1 : text);
+    log_info("the BMC is not responding; will retry: %.200s", process_last_line(text));
 }
 
 /* A part is better than nothing, and worse than a recent whole. */
@@ -162,7 +147,7 @@ static void look(struct bmc *b, msec now)
     ssize_t n;
     while ((n = read(b->answer, bytes, sizeof bytes)) > 0 && b->text.len < ANSWER_MAX)
         buf_add(&b->text, bytes, (size_t)n);
-    if (waitpid(b->pid, &status, WNOHANG) == b->pid) {
+    if (process_ended(b->pid, &status)) {
         while ((n = read(b->answer, bytes, sizeof bytes)) > 0 && b->text.len < ANSWER_MAX)
             buf_add(&b->text, bytes, (size_t)n);
         end(b, status, now);
@@ -245,7 +230,7 @@ void bmc_free(struct bmc *b)
         return;
     if (b->pid != 0) {
         kill(b->pid, SIGKILL);
-        waitpid(b->pid, NULL, WNOHANG);
+        process_ended(b->pid, NULL);
         close(b->answer);
     }
     for (size_t i = 0; b->arguments[i] != NULL; i++)

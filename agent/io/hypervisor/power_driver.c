@@ -3,26 +3,20 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/process.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 
 #define COMMAND_PATIENCE 120000 /* ms that a command may take, then it is killed */
-#define COMMAND_LOOK 20         /* ms between two looks whether it has ended */
 #define WAKE_PORT 9             /* discard: nobody listens, cards do */
 #define WAKE_PACKETS 3          /* one may be lost */
 #define SUSPEND "/usr/bin/systemctl"
-
-extern char **environ;
 
 struct power_driver {
     char *driver, *command, *broadcast, *mesh;
@@ -55,39 +49,16 @@ void power_driver_free(struct power_driver *p)
  * all that it started. */
 static int spawn(char *const *argv, int said, pid_t *ret, struct err *err)
 {
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attr;
-    sigset_t usual;
-    sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE);
-    posix_spawn_file_actions_init(&files);
-    posix_spawnattr_init(&attr);
-    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&files, 1, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, said, 2);
-    posix_spawn_file_actions_addclosefrom_np(&files, 3);
-    posix_spawnattr_setsigdefault(&attr, &usual);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
-    int rc = posix_spawn(ret, argv[0], &files, &attr, argv, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attr);
+    const int files[] = {PROCESS_NULL, PROCESS_NULL, said};
+    const struct process_conf conf = {.argv = (const char *const *)argv,
+                                      .path = argv[0],
+                                      .files = files,
+                                      .n_files = ARRAY_SIZE(files),
+                                      .close_others = true,
+                                      .group = PROCESS_NEW_SESSION,
+                                      .signals = PROCESS_SIGNALS_RESET_PIPE};
+    int rc = process_spawn(&conf, ret);
     return rc == 0 ? 0 : err_set(err, ERR_IO, "%s: %s", argv[0], strerror(rc));
-}
-
-/* False: it had to be killed. */
-static bool wait_for(pid_t pid, int *ret_status)
-{
-    const struct timespec pause = {.tv_nsec = COMMAND_LOOK * 1000000L};
-    msec until = clock_mono() + COMMAND_PATIENCE;
-    while (waitpid(pid, ret_status, WNOHANG) == 0) {
-        if (clock_mono() >= until) {
-            kill(-pid, SIGKILL);
-            waitpid(pid, ret_status, 0);
-            return false;
-        }
-        nanosleep(&pause, NULL);
-    }
-    return true;
 }
 
 /* The last line of what it said. */
@@ -96,11 +67,7 @@ static void read_said(int fd, char *ret, size_t size)
     char text[512];
     ssize_t n = read(fd, text, sizeof text - 1);
     text[MAX(n, (ssize_t)0)] = '\0';
-    size_t len = strlen(text);
-    while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == ' '))
-        text[--len] = '\0';
-    const char *line = strrchr(text, '\n');
-    snprintf(ret, size, "%s", line != NULL ? line + 1 : text);
+    snprintf(ret, size, "%s", process_last_line(text));
 }
 
 static int run(char *const *argv, struct err *err)
@@ -112,7 +79,7 @@ static int run(char *const *argv, struct err *err)
         return err_set(err, ERR_IO, "no pipe: %m");
     int rc = spawn(argv, said[1], &pid, err);
     close(said[1]);
-    if (rc == 0 && !wait_for(pid, &status))
+    if (rc == 0 && !process_wait_within(pid, COMMAND_PATIENCE, &status))
         rc = err_set(err, ERR_TIMEOUT, "%s %s did not finish within %d s", argv[0], argv[1],
                      COMMAND_PATIENCE / 1000);
     read_said(said[0], text, sizeof text);
