@@ -252,6 +252,34 @@ static bool runs_ipmitool(const struct fence_device *device)
     return is_any(slash != NULL ? slash + 1 : device->agent, agents);
 }
 
+/* alias: the option's older name, or NULL. */
+static const char *option_or(const struct fence_device *device, const char *key, const char *alias,
+                             const char *fallback)
+{
+    const char *value = fence_device_get(device, key);
+    if (value == NULL && alias != NULL)
+        value = fence_device_get(device, alias);
+    return value != NULL ? value : fallback;
+}
+
+/* An IPMI address names one machine, whatever the other options are. */
+static char *target_of(const struct fence_device *device)
+{
+    char id[HASH_HEX_SIZE];
+    const char *ip = option_or(device, "ip", "ipaddr", NULL);
+    if (runs_ipmitool(device) && ip != NULL)
+        return xasprintf("%s %s %s", ip, option_or(device, "ipport", NULL, "623"),
+                         option_or(device, "target", NULL, ""));
+    fence_device_id(device, id, sizeof id);
+    return xstrdup(id);
+}
+
+bool fence_device_same_target(const struct fence_device *a, const struct fence_device *b)
+{
+    _cleanup_(freep) char *x = target_of(a), *y = target_of(b);
+    return strcasecmp(x, y) == 0;
+}
+
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
                                         const char *ipmitool)
 {

@@ -59,6 +59,9 @@ bool fence_name_is_valid(const char *name); /* of a host or a device */
  * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */
 void fence_device_id(const struct fence_device *device, char *ret, size_t size);
 
+/* True if both devices certainly switch the same machine. */
+bool fence_device_same_target(const struct fence_device *a, const struct fence_device *b);
+
 /* How to run the agent for one action. */
 struct fence_command {
     char *program;

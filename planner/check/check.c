@@ -222,6 +222,8 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
     check_placement_rules(c, id, v, to);
+    /* Which rules count for the reserve depends on how many VMs run, and a restart changes that. */
+    c->n_plus_with_rules = c->n_plus_with_rules && strcmp(state, "crashed") != 0;
     vm->at = -1;
     vm->counts = vm->started = true;
     c->movers[c->n_movers++] = v;
@@ -628,6 +630,8 @@ static void check_steps(struct checker *c, const struct check_options *options)
     c->override = goes_over_holds(text(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);
+    if (strcmp(text(c->body, "class"), "recovery") == 0)
+        c->w.n_plus = 0; /* the reserve exists for these restarts */
     c->n_plus_with_rules = c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, true);
     c->asks_n_plus =
         c->n_plus_with_rules || (c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, false));

@@ -13,6 +13,7 @@ Skein runs first, and then Pacemaker with VirtualDomain on the same hosts. Both 
 the leader (Pacemaker's DC). A time ends with the guest's first write after its restart.
 
 Prints one JSON document with the medians in seconds, and Pacemaker's time divided by Skein's.
+Standard error shows the agents' log for each of Skein's restarts.
 Requires the packages pacemaker, pacemaker-cli-utils, corosync and resource-agents. SKEIN_BUILD names the build directory.
 END
 }
@@ -59,6 +60,17 @@ skein_place() {
     lab guest add "$1" --host "$2" --memory 64 --witness --disk network
     wait_until 20 shows hv1 "[.vms[] | select(.protected) | .name] == [\"$1\"]" ha status
     wait_until 20 settled hv1
+}
+
+# skein_stages SINCE: the agents' log lines after that time, each with its delay in seconds.
+skein_stages() {
+    local host
+    for host in $HOSTS; do
+        lab logs "$host" | jq -Rr --arg host "$host" --argjson since "$1" '
+            capture("^(?<second>[-0-9T:]+)(?<fraction>[.][0-9]+)Z (?<text>.*)")
+            | ((.second + "Z" | fromdate) + ("0" + .fraction | tonumber) - $since) as $delay
+            | select($delay >= 0) | "\($delay * 100 | round / 100)\t\($host) \(.text)"'
+    done | sort -s -n -k1,1
 }
 
 # skein_recover GUEST HOST
@@ -165,6 +177,7 @@ pacemaker_recover() {
     wait_until 30 pacemaker_is_idle
 }
 
+pacemaker_stages() { :; }
 pacemaker_end() { :; }
 
 # ---- one failure ----
@@ -185,6 +198,7 @@ measure() {
         sleep 0.05
     done
     jq -nc --arg system "$system" --arg case "$2_$3" "{\$system, \$case, seconds: ($EPOCHREALTIME - $began)}" | tee -a "$WORK/times"
+    "${system}_stages" "$began"
     booted 2 "$guest" >/dev/null
     "${system}_recover" "$guest" "$victim"
 }

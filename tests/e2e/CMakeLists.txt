@@ -47,7 +47,7 @@ set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.14-debian1
                      PROPERTIES TIMEOUT 1800)
 set_tests_properties(e2e.60-faults e2e.68-mixed e2e.69-differential PROPERTIES TIMEOUT 9000) # hundreds of moves at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
-set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 1800) # all incidents at night
+set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents at night
 set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
 set_tests_properties(e2e.69-drills PROPERTIES TIMEOUT 1200) # all three at night
 set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # may have to fetch OpenStack and make its databases

@@ -1,6 +1,7 @@
 /* api/fence.c - fencing in the API and in the health findings. */
 #include "agent/core/api/api_priv.h"
 
+#include "agent/core/api/ha.h"
 #include "agent/core/base/health.h"
 #include "agent/core/fence/fence.h"
 
@@ -18,6 +19,21 @@ int api_show_fence(const struct api_context *c, const struct api_request *r _unu
         return err_set(err, ERR_UNSUPPORTED, "this agent does not fence");
     *ret = fence_show(c->fence, &context);
     return 0;
+}
+
+json_t *api_fencing_json(const struct api_context *c, const char *only)
+{
+    struct fence_context context = fence_context_of(c);
+    json_t *list = json_array();
+    for (size_t i = 0; c->fence != NULL && i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        if ((only != NULL && strcmp(only, h->name) != 0) ||
+            (h->summary != NULL && h->summary->witness))
+            continue;
+        json_array_append_new(list, json_pack("{s:s, s:o}", "host", h->name, "fencers",
+                                              fence_show_fencers(c->fence, &context, h->name)));
+    }
+    return list;
 }
 
 void api_check_fencing(const struct api_context *c, json_t *health)

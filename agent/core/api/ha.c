@@ -209,15 +209,25 @@ static json_t *proof_json(const Skein__LossProof *p)
                      time_json(p->at_ms));
 }
 
+/* The loss can be recorded much later, for example when high availability is enabled. */
+static json_t *last_seen_json(const struct api_context *c, const Skein__HostRecord *h,
+                              const struct view_host *seen)
+{
+    msec silence = seen != NULL && ha_is_lost(h) ? view_silence(seen, c->step->now) : -1;
+    if (silence < 0)
+        return json_null();
+    return time_json(MIN((uint64_t)(c->step->now.wall - silence), h->lost_at_ms));
+}
+
 static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h)
 {
     const struct view_host *seen = view_find(c->view, h->host);
-    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
+    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
                      seen != NULL && !remembered_host(seen, c->step->conf), "agent_stopped",
                      seen != NULL && seen->left, "loss",
                      ha_is_lost(h) ? json_integer((json_int_t)h->loss) : json_null(), "lost_at",
-                     time_json(h->lost_at_ms), "proven", ha_is_proven_lost(h), "last_proof",
-                     proof_json(h->proof));
+                     time_json(h->lost_at_ms), "last_seen_at", last_seen_json(c, h, seen), "proven",
+                     ha_is_proven_lost(h), "last_proof", proof_json(h->proof));
 }
 
 static json_t *names_json(const char (*names)[HA_NAME_SIZE], size_t n)
@@ -258,10 +268,11 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
         json_pack("{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max",
                   HA_VMS_MAX, "definition_bytes", (json_int_t)ha_definition_bytes(ha),
                   "definition_bytes_max", (json_int_t)HA_DEFINITIONS_BYTES);
-    *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o}", "enabled", ha_consent(ha) != NULL,
-                     "consent", consent_json(c), "voters", (json_int_t)c->step->conf->n_voters,
-                     "old_voters", old_hosts(c, true), "old_hosts", old_hosts(c, false),
-                     "inventory", inventory, "hosts", list, "vms", vms_json(c, only));
+    *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "enabled",
+                     ha_consent(ha) != NULL, "consent", consent_json(c), "voters",
+                     (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
+                     "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
+                     "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));
     return 0;
 }
 
@@ -325,25 +336,17 @@ static int check_upgraded(const struct api_context *c, struct err *err)
     return 0;
 }
 
-/* A host that died before the mesh admitted it is never declared dead, although its last summary
- * may be known. */
-static bool is_up(const struct api_context *c, const struct view_host *host)
-{
-    return !remembered_host(host, c->step->conf) &&
-           (host->member || view_linked(host) || strcmp(host->name, c->step->conf->host) == 0);
-}
-
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err)
 {
-    const struct view_host *host = view_find(c->view, command->host);
+    bool is_up = !remembered_host(view_find(c->view, command->host), c->step->conf);
     if (check_upgraded(c, err) < 0)
         return -(int)err->code;
     if (command->verb == HA_ENABLE)
         return check_enable(c, &command->consent, err);
-    if (command->verb == HA_ACKNOWLEDGE && is_up(c, host))
+    if (command->verb == HA_ACKNOWLEDGE && is_up)
         return err_set(err, ERR_CONFLICT, "host %s is up, so it would report its VMs again",
                        command->host);
-    if (command->verb == HA_CONFIRM && is_up(c, host))
+    if (command->verb == HA_CONFIRM && is_up)
         return err_set(err, ERR_CONFLICT,
                        "the agent on %s is reachable, so the host is not powered off",
                        command->host);

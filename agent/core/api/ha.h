@@ -23,4 +23,7 @@ bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health);
 void api_ha_metrics(const struct api_context *c, struct buf *b);
 
+/* [{"host", "fencers"}]: the fencers that can fence each host now. only: one host, or NULL. */
+json_t *api_fencing_json(const struct api_context *c, const char *only);
+
 #endif

@@ -199,6 +199,12 @@ static bool is_ready(const struct fence_dispatch *d, const struct fence_context 
     return false;
 }
 
+bool fence_dispatch_can_fence(const struct fence_dispatch *d, const struct fence_context *c,
+                              const char *fencer, const char *host)
+{
+    return is_available(c, fencer, host) && is_ready(d, c, fencer, host);
+}
+
 static void order_loss(const struct fence_dispatch *d, const struct fence_context *c,
                        const Skein__HostRecord *lost)
 {

@@ -43,6 +43,8 @@ bool fence_waits(const struct fence *f); /* it needs a tick every 100 ms */
 
 /* {"fencers", "devices", "losses", "drill"}: GET /v1/fence. A new reference. */
 json_t *fence_show(const struct fence *f, const struct fence_context *c);
+/* The other reachable fencers that have a verified, working device of the host. A new reference. */
+json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c, const char *host);
 /* Appends findings to the array health. */
 void fence_health(const struct fence *f, const struct fence_context *c, json_t *health);
 

@@ -56,7 +56,7 @@ struct fence_poll {
     } * votes;
 
     size_t n, cap;
-    msec ask_at;
+    msec asked_at, ask_at; /* of the last question, and of the next one */
 };
 
 /* Tests one answer. */
@@ -66,6 +66,8 @@ fence_test fence_is_open, fence_is_verified; /* arg: none; the device's ID */
 void fence_poll_init(struct fence_poll *p, const Skein__FenceCase *about);
 void fence_poll_done(struct fence_poll *p);
 void fence_poll_tick(struct fence_poll *p, struct step *s);
+/* The answers are about to change, so the next question is sent sooner. */
+void fence_poll_hurry(struct fence_poll *p);
 void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *from,
                        const Skein__FenceAnswer *answer);
 /* Only fresh answers count, and the host in question has no vote. */
@@ -181,6 +183,10 @@ const char *fence_fencer_at(const struct fence_context *c, size_t i);
 bool fence_is_reachable(const struct fence_context *c, const char *host);
 const Skein__FenceReport *fence_dispatch_report_of(const struct fence_dispatch *d,
                                                    const char *fencer); /* or NULL */
+/* True if the fencer is reachable, is not the host, and has a verified device of the host that has
+ * not failed its last check. */
+bool fence_dispatch_can_fence(const struct fence_dispatch *d, const struct fence_context *c,
+                              const char *fencer, const char *host);
 /* A recent note about a loss or drill, preferably one that names an obstacle. */
 const struct fence_news *fence_dispatch_news(const struct fence_dispatch *d,
                                              const Skein__FenceCase *about); /* or NULL */

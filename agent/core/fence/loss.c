@@ -18,6 +18,9 @@
 
 #define WATCH_MIN_MS 2000  /* voters and probes try for this long, however short the timeout is */
 #define RANK_DELAY_MS 3000 /* a fencer leaves this much time to each fencer before it */
+/* A status query changes nothing, but a BMC accepts only a few sessions at a time. */
+#define STATUS_RANK_DELAY_MS 1000
+#define COMMIT_SPREADS_MS 1000 /* a voter learns of a commit with the next Raft heartbeat */
 /* The first probe runs beside the first status query, and must not delay its proof. */
 #define FIRST_PROBE_MS 400
 #define PROBE_MS 1500
@@ -167,7 +170,7 @@ static void observe(struct fence_loss *l, struct step *s)
 {
     if (l->probe_job == 0 && s->now.mono >= l->probe_at)
         probe(l, s);
-    if (s->now.mono < l->began + (msec)l->rank * RANK_DELAY_MS)
+    if (s->now.mono < l->began + (msec)l->rank * STATUS_RANK_DELAY_MS)
         return;
     for (size_t i = 0; i < l->n_devices; i++) {
         struct device *d = &l->devices[i];
@@ -315,6 +318,8 @@ static void consider_power_off(struct fence_loss *l, const struct fence_context 
         return;
     /* After a sign of life, the whole timeout starts again. */
     bool silent = s->now.mono - l->silent_since >= (l->has_lived ? wait : WATCH_MIN_MS);
+    if (silent && fence_poll_majority(&l->poll, s, agrees, &(msec){wait - FENCE_ASK_EVERY_MS}))
+        fence_poll_hurry(&l->poll);
     if (!silent || !fence_poll_majority(&l->poll, s, agrees, &wait)) {
         news->blocked = objection != NULL;
         if (objection != NULL)
@@ -389,8 +394,11 @@ bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
     if (!is_switching(l) && s->now.mono - l->ordered_at > FENCE_FORGET_MS)
         return false;
     fence_poll_tick(&l->poll, s);
-    if (!fence_poll_majority(&l->poll, s, fence_is_open, NULL))
+    if (!fence_poll_majority(&l->poll, s, fence_is_open, NULL)) {
+        if (s->now.mono - l->began < COMMIT_SPREADS_MS)
+            fence_poll_hurry(&l->poll);
         return true;
+    }
     take_devices(l, s, k);
     if (l->n_devices == 0 && !fence_leases_exist(&l->poll, s))
         return true;

@@ -1,6 +1,8 @@
 /* poll.c - a fencer asks every voter about one case, again and again, and counts the answers. */
 #include "agent/core/fence/fence_priv.h"
 
+#define HURRIED_MS 40 /* less than a tick */
+
 void fence_poll_init(struct fence_poll *p, const Skein__FenceCase *about)
 {
     *p = (struct fence_poll){.about = (Skein__FenceCase *)codec_copy(&about->base)};
@@ -24,6 +26,7 @@ void fence_poll_tick(struct fence_poll *p, struct step *s)
     Skein__FenceAsk ask = SKEIN__FENCE_ASK__INIT;
     if (s->now.mono < p->ask_at)
         return;
+    p->asked_at = s->now.mono;
     p->ask_at = s->now.mono + FENCE_ASK_EVERY_MS;
     ask.about = p->about;
     ask.has_asked_at = 1;
@@ -31,6 +34,11 @@ void fence_poll_tick(struct fence_poll *p, struct step *s)
     for (size_t i = 0; i < s->conf->n_voters; i++)
         if (has_vote(p, s, s->conf->voters[i]))
             FENCE_SEND(s, s->conf->voters[i], ASK, ask, &ask);
+}
+
+void fence_poll_hurry(struct fence_poll *p)
+{
+    p->ask_at = MIN(p->ask_at, p->asked_at + HURRIED_MS);
 }
 
 void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *from,

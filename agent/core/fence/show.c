@@ -87,6 +87,16 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
                      losses, "drill", drill_json(f->dispatch, c));
 }
 
+json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c, const char *host)
+{
+    json_t *names = json_array();
+    const char *fencer;
+    for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++)
+        if (fence_dispatch_can_fence(f->dispatch, c, fencer, host))
+            json_array_append_new(names, json_string(fencer));
+    return names;
+}
+
 /* ---- health ---- */
 
 /* Adds at most one finding of a kind for each host. Takes message. */

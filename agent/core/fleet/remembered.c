@@ -7,10 +7,11 @@ bool remembered_host(const struct view_host *host, const struct node_conf *conf)
     return host == NULL || (strcmp(host->name, conf->host) != 0 && remembered_is_away(host));
 }
 
-/* A host that is merely suspected still counts as present. */
+/* A host that is merely suspected still counts as present. A host that died before the mesh
+ * admitted it is never declared dead, although its last summary may be known. */
 bool remembered_is_away(const struct view_host *host)
 {
-    return !view_linked(host) && (host->gone || (!host->member && host->summary == NULL));
+    return !view_linked(host) && (host->gone || (!host->member && !host->own));
 }
 
 int64_t remembered_count(const struct ha *ha, const struct view_host *host,

@@ -10,6 +10,7 @@
 /* The planner restarts the VMs of whole hosts, and allows none to return to its host. A VM
  * therefore waits on a stand-in for its last host, which has this suffix. */
 #define FAILED_SUFFIX " (failed)"
+#define TAG_WEIGHT_MAX ((milli)1000000000)
 
 /* ---- the snapshot ---- */
 
@@ -68,7 +69,7 @@ static json_t *vm_object(json_t *hosts, const struct restart_vm *r)
     put_text(o, "uuid", r->record->uuid);
     json_object_set_new(
         o, "host", r->host != NULL ? json_string(r->host) : waiting_place(hosts, r->record->host));
-    put_text(o, "state", "crashed");
+    put_text(o, "state", r->planned ? "running" : "crashed");
     put_text(o, "owner", vm->owner);
     put_number(o, "priority", vm->has_priority, vm->priority);
     put_tags(o, vm->tags, vm->n_tags);
@@ -151,6 +152,40 @@ static int search_init(struct search *x, const char *snapshot, size_t len, struc
             add_source(x, x->m->vms[v].host);
     }
     return 0;
+}
+
+/* The rules come from a policy worker, so no value is trusted. */
+static void add_tag_rules(struct model *m, const json_t *list)
+{
+    struct model_rule *rules =
+        arena_array(&m->arena, (size_t)m->n_rules + json_array_size(list) + 1, sizeof *rules);
+    _cleanup_(freep) size_t *listed_in = xcalloc((size_t)m->n_vms + 1, sizeof *listed_in);
+    for (int i = 0; i < m->n_rules; i++)
+        rules[i] = m->rules[i];
+    m->rules = rules;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *o = json_array_get(list, i), *uuids = json_object_get(o, "vms");
+        const char *name = text_of(o, "rule");
+        struct model_rule rule = {
+            .name = arena_copy(&m->arena, name, strlen(name)),
+            .type = json_is_true(json_object_get(o, "apart")) ? RULE_ANTI_AFFINITY : RULE_AFFINITY,
+            .weight = MIN((milli)json_integer_value(json_object_get(o, "weight")), TAG_WEIGHT_MAX),
+            .scope = json_is_true(json_object_get(o, "by_domain")) ? SCOPE_DOMAIN : SCOPE_HOST,
+            .level = QUANTITY_UNKNOWN,
+            .vms = arena_array(&m->arena, json_array_size(uuids) + 1, sizeof(int)),
+            .minimum = QUANTITY_UNKNOWN,
+            .maximum = QUANTITY_UNKNOWN};
+        for (size_t k = 0; k < json_array_size(uuids); k++) {
+            const char *uuid = json_string_value(json_array_get(uuids, k));
+            int vm = uuid != NULL ? model_find_vm(m, uuid) : MODEL_NONE;
+            if (vm < 0 || listed_in[vm] == i + 1)
+                continue;
+            listed_in[vm] = i + 1;
+            rule.vms[rule.n_vms++] = vm;
+        }
+        if (rule.n_vms >= 2 && rule.weight > 0)
+            rules[m->n_rules++] = rule;
+    }
 }
 
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
@@ -259,7 +294,8 @@ static int find_hosts_to_wake(struct search *x, int placed, int wanted, const js
 }
 
 int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
-                       const json_t *unwakeable, json_t *wake, struct err *err)
+                       const json_t *tag_rules, const json_t *unwakeable, json_t *wake,
+                       struct err *err)
 {
     _cleanup_(search_done) struct search x = {0};
     _cleanup_(planner_result_freep) struct planner_result *r = NULL;
@@ -267,6 +303,7 @@ int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms,
         return -(int)err->code;
     if (x.n_sources == 0)
         return 0;
+    add_tag_rules(x.m, tag_rules);
     if (search_run(&x, &r, err) < 0)
         return -(int)err->code;
     follow_policies(&x, &r);

@@ -10,6 +10,9 @@
 
 #include "agent/core/base/step.h"
 
+/* The key of the tag rules among the policies' answers, whose other keys are UUIDs. */
+#define RESTART_TAG_RULES "tag_rules"
+
 struct restart_vm {
     const Skein__VmRecord *record;
     Skein__VmDefinition *definition;
@@ -26,9 +29,16 @@ struct restart_vm {
 /* Adds the VMs to the snapshot, in place of any copies that it has. */
 void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n);
 
-/* Chooses hosts on the prepared snapshot's text. Adds to wake the names of standby hosts that can
+/* Chooses hosts on the prepared snapshot's text. tag_rules (may be NULL) lists further should rules
+ * (planner/worker/evaluate/restart_tag_rules.h). Adds to wake the names of standby hosts that can
  * take the remaining VMs. The hosts in the object unwakeable are not considered for that. */
 int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
-                       const json_t *unwakeable, json_t *wake, struct err *err);
+                       const json_t *tag_rules, const json_t *unwakeable, json_t *wake,
+                       struct err *err);
+
+/* Runs the plan checker on the chosen hosts. A VM whose start is rejected loses its host, and gets
+ * the reason. digest: of the snapshot. */
+void restart_plan_check(const char *snapshot, size_t len, const char *digest,
+                        struct restart_vm *vms, size_t n);
 
 #endif

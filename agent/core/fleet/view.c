@@ -305,6 +305,7 @@ static void miss_silent(struct view *view, struct moment now)
 static void summary_take(struct view *view, struct entry *e, const Skein__HostSummary *summary,
                          struct moment now, bool own)
 {
+    e->host.own = e->host.own || own;
     if (!stamp_advance(&e->summary_stamp, summary->incarnation, summary->sequence, now, own))
         return;
     Skein__HostSummary *copy = (Skein__HostSummary *)codec_copy(&summary->base);

@@ -50,6 +50,7 @@ struct view_host {
     bool linked;                                /* a link to it stands here; few hosts have one */
     bool member, gone, left, suspected, cloned; /* member: the mesh knows it; see view_member */
     const char *failure_domain;                 /* NULL: not known, or none */
+    bool own;                                   /* this agent's host; it is never a member */
     bool mute;                                  /* its link stands, but it went: see view_linked */
     msec link_changed_mono;                     /* 0: never */
     msec summary_mono, detail_mono;             /* when what the newest says was so; 0: never */

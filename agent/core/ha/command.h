@@ -17,7 +17,7 @@
 #define HA_TAGS_MAX 16
 #define HA_FENCERS_MAX 16
 #define HA_COMMAND_VMS_MAX 200
-#define HA_FENCE_TIMEOUT_DEFAULT_S 8
+#define HA_FENCE_TIMEOUT_DEFAULT_S 7
 
 /* name, type, roles that may sign it, members */
 #define HA_VERBS(X)                                                                                \

@@ -369,13 +369,16 @@ static int make_plan(struct round *r, struct err *err)
     close_old_hosts(r, snapshot);
     restart_plan_prepare(snapshot, r->vms, r->n_vms);
     if (canon_dump_sets(snapshot, sets, &q.snapshot, &q.snapshot_len, err) < 0 ||
-        restart_plan_place(q.snapshot, q.snapshot_len, r->vms, r->n_vms, unwakeable, wake, err) < 0)
+        restart_plan_place(q.snapshot, q.snapshot_len, r->vms, r->n_vms,
+                           json_object_get(r->vetoes, RESTART_TAG_RULES), unwakeable, wake,
+                           err) < 0)
         return -(int)err->code;
     hash_domain(SNAPSHOT_SCHEMA, q.snapshot, q.snapshot_len, hash);
     hash_hex(hash, q.snapshot_digest);
     if (r->vetoes == NULL &&
         leader_recovery_ask(r->d, r->s, r->view, r->state, &q, r->vms, r->n_vms))
         return 0;
+    restart_plan_check(q.snapshot, q.snapshot_len, q.snapshot_digest, r->vms, r->n_vms);
     _cleanup_json_ json_t *actions = list_actions(r, wake);
     return json_array_size(actions) > 0 ? propose(r, &q, actions, err) : 0;
 }

@@ -1,10 +1,12 @@
 /* leader/recover_policies.c - asks the active policies which hosts they refuse for the VMs that are
- * about to restart. A policy that fails or is late has no say. */
+ * about to restart, and which rules they derive from tags. A policy that fails or is late has no
+ * say. */
 #include "agent/core/fleet/restart_plan.h"
 #include "agent/core/leader/leader_priv.h"
 
 #define ANSWER_MS 500  /* the longest delay that policies can add to a restart */
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
+#define TAG_RULES_MAX 2000
 
 static bool is_candidate(const struct view_host *h)
 {
@@ -16,7 +18,7 @@ static bool is_candidate(const struct view_host *h)
 static char *pairs_text(const struct view *view, const struct restart_vm *vms, size_t n,
                         size_t *ret_hosts)
 {
-    _cleanup_json_ json_t *list = json_array();
+    _cleanup_json_ json_t *list = json_pack("[{s:b}]", "tag_rules", true);
     *ret_hosts = 0;
     for (size_t k = 0; k < view_count(view); k++)
         *ret_hosts += is_candidate(view_at(view, k));
@@ -28,7 +30,7 @@ static char *pairs_text(const struct view *view, const struct restart_vm *vms, s
                     list, json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host, "action",
                                     json_sprintf("%s %s", uuid, host), "alone", true));
         }
-    return json_array_size(list) > 0 ? json_dumps(list, JSON_COMPACT) : NULL;
+    return json_array_size(list) > 1 ? json_dumps(list, JSON_COMPACT) : NULL;
 }
 
 bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
@@ -61,7 +63,7 @@ bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *vi
     }
     if (r->n_asked == 0)
         return false;
-    r->vetoes = json_object();
+    r->vetoes = json_pack("{s:[]}", RESTART_TAG_RULES);
     r->next = s->now.mono + ANSWER_MS;
     return true;
 }
@@ -78,6 +80,17 @@ static void add_veto(json_t *vetoes, const json_t *refusal)
     json_object_set_new(hosts, action + UUID_SIZE, json_string("a policy refuses this host"));
 }
 
+/* Several policies usually derive the same rule. */
+static void add_tag_rule(json_t *rules, json_t *item)
+{
+    if (json_object_get(item, "rule") == NULL || json_array_size(rules) >= TAG_RULES_MAX)
+        return;
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        if (json_equal(json_array_get(rules, i), item))
+            return;
+    json_array_append(rules, item);
+}
+
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer)
 {
     struct leader_recovery *r = &d->recovery;
@@ -92,8 +105,10 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
     _cleanup_json_ json_t *refusals =
         answer != NULL && answer->refusals != NULL ? json_loads(answer->refusals, 0, NULL) : NULL;
     _cleanup_json_ json_t *vetoes = json_object();
-    for (size_t k = 0; k < json_array_size(refusals); k++)
+    for (size_t k = 0; k < json_array_size(refusals); k++) {
         add_veto(vetoes, json_array_get(refusals, k));
+        add_tag_rule(json_object_get(r->vetoes, RESTART_TAG_RULES), json_array_get(refusals, k));
+    }
     const char *uuid;
     json_t *hosts;
     void *next;

@@ -7,6 +7,8 @@
 /* How long between two questions to a voter that has not decided: a few round trips, so that a
  * lost frame or an entry on its way costs little of the permit's seconds. */
 #define CONFIRM_AGAIN 300
+/* A voter that lacks a new permit receives it with the next Raft heartbeat. */
+#define CONFIRM_SOON 40
 
 /* ---- voter's side ---- */
 
@@ -225,7 +227,9 @@ enum confirm_outcome confirm_tick(struct confirm *c, struct step *s, const struc
         struct voter *v = &c->voters[i];
         bool decided = v->said == SAID_YES || v->said == SAID_NO;
         bool is_self = strcmp(v->host, s->conf->host) == 0; /* asking costs no message */
-        if (!decided && (is_self || s->now.mono - v->asked_mono >= CONFIRM_AGAIN))
+        bool soon = v->said == SAID_NOT_YET && s->now.mono - v->first_mono < CONFIRM_AGAIN;
+        msec again = soon ? CONFIRM_SOON : CONFIRM_AGAIN;
+        if (!decided && (is_self || s->now.mono - v->asked_mono >= again))
             ask(c, v, s, state, term);
     }
     return count(c, SAID_YES) >= majority ? CONFIRM_VALID : CONFIRM_ASKING;

@@ -32,6 +32,49 @@ static int compare_devices(const void *a, const void *b)
     return order != 0 ? order : (*x > *y) - (*x < *y);
 }
 
+/* A host never fences itself. An unreadable file has no ID, and is always listed. */
+static json_t *without_own_devices(const json_t *devices)
+{
+    json_t *list = json_array(), *device;
+    size_t i;
+    json_array_foreach(devices, i, device)
+    {
+        if (text_at(device, "id") == NULL ||
+            strcmp(text_or(device, "host", ""), text_or(device, "fencer", "")) != 0)
+            json_array_append(list, device);
+    }
+    return list;
+}
+
+static void warn_of_few_fencers(const json_t *devices)
+{
+    _cleanup_json_ json_t *hosts = json_object(); /* {host: {fencer: true}} */
+    const char *host;
+    json_t *item;
+    size_t i;
+    json_array_foreach(devices, i, item)
+    {
+        host = text_or(item, "host", "?");
+        if (json_object_get(hosts, host) == NULL)
+            json_object_set_new(hosts, host, json_object());
+        if (text_at(item, "id") != NULL && strcmp(host, text_or(item, "fencer", "?")) != 0)
+            json_object_set_new(json_object_get(hosts, host), text_or(item, "fencer", "?"),
+                                json_true());
+    }
+    fflush(stdout);
+    json_object_foreach(hosts, host, item)
+    {
+        if (json_object_size(item) == 0)
+            fprintf(stderr,
+                    "warning: no other host has a fence device of %s; add the device on two other "
+                    "fencers\n",
+                    host);
+        else if (json_object_size(item) == 1)
+            fprintf(stderr, "warning: only %s can fence %s; add the device on a second fencer\n",
+                    json_object_iter_key(json_object_iter(item)), host);
+    }
+}
+
 static void print_devices(const json_t *devices)
 {
     static const struct table_column columns[] = {
@@ -63,6 +106,7 @@ static void print_devices(const json_t *devices)
 static void print_list(const json_t *answer)
 {
     const json_t *item, *drill = json_at(answer, "drill");
+    _cleanup_json_ json_t *devices = without_own_devices(json_at(answer, "devices"));
     size_t i;
     printf("Fencers:");
     json_array_foreach(json_at(answer, "fencers"), i, item)
@@ -71,10 +115,10 @@ static void print_list(const json_t *answer)
                json_is_true(json_at(item, "reachable")) ? "" : " (unreachable)");
     }
     printf("\n\n");
-    if (json_array_size(json_at(answer, "devices")) == 0)
+    if (json_array_size(devices) == 0)
         printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
     else
-        print_devices(json_at(answer, "devices"));
+        print_devices(devices);
     json_array_foreach(json_at(answer, "losses"), i, item)
     {
         printf("%s%s is unreachable: %s (fencer %s)\n", i == 0 ? "\n" : "",
@@ -84,6 +128,7 @@ static void print_list(const json_t *answer)
     if (text_at(drill, "message") != NULL)
         printf("\nDrill of %s (%s): %s\n", text_or(drill, "host", "?"),
                text_or(drill, "state", "?"), text_at(drill, "message"));
+    warn_of_few_fencers(json_at(answer, "devices"));
 }
 
 static int cmd_fence_list(int argc, char **argv)

@@ -2,6 +2,7 @@
  * Credentials never pass through the cluster. */
 #include "agent/ctl/fence/cmd_fence.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -124,6 +125,41 @@ static int put_device(struct fence_devices *devices, const struct fence_device *
     return rc;
 }
 
+/* file: an entry of the directory. The fencer itself reports a file that cannot be read. */
+static int check_other_host(const struct change *c, const char *file, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    _cleanup_(freep) char *host = xstrdup(file), *path = xasprintf("%s/%s", c->directory, file);
+    char *suffix = strrchr(host, '.');
+    struct err ignored;
+    if (suffix == NULL || strcmp(suffix, FENCE_FILE_SUFFIX) != 0)
+        return 0;
+    *suffix = '\0';
+    if (!fence_name_is_valid(host) || strcmp(host, c->host) == 0 ||
+        load(path, &devices, &ignored) < 0)
+        return 0;
+    for (size_t i = 0; i < devices.n; i++)
+        if (fence_device_same_target(&devices.items[i], c->device))
+            return err_set(
+                err, ERR_CONFLICT,
+                "device %s of %s already uses this address, and one device cannot power off two "
+                "hosts; correct the address, or first run: skein fence remove %s %s",
+                devices.items[i].name, host, host, devices.items[i].name);
+    return 0;
+}
+
+static int check_address_is_unused(const struct change *c, struct err *err)
+{
+    DIR *dir = opendir(c->directory);
+    int rc = 0;
+    if (dir == NULL)
+        return 0;
+    for (const struct dirent *entry; rc == 0 && (entry = readdir(dir)) != NULL;)
+        rc = check_other_host(c, entry->d_name, err);
+    closedir(dir);
+    return rc;
+}
+
 /* *ret_power: "on", "off", or NULL if the device was not queried. */
 static int change_here(const struct change *c, const char **ret_power, struct err *err)
 {
@@ -140,7 +176,8 @@ static int change_here(const struct change *c, const char **ret_power, struct er
     if (c->device == NULL && !fence_devices_remove(&devices, c->name))
         return err_set(err, ERR_NOT_FOUND, "%s has no fence device %s; try: skein fence list",
                        c->host, c->name);
-    if (c->device != NULL && put_device(&devices, c->device, err) < 0)
+    if (c->device != NULL &&
+        (check_address_is_unused(c, err) < 0 || put_device(&devices, c->device, err) < 0))
         return -(int)err->code;
     if (c->device != NULL && !c->no_check) {
         if (query_status(c->device, &on, err) < 0)

@@ -88,7 +88,7 @@ static const char enable_help[] =
     "  --tag KEY[=VALUE]       protect only the VMs with one of these tags (default: all VMs)\n"
     "  --fencers HOST,...      the hosts that may use fence devices (default: the voters)\n"
     "  --fence-timeout TIME    how long a running host must be unreachable before it is powered\n"
-    "                          off (default: 8s)\n"
+    "                          off (default: 7s)\n"
     "  --fences-per-hour N     how many running hosts may be powered off per hour (default: 1)\n"
     "  --power-on              power a fenced host on again\n" SIGN_HELP "\n"
     "Examples:\n"
@@ -122,6 +122,32 @@ static int parse_per_hour(const struct cli *cli, const char *text, json_t *comma
                          FENCES_PER_HOUR_MAX);
     json_object_set_new(command, "fences_per_hour", json_integer(n));
     return 0;
+}
+
+static bool has_tag(const json_t *vms, const char *selector)
+{
+    size_t len = strcspn(selector, "=");
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const json_t *tags = json_object_get(json_array_get(vms, i), "tags");
+        const char *value = json_string_value(json_object_getn(tags, selector, len));
+        if (value != NULL && (selector[len] == '\0' || strcmp(value, selector + len + 1) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* VMs may be tagged later, so an unused tag is no error. */
+static void warn_of_unused_tags(const struct cli *cli, const char *const *tags)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    struct err err;
+    if (tags[0] == NULL || cli_call(cli, "/v1/vms?fields=name,tags", NULL, &answer, &err) < 0)
+        return;
+    for (; *tags != NULL; tags++)
+        if (!has_tag(json_object_get(answer, "vms"), *tags))
+            fprintf(stderr,
+                    "warning: no VM has the tag %s; check the spelling with: skein vms -o wide\n",
+                    *tags);
 }
 
 static int cmd_enable(int argc, char **argv)
@@ -166,6 +192,7 @@ static int cmd_enable(int argc, char **argv)
         _cleanup_(freep) char *previous = ha_options_text(ha);
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
+    warn_of_unused_tags(&cli, tags);
     if ((rc = ask(&cli, &sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
@@ -262,13 +289,14 @@ static int cmd_confirm(int argc, char **argv)
     if (check_confirmable(ha, h, &err) < 0)
         return cli_failed(&err);
     _cleanup_(freep) char *restarted = names_of(ha, true), *left = names_of(ha, false);
+    _cleanup_(freep) char *since = ha_lost_since_text(h);
     _cleanup_(freep) char *question =
-        xasprintf("Host %s has been unreachable since %.19sZ%s.\n"
+        xasprintf("Host %s has been unreachable since %s%s.\n"
                   "VMs that will be restarted on other hosts: %s\n"
                   "Unprotected VMs that stay down: %s\n"
                   "If %s is still running, its VMs will run twice and can corrupt their disks.\n"
                   "Is %s powered off?",
-                  host, text_or(h, "lost_at", "?"),
+                  host, since,
                   json_is_true(json_object_get(h, "agent_stopped"))
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",

@@ -10,11 +10,10 @@
 
 static const char help[] =
     "usage: skein ha status [--host HOST] [-o json] [VM]\n\n"
-    "Show whether high availability is enabled, which hosts are lost, and whether the protected\n"
-    "VMs of a failed host would fit on the other hosts. For each VM, show whether it is "
-    "protected,\n"
-    "or the reason and the remedy if it is not. While high availability is disabled, the list\n"
-    "shows which VMs could be protected.\n\n"
+    "Show whether high availability is enabled, which hosts are fenced automatically, which hosts\n"
+    "are lost, and whether the protected VMs of a failed host would fit on the other hosts. For\n"
+    "each VM, show whether it is protected, or the reason and the remedy if it is not. While high\n"
+    "availability is disabled, the list shows which VMs could be protected.\n\n"
     "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
     "host is unreachable).\n\n"
     "  --host HOST   show only the VMs of this host\n"
@@ -118,6 +117,41 @@ static bool holds_protected_vms(const json_t *ha, const char *host)
     return false;
 }
 
+char *ha_lost_since_text(const json_t *host)
+{
+    if (text_at(host, "last_seen_at") != NULL)
+        return xasprintf("%.19sZ", text_at(host, "last_seen_at"));
+    return xasprintf("%.19sZ or earlier", text_or(host, "lost_at", "?"));
+}
+
+static void print_fencing(const json_t *ha)
+{
+    _cleanup_json_ json_t *automatic = json_array(), *manual = json_array();
+    size_t i;
+    const json_t *h;
+    if (!json_is_true(json_object_get(ha, "enabled")))
+        return;
+    json_array_foreach(json_object_get(ha, "fencing"), i, h)
+    {
+        json_array_append(json_array_size(json_object_get(h, "fencers")) > 0 ? automatic : manual,
+                          json_object_get(h, "host"));
+    }
+    if (json_array_size(automatic) > 0) {
+        fputs(number_at(ha, "consent.fences_per_hour") > 0
+                  ? "Fenced automatically: "
+                  : "Fenced automatically, but only if already powered off: ",
+              stdout);
+        print_names(automatic);
+        puts("");
+    }
+    if (json_array_size(manual) > 0) {
+        fputs("Not fenced automatically: ", stdout);
+        print_names(manual);
+        puts("\n  If one of these hosts fails, VMs without a storage lease wait for skein ha "
+             "confirm.\n  To set up a fence device, see: skein fence add --help");
+    }
+}
+
 static void print_losses(const json_t *ha)
 {
     size_t i;
@@ -127,7 +161,8 @@ static void print_losses(const json_t *ha)
         const char *host = text_or(h, "host", "?");
         if (!json_is_integer(json_object_get(h, "loss")))
             continue;
-        printf("Host %s has been lost since %.19sZ. ", host, text_or(h, "lost_at", "?"));
+        _cleanup_(freep) char *since = ha_lost_since_text(h);
+        printf("Host %s has been lost since %s. ", host, since);
         if (json_is_true(json_object_get(h, "proven")))
             printf("It is proven to be off (%s by %s).\n",
                    strcmp(text_or(h, "last_proof.kind", ""), "fence") == 0 ? "fence device queried"
@@ -285,6 +320,7 @@ int cmd_ha_status(int argc, char **argv)
     text_tidy_json(&ha);
     print_consent(ha);
     print_cluster(ha);
+    print_fencing(ha);
     print_losses(ha);
     print_capacity(json_object_get(ha, "capacity"));
     print_vms(json_object_get(ha, "vms"), host);

@@ -6,6 +6,7 @@
 #include "planner/core/plan/rule_changes.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/restart_tag_rules.h"
 #include "proto/canon.h"
 
 static bool one_leaves(const struct model *m, const struct planner_move *moves, int n, int host)
@@ -153,6 +154,7 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         json_array_append_new(refused, json_pack("{s:O, s:s, s:s}", "action", action, "code",
                                                  v.code, "message", message));
     }
+    restart_tag_rules_add(e.model, first_tag_rule, list, refused);
     *ret = json_pack("{s:O}", "pairs", refused);
     return 0;
 }

@@ -12,7 +12,7 @@
  * starts. A move without "action" is under way and is not judged. "later": it is not in the first
  * open step. Each move is judged as if the allowed moves before it had arrived. A move with "alone"
  * is only a candidate, and does not count for later ones. *ret is {"pairs":
- * [{"action", "code", "message"}]}, of the refused. */
+ * [{"action", "code", "message"}]}, of the refused. restart_tag_rules.h describes further items. */
 int policy_validate(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                     struct err *err);
 

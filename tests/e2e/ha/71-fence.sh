@@ -38,6 +38,8 @@ drill_without_device() {
 }
 check "a drill reports a missing device before a running VM" drill_without_device
 check "a working device is saved" prints "the power is on" add_bmc hv3 hv2
+check "one BMC is refused for two hosts" prints "of hv2 already uses this address" fails add_bmc hv3 hv1 hv2
+check "a single fencer causes a warning" wait_until 10 eval 'lab exec hv3 skein fence list 2>&1 | has "only hv3 can fence hv2"'
 { add_bmc hv1 hv2 && add_bmc hv3 hv1 && add_bmc hv2 hv1; } >/dev/null
 check "a device without a drill is a finding" wait_until 5 finding hv3 FENCE_UNVERIFIED "has not passed a drill"
 check "the drill of hv2 passes" admin_on hv3 fence drill hv2
@@ -47,8 +49,11 @@ check "one drill verifies the device on all fencers" \
     wait_until 5 shows hv3 '(.devices | length) == 4 and all(.devices[]; .verified)' fence list
 
 lab guest add db --host hv2 --memory 64 --witness --disk network
+wait_until 10 shows hv3 '.vms == 1' status
+check "an unused tag causes a warning" eval 'admin_on hv3 ha enable --tag teir=gold 2>&1 | has "no VM has the tag teir=gold"'
 admin_on hv3 ha enable --fences-per-hour 3 >/dev/null
 check "the VM is protected" wait_until 10 settled hv3
+check "the status names the fenced hosts" wait_until 10 prints "Fenced automatically: hv1, hv2" lab exec hv3 skein ha status
 check "the witness is no destination" shows hv3 '[.hosts[] | select(.witness) | .name] == ["hv3"]' hosts
 check "a host with a running VM is not drilled" eval 'fails admin_on hv3 fence drill hv2 && power_offs_are hv2 1'
 

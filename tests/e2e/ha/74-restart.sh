@@ -35,7 +35,8 @@ check "a priority is set" step "virsh metadata"
 check "high availability is enabled" step "skein ha enable"
 check "VMs on shared storage become protected" wait_until 10 are_protected web1 db1 app1 off1
 check "the status is shown" step "skein ha status"
-check "the status shows the options" prints "Options: --fence-timeout 8s" admin ha status
+check "the status shows the options" prints "Options: --fence-timeout 7s" admin ha status
+check "the status names the hosts without a fence device" prints "Not fenced automatically: hv1, hv2, hv3" admin ha status
 check "an unknown host is an error" prints "there is no host" fails admin ha status --host hv9
 check "a VM with a local disk is not protected" vm_has scratch1 '.obstacle.code == "LOCAL_DISK"'
 
@@ -75,6 +76,7 @@ virsh_on hv3 autostart db1 # no event reports this change, so it needs the next 
 sleep 7
 fail_host hv3
 check "the failed host and its VMs are listed" step "skein ha status --host hv3"
+check "the time of the last contact is known" eval 'admin ha status --host hv3 -o json | jq -e ".hosts[0] | .last_seen_at != null and .last_seen_at <= .lost_at"'
 check "nothing is started without proof" eval 'is_not_writing db1 && booted 1 db1 app1'
 check "the operator confirms that the host is off" step "skein ha confirm hv3"
 check "its VMs run again" wait_until 10 booted 2 db1 app1

@@ -20,7 +20,7 @@ approve_next() {
     skein_on hv1 plan approve "$(cat "$WORK/plan")" --yes $(as approver)
 }
 
-# Incident 6: a host's storage stalls, and its network fails too. Neither is a proof.
+# Incident 6: a host's storage stalls for ten minutes, and its network fails too. Neither is a proof.
 stalled_storage() {
     witnessed stall1 hv3
     wait_until 10 are_protected stall1
@@ -29,11 +29,12 @@ stalled_storage() {
     sleep 10
     lab link hv3 down
     wait_until 10 is_lost hv3
-    sleep 20
+    if [ "${SKEIN_TEST_FORM-}" = nightly ]; then sleep 590; else sleep 20; fi
     check "incident 6: a VM with stalled storage is not restarted" eval 'is_not_writing stall1 && booted 1 stall1'
     lab exec hv3 nft delete table inet stall
     lab link hv3 up
-    check "incident 6: the same copy continues" eval 'wait_until 20 is_writing stall1 && booted 1 stall1'
+    # TCP retransmits only every two minutes by now.
+    check "incident 6: the same copy continues" eval 'wait_until 150 is_writing stall1 && booted 1 stall1'
 }
 
 # Incident 15: the storage keeps the dead host's lock on the disk.
@@ -142,6 +143,24 @@ END
 steering_policy() { restarts_under_policy steers 'if host.name == "hv1" then return reject("KEPT_FREE", "hv1 is kept free") end' hv2; }
 hanging_policy() { restarts_under_policy hangs 'while vm.name:find("hangs") do end' 'hv[12]'; }
 
+# Without the rule, the empty host hv2 would get the VM.
+tag_rules() {
+    cat >"$WORK/together.lua" <<'END'
+local P = policy { name = "together", api = 1, goal = "balance" }
+function P.trigger(c) return false, "it only has rules" end
+function P.rules(c) return { { type = "affinity", tag = "app" } } end
+return P
+END
+    admin policy promote "$WORK/together.lua" --yes
+    witnessed front1 hv1 --tag app=shop
+    witnessed back1 hv3 --tag app=shop
+    wait_until 10 are_protected front1 back1
+    fail_host hv3
+    confirm hv3
+    check "a policy's tag rule chooses the host" wait_until 10 eval 'booted 2 back1 && guest_is back1 hv1'
+    admin policy revert together --yes
+}
+
 # The only host that may take the VM is in standby. It is no voter either. This incident needs a lab of its own.
 standby_host() {
     lab down
@@ -240,7 +259,7 @@ postcopy_destination_dies() { postcopy_breaks split2 hv2 hv3; }
 incidents=site_power_loss
 [ "${SKEIN_TEST_FORM-}" != nightly ] || incidents="stalled_storage held_lock local_tpm dying_leader too_little_capacity failing_starts
     source_dies destination_dies postcopy_source_dies postcopy_destination_dies steering_policy hanging_policy site_power_loss
-    standby_host"
+    tag_rules standby_host"
 
 agents_of_own 3
 wait_until 10 admin ha enable --yes

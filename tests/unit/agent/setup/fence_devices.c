@@ -67,6 +67,23 @@ static void only_the_outlet_decides_the_id(void **state _unused_)
     assert_false(has_same_id(BMC "target=0x82"));
 }
 
+static bool have_same_target(const char *text)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    parse(text, &devices);
+    return fence_device_same_target(&devices.items[0], &devices.items[1]);
+}
+
+static void one_bmc_or_outlet_is_recognised(void **state _unused_)
+{
+#define PDU(name) "[" name "]\nagent=fence_apc\nip=192.0.2.50\n"
+    assert_true(have_same_target(BMC "[b]\nagent=fence_idrac\nipaddr=192.0.2.13\ncipher=3"));
+    assert_false(have_same_target(BMC "[b]\nagent=fence_ipmilan\nip=192.0.2.13\nipport=6230"));
+    assert_false(have_same_target(BMC "[b]\nagent=fence_ipmilan\nip=192.0.2.13\ntarget=0x82"));
+    assert_true(have_same_target(PDU("a") "plug=7\n" PDU("b") "plug=7\nusername=ada"));
+    assert_false(have_same_target(PDU("a") "plug=7\n" PDU("b") "plug=8"));
+}
+
 static void the_ipmi_password_goes_into_the_environment(void **state _unused_)
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
@@ -108,6 +125,7 @@ int main(void)
         cmocka_unit_test(a_file_survives_being_rewritten),
         cmocka_unit_test(errors_name_the_line_but_no_value),
         cmocka_unit_test(only_the_outlet_decides_the_id),
+        cmocka_unit_test(one_bmc_or_outlet_is_recognised),
         cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
         cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
     };

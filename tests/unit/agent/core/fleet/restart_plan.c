@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/fleet/restart_plan.h"
+#include "proto/canon.h"
 #include "tests/lib/plans.h"
 
 #define VMS 3
@@ -16,7 +17,8 @@ struct fleet {
     Skein__VmDetail details[VMS];
     Skein__VmDefinition definitions[VMS];
     struct restart_vm vms[VMS];
-    json_t *wake;
+    json_t *wake, *tag_rules;
+    char *snapshot, digest[HASH_HEX_SIZE];
 };
 
 /* The priorities are 10, 90 and 50. */
@@ -28,6 +30,8 @@ static void fleet_init(struct fleet *f)
                                         "00000000-0000-4000-8000-000000000003"};
     static const uint32_t priorities[] = {10, 90, 50};
     f->wake = json_array();
+    f->tag_rules = NULL;
+    f->snapshot = NULL;
     for (int i = 0; i < VMS; i++) {
         skein__vm_record__init(&f->records[i]);
         skein__vm_detail__init(&f->details[i]);
@@ -51,18 +55,33 @@ static void fleet_done(struct fleet *f)
         json_decref(f->vms[i].excluded);
     }
     json_decref(f->wake);
+    json_decref(f->tag_rules);
+    free(f->snapshot);
+}
+
+static void check(struct fleet *f)
+{
+    restart_plan_check(f->snapshot, strlen(f->snapshot), f->digest, f->vms, VMS);
 }
 
 static void place(struct fleet *f, const char *hosts, const char *rules)
 {
+    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
+    uint8_t hash[HASH_SIZE];
+    size_t len;
     struct err err = {0};
-    _cleanup_(freep) char *doc = xasprintf(
-        "{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [], \"rules\": [%s]}", hosts,
-        rules);
+    _cleanup_(freep) char *doc =
+        xasprintf("{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [], \"rules\": "
+                  "[%s], \"limits\": {\"n_plus\": 1}}",
+                  hosts, rules);
     _cleanup_json_ json_t *snapshot = json_loads(doc, 0, NULL);
     restart_plan_prepare(snapshot, f->vms, VMS);
-    _cleanup_(freep) char *text = json_dumps(snapshot, 0);
-    assert_ok(restart_plan_place(text, strlen(text), f->vms, VMS, NULL, f->wake, &err), &err);
+    assert_ok(canon_dump_sets(snapshot, sets, &f->snapshot, &len, &err), &err);
+    hash_domain("skein.snapshot/1", f->snapshot, len, hash);
+    hash_hex(hash, f->digest);
+    assert_ok(restart_plan_place(f->snapshot, len, f->vms, VMS, f->tag_rules, NULL, f->wake, &err),
+              &err);
+    check(f);
 }
 
 static void important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest(void **state)
@@ -107,6 +126,53 @@ static void policies_steer_restarts_but_block_none(void **state)
     assert_string_equal(f.vms[0].host, "hv2");
     assert_string_equal(f.vms[1].host, "hv1");
     assert_string_equal(f.vms[2].host, "hv2");
+}
+
+static void keep_apart(struct fleet *f, int a, int b)
+{
+    f->tag_rules =
+        json_pack("[{s:s, s:b, s:i, s:[s, s, s, i]}]", "rule", "service=web", "apart", true,
+                  "weight", 1000, "vms", f->records[a].uuid, f->records[b].uuid, "unknown", 7);
+}
+
+static void tag_rules_steer_restarts(void **state)
+{
+    (void)state;
+    for (int a = 0; a < VMS; a++) {
+        _cleanup_(fleet_done) struct fleet f;
+        fleet_init(&f);
+        keep_apart(&f, a, (a + 1) % VMS);
+        place(&f, HOST("hv1", "up") "," HOST("hv2", "up"), "");
+        assert_string_not_equal(f.vms[a].host, f.vms[(a + 1) % VMS].host);
+    }
+}
+
+static void tag_rules_block_no_restart(void **state)
+{
+    (void)state;
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    keep_apart(&f, 1, 2);
+    place(&f, HOST("hv1", "up"), "");
+    assert_string_equal(f.vms[1].host, "hv1");
+    assert_string_equal(f.vms[2].host, "hv1");
+}
+
+static void the_checker_holds_back_only_the_start_that_breaks_a_rule(void **state)
+{
+    (void)state;
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "up") "," HOST("hv4", "up"),
+          "{\"name\": \"avoid\", \"type\": \"not-on\", \"vms\": [\"low\", \"high\", \"middle\"], "
+          "\"hosts\": [\"hv4\"]}");
+    free(f.vms[1].host);
+    f.vms[1].host = xstrdup("hv4");
+    check(&f);
+    assert_non_null(f.vms[0].host);
+    assert_null(f.vms[1].host);
+    assert_non_null(strstr(f.vms[1].why.msg, "rule avoid forbids the VM on hv4"));
+    assert_non_null(f.vms[2].host);
 }
 
 /* Takes extra, whose members are added to a start action. */
@@ -159,6 +225,9 @@ int main(void)
         cmocka_unit_test(important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest),
         cmocka_unit_test(a_vm_that_is_starting_counts_for_rules_and_capacity),
         cmocka_unit_test(policies_steer_restarts_but_block_none),
+        cmocka_unit_test(tag_rules_steer_restarts),
+        cmocka_unit_test(tag_rules_block_no_restart),
+        cmocka_unit_test(the_checker_holds_back_only_the_start_that_breaks_a_rule),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
         cmocka_unit_test(a_recovery_plan_only_restarts_recorded_vms),
     };
