@@ -28,7 +28,7 @@ enum manager_verb {
     MANAGER_FOLLOW, /* -> carried */
     MANAGER_ABORT,
     MANAGER_FORCE,
-    MANAGER_CLOSE,
+    MANAGER_CLOSE, /* -> carried.phase is WAITS if the driver deferred it */
 };
 
 struct manager_call {

@@ -97,11 +97,15 @@ static const char *close_or_open(struct holder *h, struct step *s, const char *h
             *c = h->closings[--h->n_closings];
         return NULL;
     }
-    if (c == NULL) {
+    bool is_new = c == NULL;
+    if (is_new) {
         ARRAY_RESERVE(h->closings, h->cap_closings, h->n_closings + 1);
         c = &h->closings[h->n_closings++];
         *c = (struct closing){0};
         snprintf(c->host, sizeof c->host, "%s", host);
+    }
+    if (is_new || strncmp(c->reason, reason, sizeof c->reason - 1) != 0) {
+        snprintf(c->reason, sizeof c->reason, "%s", reason);
         effect_audit(s, reason[0] != '\0' ? "manager.close" : "manager.open", "{s:s, s:s, s:s}",
                      "manager", s->conf->manager.name, "of", host, "reason", reason);
     }
@@ -123,7 +127,7 @@ static bool closed(struct holder *h, struct step *s, const struct hv_result *res
         c->job = 0;
         c->err = result->err;
         c->again_mono = s->now.mono + CLOSE_AGAIN;
-        if (result->err.code == ERR_OK)
+        if (result->err.code == ERR_OK && result->carried.phase != SKEIN__CARRY_PHASE__CARRY_WAITS)
             holder_look_soon(h, s);
         return true;
     }

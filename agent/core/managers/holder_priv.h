@@ -9,9 +9,10 @@
 /* A host that is to be closed or opened. */
 struct closing {
     char host[HV_NAME_MAX];
-    uint64_t job;    /* 0: none is under way */
-    msec again_mono; /* not before */
-    struct err err;  /* of the last try */
+    char reason[MANAGER_TEXT_MAX]; /* of the latest request */
+    uint64_t job;                  /* 0: none is under way */
+    msec again_mono;               /* not before */
+    struct err err;                /* of the last try */
 };
 
 struct holder {

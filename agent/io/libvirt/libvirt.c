@@ -324,10 +324,25 @@ static void events_drop(virConnectPtr conn, const int ids[LIBVIRT_EVENTS])
     virConnectClose(conn);
 }
 
+static int refuse_prompt(_unused_ virConnectCredentialPtr credentials, _unused_ unsigned n,
+                         _unused_ void *opaque)
+{
+    return -1;
+}
+
+/* oVirt hosts require SASL. libvirt reads the name and password from its auth.conf, but offers
+ * password mechanisms only if the caller declares those credential types. */
+static virConnectPtr open_read_write(const char *uri)
+{
+    static int types[] = {VIR_CRED_AUTHNAME, VIR_CRED_PASSPHRASE};
+    static virConnectAuth auth = {types, ARRAY_SIZE(types), refuse_prompt, NULL};
+    return virConnectOpenAuth(uri, &auth, 0);
+}
+
 static virConnectPtr connect_to(const struct libvirt *lv, struct err *err)
 {
     virConnectPtr conn =
-        lv->far_mounts != NULL ? virConnectOpenReadOnly(lv->uri) : virConnectOpen(lv->uri);
+        lv->far_mounts != NULL ? virConnectOpenReadOnly(lv->uri) : open_read_write(lv->uri);
     if (conn != NULL)
         return conn;
     libvirt_error(err, "connecting to %s", lv->uri);

@@ -19,6 +19,7 @@
 #include "proto/base/err.h"
 
 #define MANAGER_CALL_MS 90000
+#define MANAGER_CLOSE_DEFERRED 1 /* see close_host */
 
 /* The configuration's group "manager"; "" where a key is absent. Borrowed during open(). */
 struct manager_conf {
@@ -54,7 +55,9 @@ struct manager_ops {
     int (*abort)(struct manager_driver *m, const struct manager_move *move, struct err *err);
     int (*force)(struct manager_driver *m, const struct manager_move *move, struct err *err);
     /* The manager shall put no VM on the host, for this reason; "": it may again. What others have
-     * closed is left as it is. look() then shows it as ManagerHost.ours. NULL: it is not told. */
+     * closed is left as it is. look() then shows it as ManagerHost.ours. NULL: it is not told.
+     * The reason begins with the host's state: cordoned, draining, maintenance or standby.
+     * MANAGER_CLOSE_DEFERRED: the manager cannot close the host yet, and nothing was changed. */
     int (*close_host)(struct manager_driver *m, const char *host, const char *reason,
                       struct err *err);
 };

@@ -9,10 +9,13 @@
 
 extern const struct manager_ops manager_nova_ops;
 extern const struct manager_ops manager_kubevirt_ops;
+extern const struct manager_ops manager_ovirt_ops;
 
 static const struct manager_kind kinds[] = {
     {"nova", MANAGER_NOVA, &manager_nova_ops},
     {"kubevirt", MANAGER_KUBEVIRT, &manager_kubevirt_ops},
+    {"ovirt", MANAGER_OVIRT, &manager_ovirt_ops},
+    {"olvm", MANAGER_OVIRT, &manager_ovirt_ops},
 };
 
 int manager_kind_find(const char *kind, const struct manager_kind **ret, struct err *err)
@@ -44,6 +47,15 @@ static int look(struct manager_driver *m, Skein__ManagerFacts **ret, struct err 
                         (ProtobufCMessage **)ret, err);
 }
 
+static int close_host(struct manager_driver *m, const struct manager_call *call,
+                      struct hv_result *ret)
+{
+    int rc = m->ops->close_host(m, call->host, call->reason, &ret->err);
+    if (rc == MANAGER_CLOSE_DEFERRED)
+        ret->carried.phase = SKEIN__CARRY_PHASE__CARRY_WAITS;
+    return MIN(rc, 0);
+}
+
 static int call_verb(struct manager_driver *m, const struct manager_call *call,
                      struct hv_result *ret)
 {
@@ -65,7 +77,7 @@ static int call_verb(struct manager_driver *m, const struct manager_call *call,
         break;
     case MANAGER_CLOSE:
         if (ops->close_host != NULL)
-            return ops->close_host(m, call->host, call->reason, &ret->err);
+            return close_host(m, call, ret);
         break;
     }
     return err_set(&ret->err, ERR_UNSUPPORTED,

@@ -9,6 +9,7 @@
 
 #define MANAGER_NOVA "OpenStack Nova"
 #define MANAGER_KUBEVIRT "KubeVirt"
+#define MANAGER_OVIRT "oVirt"
 
 /* So begin the blockers (blocker.h) of a VM that waits for the manager that would move it. */
 #define MANAGER_BUSY_BLOCKER "MANAGER_BUSY: "
@@ -18,7 +19,7 @@
 #define MANAGERS(X)                                                                                \
     X(MANAGER_NOVA, "http://openstack.org/xmlns/libvirt/nova/",                                    \
       "migrate it with that manager: openstack server migrate --live-migration")                   \
-    X("oVirt", "http://ovirt.org/vm/",                                                             \
+    X(MANAGER_OVIRT, "http://ovirt.org/vm/",                                                       \
       "migrate it with that manager: Compute, Virtual Machines, Migrate")                          \
     X(MANAGER_KUBEVIRT, "http://kubevirt.io", "migrate it with that manager: virtctl migrate")     \
     X("OpenNebula", "http://opennebula.org/xmlns/",                                                \

@@ -1,0 +1,273 @@
+/* The rules mirror the filters and weights of the engine's scheduler (its "policy units"), so that
+ * Skein does not plan migrations that the engine refuses. */
+#include "agent/io/managers/ovirt/inventory.h"
+
+#include "agent/io/managers/facts.h"
+
+struct builder {
+    const struct ovirt_inventory *in;
+    json_t *hosts, *labels; /* by ID */
+    json_t *tied;           /* VM ID: the name of a group that binds it to another VM */
+    Skein__ManagerFacts *facts;
+};
+
+bool ovirt_host_is_ours(const json_t *host)
+{
+    return (ovirt_is(host, "status", "maintenance") ||
+            ovirt_is(host, "status", "preparing_for_maintenance")) &&
+           strncmp(ovirt_text(host, "status_detail"), OVIRT_REASON_PREFIX,
+                   strlen(OVIRT_REASON_PREFIX)) == 0;
+}
+
+const char *ovirt_vm_refusal(const json_t *vm)
+{
+    if (strstr(ovirt_text(vm, "origin"), "hosted_engine") != NULL)
+        return "the VM runs the oVirt engine; migrate it in the Administration Portal";
+    if (ovirt_is(vm, "origin", "external"))
+        return "oVirt lists the VM as external and does not manage it";
+    if (ovirt_is(vm, "placement_policy.affinity", "pinned"))
+        return "the VM is pinned to its host in oVirt; change its migration mode";
+    if (ovirt_is(vm, "placement_policy.affinity", "user_migratable"))
+        return "oVirt allows only manual migration of the VM; migrate it in the Administration "
+               "Portal, or change its migration mode";
+    return NULL;
+}
+
+const char *ovirt_vm_busy(const json_t *vm)
+{
+    const char *status = ovirt_text(vm, "status");
+    if (strcmp(status, "up") == 0 || strcmp(status, "paused") == 0)
+        return NULL;
+    return status[0] != '\0' ? status : "unknown";
+}
+
+void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
+{
+    static const char *const fields[] = {"name", "status", "origin", "host", "placement_policy"};
+    for (size_t i = 0; i < json_array_size(page); i++) {
+        const json_t *vm = json_array_get(page, i);
+        if (!uuid_is_valid(ovirt_text(vm, "id")) || ovirt_is(vm, "host.id", ""))
+            continue;
+        json_t *kept = json_object();
+        for (size_t k = 0; k < ARRAY_SIZE(fields); k++)
+            json_object_set(kept, fields[k], json_object_get(vm, fields[k]));
+        json_object_set_new(vms, ovirt_text(vm, "id"), kept);
+    }
+}
+
+static json_t *index_by_id(const json_t *array)
+{
+    json_t *index = json_object();
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        json_t *item = json_array_get(array, i);
+        if (!ovirt_is(item, "id", "") && !ovirt_is(item, "name", ""))
+            json_object_set(index, ovirt_text(item, "id"), item);
+    }
+    return index;
+}
+
+/* ---- rules ---- */
+
+/* Adds the objects of `known` to which a list of links refers. */
+static void add_linked(json_t *set, const json_t *links, const json_t *known)
+{
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const char *id = ovirt_text(json_array_get(links, i), "id");
+        json_object_set(set, id, json_object_get(known, id));
+    }
+}
+
+/* A group's VMs or hosts by ID, including those of its labels. */
+static json_t *members_of(const struct builder *b, const json_t *group, const char *path,
+                          const char *labels_path, const json_t *known)
+{
+    json_t *set = json_object();
+    const json_t *labels = ovirt_field(group, labels_path);
+    add_linked(set, ovirt_field(group, path), known);
+    for (size_t i = 0; i < json_array_size(labels); i++) {
+        const char *id = ovirt_text(json_array_get(labels, i), "id");
+        add_linked(set, ovirt_field(json_object_get(b->labels, id), path), known);
+    }
+    return set;
+}
+
+/* `hosts` is NULL for a rule between VMs. A rule that restricts nothing is omitted. */
+static void add_rule(const struct builder *b, const char *name, const char *type, bool must,
+                     json_t *vms, json_t *hosts)
+{
+    const char *id;
+    json_t *member;
+    if (json_object_size(vms) < (hosts != NULL ? 1u : 2u) ||
+        (hosts != NULL && json_object_size(hosts) == 0))
+        return;
+    Skein__ManagerRule *rule = facts_add_rule(b->facts, name, type, must);
+    json_object_foreach(vms, id, member)
+    {
+        facts_add_text(&rule->vms, &rule->n_vms, "%s", id);
+    }
+    json_object_foreach(hosts, id, member)
+    {
+        facts_add_text(&rule->hosts, &rule->n_hosts, "%s", ovirt_text(member, "name"));
+    }
+}
+
+/* The engine refuses to separate a VM from the other members on its host. It could migrate them
+ * all in one request, but a permit covers only one VM. */
+static void tie(const struct builder *b, const json_t *group, json_t *vms)
+{
+    _cleanup_json_ json_t *first_on_host = json_object();
+    const char *id;
+    json_t *vm;
+    json_object_foreach(vms, id, vm)
+    {
+        const char *host = ovirt_text(vm, "host.id");
+        const char *first = json_string_value(json_object_get(first_on_host, host));
+        if (first == NULL) {
+            json_object_set_new(first_on_host, host, json_string(id));
+            continue;
+        }
+        json_object_set_new(b->tied, id, json_string(ovirt_text(group, "name")));
+        json_object_set_new(b->tied, first, json_string(ovirt_text(group, "name")));
+    }
+}
+
+static void add_group(const struct builder *b, const json_t *group)
+{
+    _cleanup_json_ json_t *vms =
+        members_of(b, group, "vms.vm", "vm_labels.affinity_label", b->in->vms);
+    _cleanup_json_ json_t *hosts =
+        members_of(b, group, "hosts.host", "host_labels.affinity_label", b->hosts);
+    _cleanup_(freep) char *name = xasprintf("affinity group %.60s (%.8s)",
+                                            ovirt_text(group, "name"), ovirt_text(group, "id"));
+    if (ovirt_flag(group, "vms_rule.enabled")) {
+        bool together = ovirt_flag(group, "vms_rule.positive");
+        bool must = ovirt_flag(group, "vms_rule.enforcing");
+        add_rule(b, name, together ? "affinity" : "anti-affinity", must, vms, NULL);
+        if (together && must)
+            tie(b, group, vms);
+    }
+    if (ovirt_flag(group, "hosts_rule.enabled")) {
+        _cleanup_(freep) char *hosts_name = xasprintf("hosts of %s", name);
+        add_rule(b, hosts_name, ovirt_flag(group, "hosts_rule.positive") ? "run-on" : "not-on",
+                 ovirt_flag(group, "hosts_rule.enforcing"), vms, hosts);
+    }
+}
+
+/* Up to cluster level 4.3, a label can restrict its VMs to its hosts without a group. */
+static void add_label(const struct builder *b, const json_t *label)
+{
+    if (!ovirt_flag(label, "has_implicit_affinity_group"))
+        return;
+    _cleanup_json_ json_t *vms = json_object(), *hosts = json_object();
+    _cleanup_(freep) char *name = xasprintf("affinity label %.60s", ovirt_text(label, "name"));
+    add_linked(vms, ovirt_field(label, "vms.vm"), b->in->vms);
+    add_linked(hosts, ovirt_field(label, "hosts.host"), b->hosts);
+    add_rule(b, name, "run-on", true, vms, hosts);
+}
+
+/* The hosts of a VM's placement policy are mandatory only if the VM is pinned. */
+static void add_placement(const struct builder *b, const char *id, json_t *vm)
+{
+    bool pinned = ovirt_is(vm, "placement_policy.affinity", "pinned");
+    _cleanup_json_ json_t *vms = json_pack("{s:O}", id, vm), *hosts = json_object();
+    _cleanup_(freep) char *name = xasprintf(
+        "%s hosts of VM %.60s (%.8s)", pinned ? "pinned" : "preferred", ovirt_text(vm, "name"), id);
+    add_linked(hosts, ovirt_field(vm, "placement_policy.hosts.host"), b->hosts);
+    add_rule(b, name, "run-on", pinned, vms, hosts);
+}
+
+static json_t *object_in(json_t *parent, const char *key)
+{
+    if (json_object_get(parent, key) == NULL)
+        json_object_set_new(parent, key, json_object());
+    return json_object_get(parent, key);
+}
+
+/* A VM stays in the oVirt cluster of its host. */
+static void add_clusters(const struct builder *b)
+{
+    _cleanup_json_ json_t *hosts = json_object(), *vms = json_object();
+    const char *id;
+    json_t *each;
+    json_object_foreach(b->hosts, id, each)
+    {
+        json_object_set(object_in(hosts, ovirt_text(each, "cluster.id")), id, each);
+    }
+    if (json_object_size(hosts) < 2)
+        return;
+    json_object_foreach(b->in->vms, id, each)
+    {
+        const json_t *host = json_object_get(b->hosts, ovirt_text(each, "host.id"));
+        if (host != NULL)
+            json_object_set(object_in(vms, ovirt_text(host, "cluster.id")), id, each);
+    }
+    json_object_foreach(hosts, id, each)
+    {
+        _cleanup_(freep) char *name = xasprintf("cluster %.36s", id);
+        add_rule(b, name, "run-on", true, json_object_get(vms, id), each);
+    }
+}
+
+/* ---- hosts and VMs ---- */
+
+static void add_host(const struct builder *b, const json_t *host)
+{
+    Skein__ManagerHost *entry = facts_add_host(b->facts, ovirt_text(host, "name"));
+    const char *detail = ovirt_text(host, "status_detail");
+    if (ovirt_is(host, "status", "up"))
+        return;
+    entry->closed = facts_text("its status in oVirt is %s%s%s", ovirt_text(host, "status"),
+                               detail[0] != '\0' ? ": " : "", detail);
+    entry->has_ours = entry->ours = ovirt_host_is_ours(host);
+}
+
+static void add_vm(const struct builder *b, const char *id, json_t *vm)
+{
+    const json_t *host = json_object_get(b->hosts, ovirt_text(vm, "host.id"));
+    if (host == NULL)
+        return;
+    Skein__ManagerVm *entry = facts_add_vm(b->facts, id, ovirt_text(host, "name"));
+    Skein__VmDetail *detail = entry->vm;
+    const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
+    const char *group = json_string_value(json_object_get(b->tied, id));
+    if (!ovirt_is(vm, "name", ""))
+        detail->name = facts_text("%s", ovirt_text(vm, "name"));
+    if (busy != NULL)
+        entry->busy = facts_text("%s", busy);
+    if (refusal != NULL)
+        facts_add_text(&detail->blockers, &detail->n_blockers, "MANAGER_REFUSES: %s", refusal);
+    if (group != NULL)
+        facts_add_text(&detail->blockers, &detail->n_blockers,
+                       "MANAGER_REFUSES: oVirt migrates the VMs of the enforcing affinity group "
+                       "%.60s only together; migrate them in the Administration Portal, or turn "
+                       "off enforcing",
+                       group);
+    add_placement(b, id, vm);
+}
+
+Skein__ManagerFacts *ovirt_inventory_facts(const struct ovirt_inventory *in)
+{
+    _cleanup_json_ json_t *hosts = index_by_id(in->hosts), *labels = index_by_id(in->labels);
+    _cleanup_json_ json_t *groups = index_by_id(in->groups), *tied = json_object();
+    const struct builder b = {in, hosts, labels, tied, facts_new()};
+    const char *id;
+    json_t *each;
+    json_object_foreach(hosts, id, each)
+    {
+        add_host(&b, each);
+    }
+    json_object_foreach(groups, id, each)
+    {
+        add_group(&b, each);
+    }
+    json_object_foreach(labels, id, each)
+    {
+        add_label(&b, each);
+    }
+    add_clusters(&b);
+    json_object_foreach(in->vms, id, each)
+    {
+        add_vm(&b, id, each);
+    }
+    return b.facts;
+}
