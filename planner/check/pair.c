@@ -451,6 +451,16 @@ static bool crosses_managers(const json_t *vm, const json_t *there, const json_t
                        : host != NULL && !same_text(host, text(from, "carrier"));
 }
 
+bool world_site_allows(const struct world *w, int source, int host, bool restart)
+{
+    const json_t *from = w->hosts[source].json;
+    const char *site = text(w->hosts[host].json, "site");
+    if (site == NULL)
+        return text(from, "site") == NULL;
+    return same_text(site, text(from, "site")) ||
+           (restart && same_text(site, text(from, "failover_site")));
+}
+
 const char *world_incompatible(const struct world *w, int v, int source, int h, bool copy)
 {
     const struct w_vm *vm = &w->vms[v];

@@ -70,7 +70,8 @@ static bool may_run(const struct loss *x, int vm, int host)
             world_incompatible(x->w, vm, v->home, host, true) == NULL && disk_has_place(x, vm, host)
                 ? YES
                 : NO;
-    return *known == YES && restart_limits_allow_host(x->limits, vm, host) &&
+    return *known == YES && (v->at < 0 || world_site_allows(x->w, v->at, host, true)) &&
+           restart_limits_allow_host(x->limits, vm, host) &&
            (v->at == v->home || world_incompatible(x->w, vm, v->at, host, true) == NULL);
 }
 

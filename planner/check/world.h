@@ -65,6 +65,9 @@ int world_vm(const struct world *w, const char *name, const char *uuid); /* -1: 
  * disk is copied. */
 const char *world_incompatible(const struct world *w, int vm, int source, int host, bool copy);
 
+/* Are the two hosts in one site? restart: the first host's failover site counts too. */
+bool world_site_allows(const struct world *w, int source, int host, bool restart);
+
 /* What stands in w_host.processor; those before h have theirs. */
 int world_processor(const struct world *w, int h);
 

@@ -188,7 +188,7 @@ void solve_explain_vm(struct solve *x, int vm)
         if (h == x->s->at[vm] || h == m->vms[vm].host)
             continue;
         enum fit_code c = lower_explain(x->l, x->s, vm, h, code, &why);
-        bool state_only = c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION;
+        bool state_only = c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION || c == FIT_SITE;
         if (c != FIT_OK)
             list[n++] = (struct near){h, distance_of(&why, state_only)};
     }

@@ -15,7 +15,9 @@
 
 #include "agent/core/gossip/gossip.h"
 
+#ifndef NET_LATENCY_US
 #define NET_LATENCY_US 250
+#endif
 #define NET_JITTER_US 250
 #define NET_HANDSHAKE_US 5000
 #define NET_RETRANSMIT_US 200000 /* Linux' least, doubled each time */

@@ -14,8 +14,10 @@
 #include "proto/base/util.h"
 
 #define NODES_MAX 7
+#ifndef ELECTION_MS
 #define ELECTION_MS 100
-#define TICK_MS 5
+#endif
+#define TICK_MS (ELECTION_MS / 20)
 #define ENTRIES_MAX 4096
 #define TERMS_MAX 4096
 #define GROUPS_MAX 256
@@ -78,6 +80,7 @@ struct world {
     struct letter *letters;
     bool cut[NODES_MAX][NODES_MAX]; /* one-way */
     unsigned loss_percent, delay_ms, twice_percent, entry_bytes;
+    uint64_t (*arrival)(struct world *w, size_t from, size_t to); /* NULL: by delay_ms */
     struct record truth[ENTRIES_MAX]; /* by index: what was first applied there */
     uint64_t leader_of[TERMS_MAX];    /* by term: node + 1 */
     uint64_t next_value;

@@ -24,7 +24,7 @@ static void post(struct world *w, size_t from, size_t to, const uint8_t *bytes, 
 {
     struct letter *l = xmalloc(sizeof *l + len);
     *l = (struct letter){.next = w->letters, .from = from, .to = to, .len = len};
-    l->due = w->now + 1 + rnd(w, w->delay_ms);
+    l->due = w->arrival != NULL ? w->arrival(w, from, to) : w->now + 1 + rnd(w, w->delay_ms);
     memcpy(l->bytes, bytes, len);
     w->letters = l;
 }

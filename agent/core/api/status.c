@@ -514,6 +514,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_plans(c, o, health);
     put_orders(c, o, health);
     put_roll(c, o, health);
+    api_put_sites(c, o, health);
     api_check_guards(c, health);
     api_check_fencing(c, health);
     api_check_automation(c, health);
@@ -551,8 +552,9 @@ static json_t *find_check(const json_t *health, const json_t *check)
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
-        "plans",       "waiting", "running",           "in_flight", "last_plan",  "policies",
-        "idle_reason", "freezes", "managed_elsewhere", "roll",      "one_person", "ha"};
+        "plans",      "waiting",     "running",    "in_flight",         "last_plan",
+        "policies",   "idle_reason", "freezes",    "managed_elsewhere", "roll",
+        "one_person", "ha",          "site_drains"};
     json_t *health = json_object_get(own, "health"), *check;
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));

@@ -607,6 +607,10 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
         a->progress_job = 0;
         if (result->err.code == ERR_OK && !action_is_terminal(a)) {
             char phase[64];
+            /* After the disks have shared the bandwidth, the memory gets all of it. */
+            if (a->move.how.between_sites && a->move.how.storage != MIGRATE_STORAGE_NONE &&
+                a->progress.iteration == 0 && result->progress.iteration > 0)
+                action_job(a, s, HV_TUNE);
             a->progress = result->progress;
             climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);

@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
+#include "agent/core/fleet/sites.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
@@ -298,8 +299,10 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
         if (powers[i]->asleep && view_find(view, powers[i]->host) == NULL)
             json_array_append_new(list, snapshot_host(&unseen, state, s));
     }
-    if (state != NULL)
+    if (state != NULL) {
         tags_add_to_list(state_settings(state), TAG_HOST, list);
+        sites_add_to_hosts(state_settings(state), state, s->now.wall, list);
+    }
     return list;
 }
 
@@ -492,6 +495,9 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
     _cleanup_json_ json_t *guards = guards_list(state);
     if (json_array_size(guards) > 0)
         json_object_set(o, "guards", guards);
+    _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
+    if (json_array_size(links) > 0)
+        json_object_set(o, "site_links", links);
     json_object_set_new(o, "limits", limits_part(conf));
     return o;
 }

@@ -96,6 +96,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
 #define VIEW_SPEAKS_GROUPS 13    /* rules with "each", "apart_from" or missing tags */
 #define VIEW_SPEAKS_TIMELINE 13  /* Entry.manual_move */
+#define VIEW_SPEAKS_SITES 13     /* the standing order "site-drain" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */

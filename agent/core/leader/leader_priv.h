@@ -133,6 +133,9 @@ struct requests {
     char nonce[HASH_HEX_SIZE]; /* of a person's request; or "" and ... */
     char home[HV_NAME_MAX];    /* ... the restored host to which VMs come home ... */
     char home_person[128];     /* ... and who restored it */
+    char wave_person[128];     /* or, if both are "", who signed the site drain */
+    msec wave_at;              /* mono: when the next site drain is examined */
+    size_t wave_turn;
 };
 
 /* What drives one action: read-only but for run. */
@@ -345,6 +348,19 @@ void leader_close_request(struct leader *d, struct step *s, const char *nonce, c
 /* Proposals' subjects: a person's request, and what comes home to a host. */
 void leader_request_key(char key[LEADER_KEY_SIZE], const char *nonce);
 void leader_return_key(char key[LEADER_KEY_SIZE], const char *host);
+
+/* ---- leader/sites.c ---- */
+
+#define LEADER_WAVE_KEY "site drain" /* the subject of a wave's proposal */
+
+/* May the migration start, as far as sites are concerned? ERR_UNAVAILABLE: it has to wait. */
+int leader_check_link(const struct drive *v, struct err *err);
+/* A drain (fleet/sites.h) whose next wave is due, as a new reference; or NULL. */
+json_t *leader_next_site_drain(struct leader *d, const struct step *s, const struct view *view,
+                               const struct state *state);
+/* Is the host part of one of these drains, and has that drain moved all VMs? */
+bool leader_site_is_vacated(const struct leader *d, const struct step *s, const struct view *view,
+                            const json_t *drains, const char *host);
 
 /* ---- leader/answer.c ---- */
 

@@ -1,12 +1,14 @@
-/* leader/requests.c - what is planned without a policy, one at a time: what a person asked for, and
- * the VMs that come home to a host that was restored. */
+/* leader/requests.c - what is planned without a policy, one at a time: what a person asked for, the
+ * VMs that come home to a host that was restored, and the waves of site drains. */
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_plan.h"
+#include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
 
-#define FAILURES_MAX 3 /* a person waits for the answer */
+#define FAILURES_MAX 3     /* a person waits for the answer */
+#define WAVE_RETRY_MS 5000 /* between two attempts to plan a wave */
 
 void leader_request_key(char key[LEADER_KEY_SIZE], const char *nonce)
 {
@@ -160,6 +162,28 @@ static void ask_request(struct requests *r, struct evaluation *q, const struct s
                           why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
 }
 
+/* The class "drain" makes the evaluator read the parameters as the order of a site drain. */
+static void ask_wave(struct leader *d, struct step *s, const struct view *view,
+                     const struct state *state)
+{
+    struct requests *r = &d->requests;
+    _cleanup_json_ json_t *drain = leader_next_site_drain(d, s, view, state);
+    if (drain == NULL)
+        return;
+    r->wave_at = s->now.mono + WAVE_RETRY_MS;
+    struct evaluation *q = leader_question_make(d, &r->q, s, view, state, NULL, false);
+    if (q == NULL)
+        return;
+    q->class = "drain";
+    q->parameters = json_dumps(drain, JSON_COMPACT);
+    q->reason = xasprintf(SITE_DRAIN_REASON, json_string_value(json_object_get(drain, "site")),
+                          json_string_value(json_object_get(drain, "to_site")));
+    r->nonce[0] = r->home[0] = '\0';
+    snprintf(r->wave_person, sizeof r->wave_person, "%s",
+             json_string_value(json_object_get(drain, "person")));
+    leader_question_ask(&r->q, s, q);
+}
+
 /* A start needs no search, so the leader makes the plan at once. Takes e. */
 static void plan_start(struct leader *d, struct step *s, const struct view *view,
                        const struct state *state, const Skein__RequestRecord *request,
@@ -183,8 +207,10 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     if (r->q.token != 0 || !fresh || s->now.mono < r->q.next)
         return;
     const Skein__HostAdmin *home = request == NULL ? next_return(d, s, state) : NULL;
-    if (request == NULL && home == NULL)
+    if (request == NULL && home == NULL) {
+        ask_wave(d, s, view, state);
         return;
+    }
     r->q.next = s->now.mono + LEADER_RESEND_MS;
     if (home != NULL)
         d->return_at = s->now.mono + LEADER_HOME_MS;
@@ -236,6 +262,9 @@ static void put(struct leader *d, struct step *s, const struct view *view,
         leader_request_key(origin.key, request->nonce);
         origin.author = request->vote->person;
         origin.request = request->nonce;
+    } else if (site_drain_is_wave(body)) {
+        snprintf(origin.key, sizeof origin.key, LEADER_WAVE_KEY);
+        origin.author = r->wave_person;
     } else {
         return;
     }

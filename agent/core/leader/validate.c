@@ -418,6 +418,15 @@ static bool waits_for_storage(const struct drive *v)
     return why.code != ERR_OK;
 }
 
+static bool waits_for_link(const struct drive *v)
+{
+    struct err why;
+    if (leader_check_link(v, &why) == 0)
+        return false;
+    hold_back(v, why.code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+    return true;
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -443,7 +452,7 @@ bool leader_validate(const struct drive *v)
     if (v->s->now.mono < v->run->next_validation || leader_action_busy(v) ||
         !leader_knows_fleet(v->d, v->s, v->view))
         return false;
-    if (m->type == PLAN_MIGRATE && (waits_for_job(v) || waits_for_storage(v)))
+    if (m->type == PLAN_MIGRATE && (waits_for_job(v) || waits_for_storage(v) || waits_for_link(v)))
         return false;
     struct validation *x = validation_of(v->d, v->p);
     bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);

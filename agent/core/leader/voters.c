@@ -1,6 +1,7 @@
 /* Voters replaced: who is away for long, being emptied or has lost its store makes way for another,
  * by an entry that names the next group (group.h). What is asked for follows from voters.h. */
 #include "agent/core/voters/voters.h"
+#include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
 
 #define LOOK_MS 1000
@@ -153,6 +154,10 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < g->n; i++)
         if (view_find(view, g->voters[i].host) == NULL)
             hosts[n++] = describe(d, s, state, NULL, g->voters[i].host);
+    _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
+    for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
+        hosts[i].leaves =
+            hosts[i].leaves || leader_site_is_vacated(d, s, view, drains, hosts[i].name);
     if (voters_choose(&conf, hosts, n, &change))
         propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,
                 change.remove, change.why);

@@ -1,5 +1,6 @@
 /* Planning handed to another voter before this host is emptied or stops: a planner that is missed
  * costs an election's timeouts, one that hands over a few milliseconds. */
+#include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
 
 /* One that did not take it (it lacked entries, or was cut off) is not asked all the time. */
@@ -66,6 +67,22 @@ static const char *find_better_clock(const struct leader *d, const struct step *
     return NULL;
 }
 
+/* The leader cannot replace itself as a voter, so it hands over when its site has been emptied. */
+static const char *find_voter_elsewhere(const struct leader *d, const struct step *s,
+                                        const struct view *view, const struct state *state)
+{
+    _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
+    if (!leader_site_is_vacated(d, s, view, drains, d->conf->host))
+        return NULL;
+    for (size_t i = 0; i < d->conf->n_voters; i++) {
+        const struct view_host *h = view_find(view, d->conf->voters[i]);
+        if (h != NULL && h->linked && sites_drain_of(drains, h->name) == NULL &&
+            !admin_drains(state_admin(state), h->name))
+            return h->name;
+    }
+    return NULL;
+}
+
 void leader_yield(struct leader *d, struct step *s, const struct view *view,
                   const struct state *state)
 {
@@ -75,6 +92,8 @@ void leader_yield(struct leader *d, struct step *s, const struct view *view,
     bool drains = admin_drains(admin, d->conf->host);
     const char *to =
         drains ? find_successor(d, view, admin, false) : find_better_clock(d, s, view, admin);
+    if (to == NULL && (to = find_voter_elsewhere(d, s, view, state)) != NULL)
+        drains = true;
     d->yield_at = s->now.mono + (to != NULL ? LEADER_YIELD_MS : LEADER_YIELD_LOOK_MS);
     if (to != NULL)
         yield_to(s, to,

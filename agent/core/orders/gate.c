@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "proto/canon.h"
 
@@ -44,6 +45,8 @@ static int read_verb(const json_t *command, struct gate_vote *v, struct err *err
     const char *type = json_string_value(json_object_get(command, "type"));
     int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), type);
     if (type != NULL && strcmp(type, ROLL_TYPE) == 0) /* to plans it is a standing order */
+        verb = GATE_ORDER;
+    if (type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
         verb = GATE_ORDER;
     if (verb < 0)
         return err_set(err, ERR_UNSUPPORTED, "command: \"%s\" is unknown to this version", type);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "agent/core/orders/site_drain.h"
 #include "proto/canon.h"
 
 /* The i-th text of a list; absent lists are empty. */
@@ -64,6 +65,8 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
     const char *type = json_string_value(json_object_get(command, "type"));
     if (type != NULL && strcmp(type, ROLL_TYPE) == 0)
         return read_roll(command, ret, err);
+    if (type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
+        return site_drain_read(command, ret, err);
     if (command_members(
             command,
             "name policy policy_digest classes hosts max_actions moves_per_hour windows "
@@ -122,6 +125,8 @@ static int roll_covers(const struct order *o, const struct plan_body *body, stru
 
 int order_covers(const struct order *o, const struct plan_body *body, msec wall, struct err *err)
 {
+    if (o->to_hosts[0] != '\0')
+        return site_drain_covers(o, body, err);
     if (strcmp(o->policy, body->policy) != 0)
         return err_set(err, ERR_DENIED, "standing order %s is for policy %s", o->name, o->policy);
     for (size_t i = 0; i < body->n_moves; i++)

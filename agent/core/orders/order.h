@@ -12,7 +12,8 @@
  * With "until_revoked" the order does not expire (tls/signed/envelope.h). Such an order is the
  * automation level "auto" of its policy, and replaces the previous one for that policy.
  *
- * A roll (roll.h) is read as one, too: for the drains' moves away from its hosts. */
+ * A roll (roll.h) is read as one, too: for the drains' moves away from its hosts.
+ * A site drain (site_drain.h) is a standing order for its own waves. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_ORDER_H
 #define SKEIN_AGENT_CORE_ORDERS_ORDER_H
 
@@ -25,7 +26,8 @@
 #define ORDER_HOSTS_MAX 32
 #define ORDER_CLASSES_MAX 8
 #define ORDER_WINDOWS_MAX 4
-#define ORDER_MOVES_MAX 1000 /* an hour */
+#define ORDER_SITE_NAMES_SIZE 4096 /* bytes of host names; two such lists fit into an envelope */
+#define ORDER_MOVES_MAX 1000       /* an hour */
 /* An order with "until_revoked" must be submitted this soon after it was signed. The limit prevents
  * replay after removal, and backdating to a time when an expired certificate was valid. */
 #define ORDER_SUBMIT_MS ((msec)3600000)
@@ -39,7 +41,8 @@ struct order {
     unsigned moves_per_hour; /* 0: it approves nothing */
     char alerts_from[129];   /* a person, or "" */
     bool rollback, until_revoked;
-    char rolled[ROLL_NAMES_SIZE]; /* of a roll: its hosts; else "" */
+    char rolled[ROLL_NAMES_SIZE]; /* of a roll or a site drain: the hosts to empty; else "" */
+    char to_hosts[ORDER_SITE_NAMES_SIZE]; /* of a site drain: its destinations; else "" */
 };
 
 /* Every field well formed, nothing unknown. */

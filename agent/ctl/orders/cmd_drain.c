@@ -7,6 +7,7 @@
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
@@ -20,7 +21,9 @@ static const char help[] =
     "       skein drain --key FILE --domain DOMAIN [OPTION]...\n"
     "       skein drain --dry-run HOST...\n"
     "       skein drain --follow HOST...\n"
-    "       skein drain --list [-o json]\n\n"
+    "       skein drain --list [-o json]\n"
+    "       skein drain --site SITE --to-site SITE [--dry-run | --key FILE] [OPTION]...\n"
+    "       skein drain --site SITE --follow | --report | --pause\n\n"
     "Migrate all VMs off the hosts, and stop placing VMs on them. The command first lists the VMs\n"
     "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"
     "except with --dry-run, --follow and --list.\n\n" SELF_APPROVAL_HELP
@@ -45,19 +48,31 @@ static const char help[] =
     "                          STUCK counts the VMs that cannot migrate, and MOVED those that\n"
     "                          skein restore will migrate back\n"
     "  -o json                 print the final state of the hosts, or the preview of a dry run\n\n"
+    "With --site, move all VMs and their local disks to another site, in waves. The signature of\n"
+    "an admin approves all waves for 30 days. To resume a drain, start it again.\n"
+    "  --site SITE             the site to drain\n"
+    "  --to-site SITE          the site that receives the VMs\n"
+    "  --wave-size N           move up to N VMs in each wave (default: 10)\n"
+    "  --together TAG          move VMs with the same value of this tag in one wave\n"
+    "  --page FILE             also write the forecast or the report as an HTML page\n"
+    "  --report                compare the predictions with the results so far\n"
+    "  --pause                 start no further migration; requires the approver or admin role\n\n"
     "Examples:\n"
     "  skein drain --dry-run hv3\n"
     "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
     "  skein drain --follow hv3\n"
     "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
     "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n"
-    "  skein drain --key olga.key --include-shut-off --wait hv3\n";
+    "  skein drain --key olga.key --include-shut-off --wait hv3\n"
+    "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
+    "  skein drain --key admin.key --site ams --to-site fra --together app --wait\n";
 
 struct drain_args {
     struct sign_args sign;
     struct wait_args wait;
     const char *domain, *concurrency, *deadline;
     struct drain_fallbacks fallbacks;
+    struct site_drain_args site;
     bool dry_run, follow, list, include_shut_off;
     int n_concurrency;
     int64_t deadline_s;
@@ -227,6 +242,24 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     return 0;
 }
 
+static bool concerns_site(const struct site_drain_args *a)
+{
+    return a->site != NULL || a->to_site != NULL || a->wave_size != NULL || a->together != NULL ||
+           a->page != NULL || a->pause || a->report;
+}
+
+static int drain_site(const struct cli *cli, struct drain_args *a)
+{
+    if (a->site.site != NULL &&
+        (cli->n_operands > 0 || a->domain != NULL || a->concurrency != NULL ||
+         a->deadline != NULL || a->fallbacks.texts[0] != NULL || a->list || a->include_shut_off))
+        return cli_usage(cli, "--site cannot be used with hosts, --domain, --concurrency, "
+                              "--deadline, --fallback, --include-shut-off or --list");
+    a->site.dry_run = a->dry_run;
+    a->site.follow = a->follow;
+    return site_drain_run(cli, &a->site, &a->sign, &a->wait);
+}
+
 int cmd_drain(int argc, char **argv)
 {
     struct drain_args a = {0};
@@ -240,10 +273,19 @@ int cmd_drain(int argc, char **argv)
                                          {"include-shut-off", '\0', &a.include_shut_off, NULL},
                                          {"follow", '\0', &a.follow, NULL},
                                          {"list", '\0', &a.list, NULL},
+                                         {"site", '\0', NULL, &a.site.site},
+                                         {"to-site", '\0', NULL, &a.site.to_site},
+                                         {"wave-size", '\0', NULL, &a.site.wave_size},
+                                         {"together", '\0', NULL, &a.site.together},
+                                         {"page", '\0', NULL, &a.site.page},
+                                         {"report", '\0', &a.site.report, NULL},
+                                         {"pause", '\0', &a.site.pause, NULL},
                                          {0}};
     struct cli cli = {.command = "drain", .help = help, .formats = CLI_JSON};
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 0, HOST_ORDER_MAX);
+    if (rc == CLI_GO && concerns_site(&a.site))
+        return drain_site(&cli, &a);
     if (rc != CLI_GO || (rc = check_args(&cli, &a)) != 0 || (rc = wait_check(&cli, &a.wait)) != 0 ||
         (!a.dry_run && !a.follow && !a.list && (rc = sign_check(&cli, &a.sign)) != 0))
         return rc;

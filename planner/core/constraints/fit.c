@@ -4,6 +4,8 @@
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
+#include "planner/core/model/model_extend.h"
+#include "planner/core/model/sites.h"
 #include "proto/base/util.h"
 
 #include <inttypes.h>
@@ -677,21 +679,43 @@ enum fit_code fit_next(const struct model *m, int v, int source, int host, bool 
     return c == FIT_COUNT ? FIT_OK : c;
 }
 
-enum fit_code fit_from(const struct model *m, int v, int source, int host, bool copy_storage,
-                       struct fit_refusal *ret)
+/* A VM on the staging host is new, and does not belong to a site yet. */
+static enum fit_code check_site(const struct model_vm *vm, const struct model_host *h,
+                                const struct model_host *from, enum site_reach reach,
+                                struct fit_refusal *ret)
+{
+    if (h->site == from->site || reach == REACH_ANY_SITE ||
+        (reach == REACH_FAILOVER_SITE && h->site != NULL && h->site == from->failover_site) ||
+        strcmp(from->name, MODEL_STAGING_HOST) == 0)
+        return FIT_OK;
+    return fit_refuse(ret, FIT_SITE, "%s is in site %s, but %s is in site %s", h->name,
+                      site_label(h->site), vm_label(vm), site_label(from->site));
+}
+
+static enum fit_code fit_within(const struct model *m, int v, int source, int host,
+                                bool copy_storage, enum site_reach reach, struct fit_refusal *ret)
 {
     struct fit_at at = {0};
     if (source == host)
         return fit_refuse(ret, FIT_HOST_IS_SOURCE, "%s is on %s", vm_label(&m->vms[v]),
                           m->hosts[host].name);
-    enum fit_code c = check_host_state(&m->hosts[host], ret);
+    enum fit_code c = check_site(&m->vms[v], &m->hosts[host], &m->hosts[source], reach, ret);
+    if (c == FIT_OK)
+        c = check_host_state(&m->hosts[host], ret);
     if (c == FIT_OK)
         c = fit_next(m, v, source, host, copy_storage, &at, ret);
     return c == FIT_OK ? physical_check_resident(&m->vms[v], &m->hosts[host], ret) : c;
 }
 
+/* The N+1 check asks this about restarts, so the failover site counts. */
+enum fit_code fit_from(const struct model *m, int v, int source, int host, bool copy_storage,
+                       struct fit_refusal *ret)
+{
+    return fit_within(m, v, source, host, copy_storage, REACH_FAILOVER_SITE, ret);
+}
+
 enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_storage,
                              struct fit_refusal *ret)
 {
-    return fit_from(m, vm, m->vms[vm].host, host, copy_storage, ret);
+    return fit_within(m, vm, m->vms[vm].host, host, copy_storage, m->vms[vm].reach, ret);
 }

@@ -418,6 +418,8 @@ static void class_key(const struct lower *l, int v, int64_t least_available_mib,
     add_pointer(b, from->arch);
     add_pointer(b, from->qemu);
     add_pointer(b, from->carrier);
+    add_pointer(b, from->site);
+    add_pointer(b, from->failover_site);
     add_pointer(b, vm->manager);
     add_pointer(b, vm->machine);
     add_pointer(b, vm->n_namesakes > 0 ? vm->id : NULL);
@@ -437,6 +439,7 @@ static void class_key(const struct lower *l, int v, int64_t least_available_mib,
                          vm->local_disk_mib == QUANTITY_UNKNOWN,
                          fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
                          vm->numa_nodes,
+                         vm->reach,
                          vm->cpu_model != NULL ? from->cpu_class : MODEL_NONE,
                          vm->cpu_without.known ? l->m->hosts[vm->home].cpu_class : MODEL_NONE,
                          wide ? MIN(at_home, sat_mul(vm->vcpus, 1000)) : 0};

@@ -378,6 +378,7 @@ int migration_read(const json_t *parameters, const char *place, struct migration
     if (tls != NULL && !json_is_boolean(tls))
         return err_set(err, ERR_INVALID, "%s.tls: must be true or false", place);
     c.plain = json_is_false(tls);
+    c.between_sites = json_is_true(json_object_get(parameters, "between_sites"));
     if (read_words(parameters, place, &c, err) < 0 ||
         read_numbers(parameters, place, &c, err) < 0 ||
         read_disks(parameters, place, &c, err) < 0 ||
@@ -430,6 +431,8 @@ void migration_write(const struct migration_choice *c, json_t *parameters)
         put(parameters, "deadline_s", json_integer(c->deadline_s));
     if (c->pool[0] != '\0')
         put(parameters, "pool", json_string(c->pool));
+    if (c->between_sites)
+        put(parameters, "between_sites", json_true());
     put_list(parameters, "disks", c->disks, ",");
     put_list(parameters, "answers", c->answers, " ");
     put_accepted(parameters, c->accepted);

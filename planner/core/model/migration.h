@@ -70,6 +70,9 @@ struct migration_choice {
      * before and after. Beside what the VM's own metadata says. */
     char answers[MIGRATION_ANSWERS_SIZE];
     inventory_set accepted; /* the items whose loss the requester accepts: "accept_loss" */
+    /* The hosts are in different sites. The source keeps its disk files, and the bandwidth limit
+     * applies to all disks together. Only the planner sets this. */
+    bool between_sites;
 };
 
 /* The table's rows and columns. */

@@ -121,6 +121,9 @@ struct model_host {
     msec observed_at;        /* wall clock */
     int64_t incarnation;
     const char *failure_domain; /* path with '/', or NULL: a domain of its own */
+    const char *site;           /* or NULL; all hosts without a site count as one site */
+    const char *failover_site;  /* its VMs may also restart in this site; or NULL */
+    const char *drain_to_site;  /* a site drain moves its VMs to this site; or NULL */
     struct model_tags tags;
     enum tri voter;
     const char *carrier;        /* the manager whose VMs it takes, or NULL */
@@ -181,6 +184,9 @@ struct model_need {
     const char *offer;     /* "secret:UUID", as the host that has it says */
 };
 
+/* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */
+enum site_reach { REACH_OWN_SITE, REACH_FAILOVER_SITE, REACH_ANY_SITE };
+
 struct model_vm {
     const char *name, *uuid; /* one of them may be NULL */
     const char *id;          /* the uuid, or where there is none the name: unique, never NULL */
@@ -226,6 +232,7 @@ struct model_vm {
     int keep_rule;  /* the first must rule of type keep that names it, or MODEL_NONE */
     bool in_flight; /* being moved right now: it stays out of any plan, and counts on both hosts */
     int in_flight_to; /* host or MODEL_NONE */
+    enum site_reach reach;
 };
 
 struct model_rule {
@@ -247,6 +254,13 @@ struct model_rule {
 struct model_reservation {
     int host, vm; /* vm may be MODEL_NONE */
     int64_t memory_mib, vcpus;
+};
+
+/* Between two sites, for both directions together. */
+struct model_link {
+    const char *a, *b;
+    int64_t mbps;        /* the budget for migrations; QUANTITY_UNKNOWN: none */
+    const char *windows; /* for site_windows_parse(); NULL: always open */
 };
 
 /* Moves an hour where no limit is given: as many as VMs run, and so many at least, so that small
@@ -275,6 +289,8 @@ struct model {
     struct model_values external;
     struct model_reservation *reservations;
     int n_reservations;
+    struct model_link *links;
+    int n_links;
     /* Parts the core does not read, as canonical JSON text; NULL where absent. */
     const char *history_json, *policies_json, *decision_state_json, *guards_json;
     const char **warnings; /* one line each, "hosts[3]: ..." */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/model_parser.h"
+#include "planner/core/model/sites.h"
 
 #define SNAPSHOT_SCHEMA "skein.snapshot/1"
 #define ENTITIES_MAX 1000000
@@ -115,6 +116,38 @@ static int read_reservations(struct fields_ctx *c, const struct jnode *v, const 
     return read_holds(c, v, w, &p->reservations, &p->n_reservations, &p->cap_reservations);
 }
 
+static const struct field link_fields[] = {
+    {"a", FIELD_STRING, offsetof(struct model_link, a), NULL},
+    {"b", FIELD_STRING, offsetof(struct model_link, b), NULL},
+    {"mbps", FIELD_FLOOR, offsetof(struct model_link, mbps), NULL},
+    {"windows", FIELD_STRING, offsetof(struct model_link, windows), NULL},
+    {0},
+};
+
+static int read_links(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+{
+    struct model *m = ((struct parser *)obj)->m;
+    int rc = fields_array(c, v, w);
+    if (rc < 0)
+        return rc;
+    m->links = arena_array(c->arena, v->n, sizeof *m->links);
+    for (size_t i = 0; i < v->n; i++) {
+        struct where at = {.up = w, .index = (int)i};
+        struct model_link *link = &m->links[i];
+        struct site_windows windows;
+        struct err why;
+        link->mbps = QUANTITY_UNKNOWN;
+        if ((rc = fields_read(c, link_fields, v->items[i], &at, link)) < 0)
+            return rc;
+        if (link->a == NULL || link->b == NULL)
+            return fields_bad(c, &at, "a and b must name the two sites");
+        if (site_windows_parse(link->windows, &windows, &why) < 0)
+            return fields_bad(c, &at, "%s", why.msg);
+    }
+    m->n_links = (int)v->n;
+    return 0;
+}
+
 static int read_schema(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                        void *obj)
 {
@@ -178,6 +211,7 @@ static const struct field top_fields[] = {
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},
     {"reservations", FIELD_CALL, 0, read_reservations},
+    {"site_links", FIELD_CALL, 0, read_links},
     {"policies", FIELD_ANY, 0, NULL},
     {"decision_state", FIELD_ANY, 0, NULL},
     {"guards", FIELD_ANY, 0, NULL},

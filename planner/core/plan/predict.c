@@ -1,5 +1,6 @@
 #include "planner/core/plan/predict.h"
 
+#include "planner/core/model/sites.h"
 #include "planner/core/model/way.h"
 #include "proto/base/util.h"
 
@@ -42,15 +43,24 @@ static int64_t measured_kib_s(int64_t said, int64_t measured_mbps)
 static int64_t allowed_mib_s(const struct model *m, int from, int to)
 {
     int64_t mbps = MIN(stated_mbps(&m->hosts[from]), stated_mbps(&m->hosts[to]));
-    return (sat_mul(mbps, 1000000 / 8) + (1 << 20) - 1) >> 20;
+    int64_t mib_s = (sat_mul(mbps, 1000000 / 8) + (1 << 20) - 1) >> 20;
+    const struct model_link *link = site_budgeted_link(m, from, to);
+    return link != NULL ? MIN(mib_s, (int64_t)site_budget_mib_s(link->mbps)) : mib_s;
 }
 
 /* What it is expected to get. */
 static int64_t share_kib_s(const struct model *m, int from, int to, int64_t out, int64_t in)
 {
     const struct model_host *f = &m->hosts[from], *t = &m->hosts[to];
-    int64_t a = measured_kib_s(link_kib_s(f), f->measured_out_mbps) / MAX(out, 1);
-    int64_t b = measured_kib_s(link_kib_s(t), t->measured_in_mbps) / MAX(in, 1);
+    int64_t a = measured_kib_s(link_kib_s(f), f->measured_out_mbps);
+    int64_t b = measured_kib_s(link_kib_s(t), t->measured_in_mbps);
+    const struct model_link *link = site_budgeted_link(m, from, to);
+    if (link != NULL) { /* such a link carries one migration at a time */
+        a = MIN(a, (int64_t)site_budget_mib_s(link->mbps) * 1024);
+    } else {
+        a /= MAX(out, 1);
+        b /= MAX(in, 1);
+    }
     return MAX(MIN(a, b), 1024);
 }
 
@@ -178,9 +188,11 @@ static bool take_own_way(const struct model_vm *vm, struct migration_choice *how
     struct err err;
     if (text == NULL || way_read(text, &own, &err) < 0 ||
         (migrate_is_postcopy(own.mode) &&
-         (vm->postcopy_allowed != TRI_YES || how->storage != MIGRATE_STORAGE_NONE)))
+         (vm->postcopy_allowed != TRI_YES || how->storage != MIGRATE_STORAGE_NONE ||
+          how->between_sites)))
         return false;
     own.storage = how->storage;
+    own.between_sites = how->between_sites;
     own.downtime_ms = how->downtime_ms;
     own.bandwidth_mib_s = lower(own.bandwidth_mib_s, how->bandwidth_mib_s);
     *how = own;
@@ -229,12 +241,15 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         .mode = MIGRATE_PRECOPY,
         .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
         .auto_converge = true,
+        .between_sites = m->hosts[from].site != m->hosts[to].site,
         .bandwidth_mib_s = (uint32_t)MIN(allowed_mib_s(m, from, to), (int64_t)UINT32_MAX),
         .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
     if (how->bandwidth_mib_s >= PARALLEL_FROM_MIB_S)
         how->parallel = MIN(how->bandwidth_mib_s / 600, 8u);
     if (take_own_way(vm, how)) {
         kib_s = capped(kib_s, how);
+    } else if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */
+        how->xbzrle = how->parallel == 0;
     } else if (vm->postcopy_allowed == TRI_YES && !copy_storage && !converges(vm, kib_s, how)) {
         how->mode = MIGRATE_POSTCOPY; /* which does not go over several connections */
         how->parallel = 0;
@@ -261,6 +276,7 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
 {
     const struct model_vm *vm = &m->vms[v];
     struct migration_choice chosen = *asked;
+    chosen.between_sites = how->between_sites;
     chosen.bandwidth_mib_s = lower(asked->bandwidth_mib_s, how->bandwidth_mib_s);
     chosen.downtime_ms = asked->downtime_ms > 0 && !has_own_limit(vm)
                              ? asked->downtime_ms

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/search/kinds.h"
@@ -48,6 +49,16 @@ void step_clear(struct step *t, msec begins_ms)
 }
 
 /* ---- room ---- */
+
+/* A link with a budget carries one migration at a time. */
+static bool link_is_free(const struct step *t, int from, int to)
+{
+    const struct model_link *link = site_budgeted_link(t->l->m, from, to);
+    for (size_t i = 0; link != NULL && i < t->n_moves; i++)
+        if (site_budgeted_link(t->l->m, t->moves[i].from, t->moves[i].to) == link)
+            return false;
+    return true;
+}
 
 static bool within_limits(const struct step *t, int from, int to)
 {
@@ -294,7 +305,8 @@ static bool all_in_time(const struct step *t, int b, int to)
 bool step_can_go(struct step *t, int b, int to)
 {
     int from = t->s->at[block_members(t->l, b)[0]];
-    if (t->alone || !within_limits(t, from, to) || !has_room(t, b, to))
+    if (t->alone || !within_limits(t, from, to) || !link_is_free(t, from, to) ||
+        !has_room(t, b, to))
         return false;
     if (touches_alone(t, b, from, to) && t->total > 0)
         return false;

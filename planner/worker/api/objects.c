@@ -89,6 +89,7 @@ static void push_age(const struct api *a, msec observed_at)
     X(name, lua_pushstring(a->L, h->name))                                                         \
     X(state, lua_pushstring(a->L, host_state_name(h->state)))                                      \
     X(failure_domain, lua_pushstring(a->L, h->failure_domain))                                     \
+    X(site, lua_pushstring(a->L, h->site))                                                         \
     X(voter, api_push_tri(a->L, h->voter))                                                         \
     X(age, push_age(a, h->observed_at))                                                            \
     X(qemu, lua_pushstring(a->L, h->qemu))                                                         \
@@ -322,33 +323,14 @@ static int l_context_part(struct api *a, struct object o, const char *key)
     return 1;
 }
 
-const char *const api_host_fields[] = {"name",
-                                       "state",
-                                       "tags",
-                                       "failure_domain",
-                                       "voter",
-                                       "age",
-                                       "cpu",
-                                       "mem",
-                                       "temp",
-                                       "power",
-                                       "storage",
-                                       "networks",
-                                       "vms",
-                                       "neighbours",
-                                       "qemu",
-                                       "libvirt",
-                                       "arch",
-                                       "numa",
-                                       "migration_mbps",
-                                       "implausible",
-                                       "after",
-                                       "without",
-                                       "history",
-                                       "alerts",
-                                       "heat",
-                                       "external",
-                                       HOST_METRICS(NAME_METRIC) NULL};
+const char *const api_host_fields[] = {
+    "name",        "state", "tags",       "failure_domain",
+    "site",        "voter", "age",        "cpu",
+    "mem",         "temp",  "power",      "storage",
+    "networks",    "vms",   "neighbours", "qemu",
+    "libvirt",     "arch",  "numa",       "migration_mbps",
+    "implausible", "after", "without",    "history",
+    "alerts",      "heat",  "external",   HOST_METRICS(NAME_METRIC) NULL};
 const char *const api_vm_fields[] = {"name",       "uuid",
                                      "host",       "state",
                                      "owner",      "priority",

@@ -208,6 +208,7 @@ static const struct mutant mutants[] = {
     {"S:hosts.2.cpu.cores", "0", "COMPATIBILITY"},
     {"S:hosts.2.memory.used_mib", "9000", "COMPATIBILITY"},
     {"S:hosts.2.state", "\"cordoned\"", "COMPATIBILITY"},
+    {"S:hosts.2.site", "\"other\"", "SITE"},
     {"S:hosts.2.state", "null", "COMPATIBILITY"},
     {"S:hosts.2.networks", "null", "COMPATIBILITY"},
     {"S:hosts.2.networks", "[]", "COMPATIBILITY"},

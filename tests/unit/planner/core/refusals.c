@@ -27,6 +27,10 @@ static const struct {
     const char *code, *wrong;
 } cases[] = {
     {"", "{}"},
+    {"SITE", "{'a':{'site':'ams'},'b':{'site':'fra'}}"},
+    {"SITE", "{'a':{'site':'ams','failover_site':'fra'},'b':{'site':'fra'}}"},
+    {"SITE", "{'b':{'site':'fra'}}"},
+    {"", "{'a':{'site':'ams'},'b':{'site':'ams'}}"},
     {"VM_NOT_RUNNING", "{'v':{'state':'stopped'}}"},
     {"VM_NOT_RUNNING", "{'v':{'state':'paused'}}"},
     {"", "{'v':{'state':'paused','paused_by_user':true}}"},

@@ -1,0 +1,138 @@
+/* api/status_sites.c - sites, their links and their drains in the status. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/base/health.h"
+#include "agent/core/fleet/sites.h"
+#include "agent/core/orders/site_drain.h"
+#include "agent/core/state/automation.h"
+#include "proto/canon.h"
+
+#define EXPIRY_NOTICE_MS ((msec)14 * 86400000)
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+/* Hosts without a site are listed under the name null. */
+static json_t *site_json(const struct api_context *c, const char *const *site_of, const char *name)
+{
+    const struct node_conf *conf = c->step->conf;
+    size_t hosts = 0, voters = 0;
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        hosts += site_of[i] == name;
+        voters += site_of[i] == name && step_votes(conf, view_at(c->view, i)->name);
+    }
+    if (name == NULL && hosts == 0)
+        return NULL;
+    return json_pack("{s:s?, s:i, s:i, s:b}", "name", name, "hosts", (int)hosts, "voters",
+                     (int)voters, "holds_quorum",
+                     voters > 0 && conf->n_voters - voters <= conf->n_voters / 2);
+}
+
+static json_t *sites_json(const struct api_context *c, json_t *sites)
+{
+    _cleanup_(freep) const char **site_of = xcalloc(view_count(c->view) + 1, sizeof(char *));
+    json_t *list = json_array(), *site;
+    const char *name;
+    for (size_t i = 0; i < view_count(c->view); i++)
+        site_of[i] = sites_of_host(sites, c->view, view_at(c->view, i)->name);
+    json_object_foreach(sites, name, site)
+    {
+        json_array_append_new(list, site_json(c, site_of, name));
+    }
+    site = site_json(c, site_of, NULL);
+    if (site != NULL)
+        json_array_append_new(list, site);
+    return list;
+}
+
+static int check_signature(const struct api_context *c, const json_t *drain, struct err *err)
+{
+    Skein__Vote *const *orders;
+    msec wall = c->step->now.wall;
+    if (json_integer_value(json_object_get(drain, "expires_at_ms")) <= wall)
+        return err_set(err, ERR_EXPIRED, "the signature of %s has expired",
+                       text_of(drain, "person"));
+    for (size_t i = state_orders(c->state, &orders); i-- > 0;)
+        if (strcmp(orders[i]->key, text_of(drain, "digest")) == 0)
+            return automation_check_signer(c->state, orders[i], wall, err);
+    return 0;
+}
+
+static json_t *drain_json(const struct api_context *c, const json_t *drain, json_t *health)
+{
+    struct err why = {0};
+    size_t left = sites_vms_left(drain, c->view);
+    const char *site = text_of(drain, "site"), *to_site = text_of(drain, "to_site");
+    if (check_signature(c, drain, &why) == 0)
+        sites_verify_waves(drain, c->state, c->view, c->step->now.wall, &why);
+    const char *state = "running";
+    if (why.code != ERR_OK && why.code != ERR_UNAVAILABLE && left > 0) {
+        state = "stopped";
+        _cleanup_(freep) char *text = xasprintf(
+            "the drain of site %s has stopped with %zu VMs left: %s", site, left, why.msg);
+        json_array_append_new(health,
+                              health_finding(CHECK_SITE_DRAIN_STOPPED, site, api_text(text)));
+    } else if (why.code == ERR_EXPIRED) {
+        return NULL;
+    } else if (left == 0 && why.code != ERR_UNAVAILABLE) {
+        state = "done";
+    }
+    json_t *o = json_pack("{s:s, s:s, s:s, s:I, s:o, s:s, s:O?}", "site", site, "to_site", to_site,
+                          "state", state, "vms_left", (json_int_t)left, "reason",
+                          why.code != ERR_OK ? api_text(why.msg) : json_null(), "person",
+                          text_of(drain, "person"), "forecast", json_object_get(drain, "forecast"));
+    json_object_set(o, "wave_size", json_object_get(drain, "wave_size"));
+    json_object_set(o, "together", json_object_get(drain, "together"));
+    json_object_set_new(
+        o, "since", canon_time((uint64_t)json_integer_value(json_object_get(drain, "since_ms"))));
+    return o;
+}
+
+void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
+{
+    const struct settings *settings = api_settings(c);
+    _cleanup_json_ json_t *sites = sites_read(settings);
+    if (json_object_size(sites) == 0)
+        return;
+    json_object_set_new(status, "sites", sites_json(c, sites));
+    json_object_set_new(status, "site_links", sites_links(settings));
+    if (!api_leads(c))
+        return;
+    _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall - EXPIRY_NOTICE_MS);
+    json_t *list = json_array(), *drain;
+    const char *site;
+    json_object_foreach(drains, site, drain)
+    {
+        json_t *o = drain_json(c, drain, health);
+        if (o != NULL)
+            json_array_append_new(list, o);
+    }
+    json_object_set_new(status, "site_drains", list);
+}
+
+int api_check_site_drain(const struct api_context *c, const struct order *order, struct err *err)
+{
+    _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall);
+    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_SITES))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters are known to support site drains; start or upgrade their "
+                       "agents");
+    for (size_t i = 0; i < view_count(c->view); i++) {
+        const struct view_host *h = view_at(c->view, i);
+        bool is_destination = roll_names(order->to_hosts, h->name);
+        const json_t *other = is_destination ? sites_drain_of(drains, h->name) : NULL;
+        if (other != NULL)
+            return err_set(err, ERR_CONFLICT,
+                           "site %s is being drained itself; end that drain first: skein drain "
+                           "--site %s --pause",
+                           text_of(other, "site"), text_of(other, "site"));
+        if ((is_destination || roll_names(order->rolled, h->name)) && h->capability != NULL &&
+            h->capability->speaks < VIEW_SPEAKS_SITES)
+            return err_set(err, ERR_UNAVAILABLE,
+                           "the agent on %s does not support site drains; upgrade the agent",
+                           h->name);
+    }
+    return 0;
+}

@@ -1,0 +1,363 @@
+#include "agent/core/fleet/sites.h"
+
+#include <fnmatch.h>
+
+#include "agent/core/orders/site_drain.h"
+#include "agent/core/state/state.h"
+#include "planner/core/model/sites.h"
+#include "proto/canon.h"
+
+#define SITES_PREFIX "sites."
+#define LINKS_PREFIX "links."
+#define LINK_MAX_MBPS 10000000
+#define ARRIVAL_MS 60000 /* a host reports a VM that has arrived well within this time */
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+/* ---- settings ---- */
+
+struct site_key {
+    char site[SITE_NAME_MAX + 1], other[SITE_NAME_MAX + 1]; /* other: of a link */
+    const char *field;
+};
+
+static bool has_prefix(const char *key, const char *prefix)
+{
+    return strncmp(key, prefix, strlen(prefix)) == 0;
+}
+
+bool sites_is_setting(const char *key)
+{
+    return has_prefix(key, SITES_PREFIX) || has_prefix(key, LINKS_PREFIX);
+}
+
+static bool take_name(const char **at, char ret[SITE_NAME_MAX + 1])
+{
+    size_t n = strcspn(*at, ".");
+    if (n > SITE_NAME_MAX || (*at)[n] != '.')
+        return false;
+    memcpy(ret, *at, n);
+    ret[n] = '\0';
+    *at += n + 1;
+    return site_is_name(ret);
+}
+
+static bool parse_key(const char *key, struct site_key *ret)
+{
+    *ret = (struct site_key){.field = key + strlen(SITES_PREFIX)};
+    if (!take_name(&ret->field, ret->site))
+        return false;
+    if (has_prefix(key, SITES_PREFIX))
+        return strcmp(ret->field, "hosts") == 0 || strcmp(ret->field, "domains") == 0 ||
+               strcmp(ret->field, "failover") == 0;
+    return take_name(&ret->field, ret->other) && strcmp(ret->site, ret->other) != 0 &&
+           (strcmp(ret->field, "mbps") == 0 || strcmp(ret->field, "windows") == 0);
+}
+
+/* Returns 0 for an invalid budget. */
+static int64_t parse_mbps(const char *text)
+{
+    char *end;
+    long long mbps = strtoll(text, &end, 10);
+    end += strspn(end, " ");
+    if (strcmp(end, "Gbit/s") == 0 || strcmp(end, "Gbps") == 0)
+        mbps = sat_mul(mbps, 1000);
+    else if (*end != '\0' && strcmp(end, "Mbit/s") != 0 && strcmp(end, "Mbps") != 0)
+        return 0;
+    return mbps >= SITE_LINK_MIN_MBPS && mbps <= LINK_MAX_MBPS ? mbps : 0;
+}
+
+static int read_setting(const char *key, const char *value, struct site_key *ret, struct err *err)
+{
+    struct site_windows windows;
+    if (!parse_key(key, ret))
+        return err_set(err, ERR_NOT_FOUND,
+                       "the settings for sites are sites.NAME.hosts, sites.NAME.domains, "
+                       "sites.NAME.failover, links.NAME.OTHER.mbps and links.NAME.OTHER.windows; "
+                       "a site's name consists of letters, digits, - and _");
+    if (value == NULL)
+        return 0;
+    if (strcmp(ret->field, "mbps") == 0 && parse_mbps(value) == 0)
+        return err_set(err, ERR_INVALID, "%s: expected a whole number of Mbit/s from %d to %d", key,
+                       SITE_LINK_MIN_MBPS, LINK_MAX_MBPS);
+    if (strcmp(ret->field, "windows") == 0 && site_windows_parse(value, &windows, err) < 0)
+        return err_wrap(err, "%s", key);
+    if (strcmp(ret->field, "failover") == 0 &&
+        (!site_is_name(value) || strcmp(value, ret->site) == 0))
+        return err_set(err, ERR_INVALID, "%s: expected the name of one other site", key);
+    return 0;
+}
+
+int sites_check_setting(const char *key, const char *value, struct err *err)
+{
+    struct site_key parsed;
+    return read_setting(key, value, &parsed, err);
+}
+
+json_t *sites_read(const struct settings *settings)
+{
+    json_t *sites = json_object(), *value;
+    const char *key;
+    json_object_foreach(settings_values(settings), key, value)
+    {
+        struct site_key k;
+        struct err err;
+        if (!has_prefix(key, SITES_PREFIX) ||
+            read_setting(key, json_string_value(value), &k, &err) < 0)
+            continue;
+        if (json_object_get(sites, k.site) == NULL)
+            json_object_set_new(sites, k.site, json_object());
+        json_object_set(json_object_get(sites, k.site), k.field, value);
+    }
+    return sites;
+}
+
+/* ---- the site of a host ---- */
+
+/* How specifically the site selects the host; 0 if it does not. A name ranks above a pattern, a
+ * pattern above a failure domain, and a longer pattern or domain above a shorter one. */
+static size_t match_rank(const json_t *site, const char *host, const char *domain)
+{
+    _cleanup_(freep) char *hosts = xstrdup(text_of(site, "hosts"));
+    _cleanup_(freep) char *domains = xstrdup(text_of(site, "domains"));
+    char *rest = NULL;
+    size_t rank = 0;
+    for (char *item = strtok_r(hosts, ", ", &rest); item != NULL;
+         item = strtok_r(NULL, ", ", &rest)) {
+        if (strcmp(item, host) == 0)
+            return SIZE_MAX;
+        if (fnmatch(item, host, 0) == 0)
+            rank = MAX(rank, SETTINGS_VALUE_MAX + strlen(item));
+    }
+    for (char *item = strtok_r(domains, ", ", &rest); item != NULL && domain != NULL;
+         item = strtok_r(NULL, ", ", &rest)) {
+        size_t n = strlen(item) - (item[strlen(item) - 1] == '/');
+        if (strncmp(item, domain, n) == 0 && (domain[n] == '\0' || domain[n] == '/'))
+            rank = MAX(rank, n);
+    }
+    return rank;
+}
+
+const char *sites_find(const json_t *sites, const char *host, const char *domain)
+{
+    const char *name, *best = NULL;
+    size_t best_rank = 0;
+    json_t *site;
+    json_object_foreach((json_t *)sites, name, site)
+    {
+        size_t rank = match_rank(site, host, domain);
+        if (rank > best_rank || (rank == best_rank && best != NULL && strcmp(name, best) < 0)) {
+            best = name;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+const char *sites_of_host(const json_t *sites, const struct view *view, const char *host)
+{
+    const struct view_host *h = view_find(view, host);
+    if (h == NULL)
+        return sites_find(sites, host, NULL);
+    return sites_find(sites, host,
+                      h->capability != NULL ? h->capability->failure_domain : h->failure_domain);
+}
+
+void sites_add_to_hosts(const struct settings *settings, const struct state *state, msec wall,
+                        json_t *hosts)
+{
+    _cleanup_json_ json_t *sites = sites_read(settings);
+    if (json_object_size(sites) == 0)
+        return;
+    _cleanup_json_ json_t *drains = sites_drains(state, wall);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i);
+        const char *name = text_of(host, "name");
+        const char *site = sites_find(sites, name, text_of(host, "failure_domain"));
+        if (site == NULL)
+            continue;
+        json_t *failover = json_object_get(json_object_get(sites, site), "failover");
+        json_t *to_site = json_object_get(sites_drain_of(drains, name), "to_site");
+        json_object_set_new(host, "site", json_string(site));
+        if (failover != NULL)
+            json_object_set(host, "failover_site", failover);
+        if (to_site != NULL)
+            json_object_set(host, "drain_to_site", to_site);
+    }
+}
+
+/* ---- links ---- */
+
+json_t *sites_find_link(const json_t *links, const char *a, const char *b)
+{
+    for (size_t i = 0; a != NULL && b != NULL && i < json_array_size(links); i++) {
+        json_t *link = json_array_get(links, i);
+        const char *x = text_of(link, "a"), *y = text_of(link, "b");
+        if ((strcmp(x, a) == 0 && strcmp(y, b) == 0) || (strcmp(x, b) == 0 && strcmp(y, a) == 0))
+            return link;
+    }
+    return NULL;
+}
+
+/* The settings are ordered by age. If both links.A.B and links.B.A are set, the newer one wins. */
+json_t *sites_links(const struct settings *settings)
+{
+    json_t *links = json_array(), *value;
+    const char *key;
+    json_object_foreach(settings_values(settings), key, value)
+    {
+        struct site_key k;
+        struct err err;
+        if (!has_prefix(key, LINKS_PREFIX) ||
+            read_setting(key, json_string_value(value), &k, &err) < 0)
+            continue;
+        json_t *link = sites_find_link(links, k.site, k.other);
+        if (link == NULL) {
+            link = json_pack("{s:s, s:s}", "a", k.site, "b", k.other);
+            json_array_append_new(links, link);
+        }
+        if (strcmp(k.field, "mbps") == 0)
+            json_object_set_new(link, "mbps", json_integer(parse_mbps(json_string_value(value))));
+        else
+            json_object_set(link, "windows", value);
+    }
+    return links;
+}
+
+/* ---- drains ---- */
+
+json_t *sites_drains(const struct state *state, msec wall)
+{
+    json_t *drains = json_object();
+    Skein__Vote *const *orders = NULL;
+    size_t n = state != NULL ? state_orders(state, &orders) : 0;
+    for (size_t i = 0; i < n; i++) {
+        const Skein__Vote *v = orders[i];
+        if ((msec)v->expires_at_ms <= wall || v->command.len == 0 ||
+            memmem(v->command.data, v->command.len, SITE_DRAIN_TYPE, strlen(SITE_DRAIN_TYPE)) ==
+                NULL)
+            continue;
+        _cleanup_json_ json_t *o =
+            json_loadb((const char *)v->command.data, v->command.len, 0, NULL);
+        if (strcmp(text_of(o, "type"), SITE_DRAIN_TYPE) != 0)
+            continue;
+        json_object_set_new(o, "digest", json_string(v->key));
+        json_object_set_new(o, "person", json_string(v->person));
+        json_object_set_new(o, "since_ms", json_integer((json_int_t)v->at_ms));
+        json_object_set_new(o, "expires_at_ms", json_integer((json_int_t)v->expires_at_ms));
+        json_object_set(drains, text_of(o, "site"), o);
+    }
+    return drains;
+}
+
+static bool is_source(const json_t *drain, const char *host)
+{
+    const json_t *hosts = json_object_get(drain, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (strcmp(json_string_value(json_array_get(hosts, i)), host) == 0)
+            return true;
+    return false;
+}
+
+const json_t *sites_drain_of(const json_t *drains, const char *host)
+{
+    const char *site;
+    json_t *drain;
+    json_object_foreach((json_t *)drains, site, drain)
+    {
+        if (is_source(drain, host))
+            return drain;
+    }
+    return NULL;
+}
+
+static bool is_active(const Skein__VmDetail *vm)
+{
+    return vm != NULL &&
+           (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->state == SKEIN__VM_STATE__VM_PAUSED);
+}
+
+size_t sites_vms_left(const json_t *drain, const struct view *view)
+{
+    const json_t *hosts = json_object_get(drain, "hosts");
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const struct view_host *h = view_find(view, json_string_value(json_array_get(hosts, i)));
+        if (h != NULL && h->detail_mono == 0 && h->summary != NULL)
+            n += h->summary->vms;
+        for (size_t k = 0; h != NULL && k < h->n_vms; k++)
+            n += is_active(h->vms[k]);
+    }
+    return n;
+}
+
+static bool was_cancelled(const struct plan *wave)
+{
+    for (size_t i = 0; i < wave->n_votes; i++)
+        if (strcmp(wave->votes[i]->verdict, gate_verb_name(GATE_CANCEL)) == 0)
+            return true;
+    return false;
+}
+
+static int verify_reports(const struct plan *wave, struct err *err)
+{
+    for (size_t i = 0; i < wave->body->n_moves; i++) {
+        const Skein__ActionReport *r = wave->items[i].report;
+        if (r != NULL && r->state == SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR)
+            return err_set(err, ERR_CONFLICT, "VM %s of plan %s failed the verification: %s",
+                           wave->items[i].move->vm, wave->body->id,
+                           r->message != NULL ? r->message : "see the plan's report");
+    }
+    return 0;
+}
+
+static int verify_arrivals(const struct plan *wave, const struct view *view, msec wall,
+                           struct err *err)
+{
+    for (size_t i = 0; i < wave->body->n_moves; i++) {
+        const struct plan_move *m = wave->items[i].move;
+        const struct view_host *host = NULL, *to = view_find(view, m->to);
+        if (plan_item_state(&wave->items[i]) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+            continue;
+        bool active = is_active(view_vm(view, m->uuid, &host));
+        bool is_recent = wall - wave->changed_at < ARRIVAL_MS;
+        if (active && !(is_recent && strcmp(host->name, m->from) == 0))
+            continue;
+        if (is_recent || to == NULL || to->detail_mono == 0)
+            return err_set(err, ERR_UNAVAILABLE, "%s has not reported VM %s yet", m->to, m->vm);
+        return err_set(err, ERR_CONFLICT, "VM %s of plan %s is not running after its move to %s",
+                       m->vm, wave->body->id, m->to);
+    }
+    return 0;
+}
+
+int sites_verify_waves(const json_t *drain, const struct state *state, const struct view *view,
+                       msec wall, struct err *err)
+{
+    msec since = json_integer_value(json_object_get(drain, "since_ms"));
+    const struct plan *last = NULL;
+    struct plan *const *plans;
+    size_t n = state_plans(state, &plans);
+    for (size_t i = 0; i < n; i++) {
+        const struct plan *p = plans[i];
+        if (!site_drain_is_wave(p->body) || !is_source(drain, p->body->moves[0].from))
+            continue;
+        if (p->changed_at >= since && verify_reports(p, err) < 0)
+            return -(int)err->code;
+        if (!plan_state_ended(p->state))
+            return err_set(err, ERR_UNAVAILABLE, "plan %s is %s", p->body->id,
+                           plan_state_name(p->state));
+        if (p->changed_at < since) /* a new signature accepts the results of earlier waves */
+            continue;
+        if (p->state == SKEIN__PLAN_STATE__PLAN_REJECTED ||
+            p->state == SKEIN__PLAN_STATE__PLAN_ROLLED_BACK || was_cancelled(p))
+            return err_set(err, ERR_CONFLICT, "a user rejected, cancelled or rolled back plan %s",
+                           p->body->id);
+        last = p;
+    }
+    return last != NULL ? verify_arrivals(last, view, wall, err) : 0;
+}

@@ -1,0 +1,364 @@
+/* site_drain.c - skein drain --site: starts, follows, pauses and reports the drain of a site. */
+#include "agent/ctl/orders/site_drain.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/site_waves.h"
+#include "proto/canon.h"
+
+#define DAY_S 86400
+#define LIFETIME_S (30 * DAY_S)
+#define FORECAST_EVERY_MS 5000 /* while following a drain that has no wave under way */
+
+static FILE *progress_stream(const struct cli *cli)
+{
+    return cli->format == CLI_JSON ? stderr : stdout;
+}
+
+/* ---- the order ---- */
+
+static int put_hosts(const json_t *snapshot, const char *site, json_t *order, const char *key,
+                     struct err *err)
+{
+    const json_t *hosts = json_object_get(snapshot, "hosts");
+    _cleanup_json_ json_t *names = json_array();
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (strcmp(text_or(json_array_get(hosts, i), "site", ""), site) == 0)
+            json_array_append(names, json_object_get(json_array_get(hosts, i), "name"));
+    if (site[0] == '\0' || json_array_size(names) == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "no host is in site \"%.64s\"; skein status lists the sites, and skein "
+                       "config set sites.NAME.hosts HOSTS defines one",
+                       site);
+    json_object_set(order, key, names);
+    return 0;
+}
+
+static int check_tag(const json_t *snapshot, const char *key, struct err *err)
+{
+    const json_t *vms = json_object_get(snapshot, "vms");
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        if (json_object_get(json_object_get(json_array_get(vms, i), "tags"), key) != NULL)
+            return 0;
+    return err_set(err, ERR_NOT_FOUND, "--together: no VM has the tag \"%.64s\"; try: skein tag",
+                   key);
+}
+
+/* Adds the sites' current hosts to the order, and predicts the rest of the drain. */
+static int forecast(const struct cli *cli, json_t *order, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, err) < 0 ||
+        put_hosts(snapshot, text_at(order, "site"), order, "hosts", err) < 0 ||
+        put_hosts(snapshot, text_at(order, "to_site"), order, "to_hosts", err) < 0)
+        return -(int)err->code;
+    if (text_at(order, "type") != NULL && text_at(order, "together") != NULL &&
+        check_tag(snapshot, text_at(order, "together"), err) < 0)
+        return -(int)err->code;
+    return site_forecast(snapshot, order, ret, err);
+}
+
+static const json_t *find_drain(const json_t *status, const char *site)
+{
+    const json_t *drains = json_object_get(status, "site_drains");
+    for (size_t i = 0; i < json_array_size(drains); i++)
+        if (strcmp(text_or(json_array_get(drains, i), "site", ""), site) == 0)
+            return json_array_get(drains, i);
+    return NULL;
+}
+
+static int not_drained(const char *site, struct err *err)
+{
+    return err_set(err, ERR_NOT_FOUND,
+                   "site %.64s is not being drained; to start or resume, run: skein drain --site "
+                   "%.64s --to-site SITE",
+                   site, site);
+}
+
+/* The forecast for the rest of a drain in the status. */
+static int forecast_rest(const struct cli *cli, const json_t *drain, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *order = json_deep_copy(drain);
+    return forecast(cli, order, ret, err);
+}
+
+/* ---- output ---- */
+
+static int write_page(const char *path, const json_t *doc, struct err *err)
+{
+    FILE *file = fopen(path, "we");
+    if (file == NULL)
+        return err_set(err, ERR_INVALID, "cannot write %s: %s", path, strerror(errno));
+    site_write_page(file, doc);
+    bool failed = ferror(file) != 0;
+    if (fclose(file) != 0 || failed)
+        return err_set(err, ERR_INVALID, "cannot write %s: %s", path, strerror(errno));
+    return 0;
+}
+
+static int show(const struct cli *cli, const struct site_drain_args *a, const json_t *doc,
+                bool is_result, struct err *err)
+{
+    if (is_result && cli->format == CLI_JSON)
+        cli_print_json(doc);
+    else
+        site_print(progress_stream(cli), doc);
+    return a->page != NULL ? write_page(a->page, doc, err) : 0;
+}
+
+static int show_report(const struct cli *cli, const struct site_drain_args *a, const json_t *drain,
+                       const json_t *rest, struct err *err)
+{
+    _cleanup_json_ json_t *report = NULL;
+    if (site_report(cli, rest, &report, err) < 0)
+        return -(int)err->code;
+    if (json_is_object(json_object_get(drain, "forecast")))
+        json_object_set(report, "signed_forecast", json_object_get(drain, "forecast"));
+    return show(cli, a, report, true, err);
+}
+
+static int report(const struct cli *cli, const struct site_drain_args *a, struct err *err)
+{
+    _cleanup_json_ json_t *status = NULL, *rest = NULL;
+    if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
+        return -(int)err->code;
+    const json_t *drain = find_drain(status, a->site);
+    _cleanup_json_ json_t *named = json_pack("{s:s, s:s}", "site", a->site, "to_site", a->to_site);
+    if (named != NULL && strcmp(text_or(drain, "to_site", ""), a->to_site) != 0)
+        drain = named;
+    if (drain == NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "site %.64s is not being drained; add --to-site to report on an earlier "
+                       "drain",
+                       a->site);
+    if (forecast_rest(cli, drain, &rest, err) < 0)
+        return -(int)err->code;
+    if (strcmp(text_or(drain, "state", ""), "stopped") == 0) {
+        _cleanup_(freep) char *reason = text_escape(text_or(drain, "reason", "?"));
+        fprintf(progress_stream(cli), "The drain has stopped: %s\n", reason);
+    }
+    return show_report(cli, a, drain, rest, err);
+}
+
+/* ---- following ---- */
+
+static bool can_progress(const json_t *rest)
+{
+    const json_t *blocked = json_object_get(rest, "blocked");
+    for (size_t i = 0; i < json_array_size(blocked); i++)
+        if (json_is_true(json_object_get(json_array_get(blocked, i), "temporary")))
+            return true;
+    return json_array_size(json_object_get(rest, "waves")) > 0;
+}
+
+static char *progress_line(const json_t *status, const json_t *drain, const json_t *rest)
+{
+    const json_t *moving = json_object_get(status, "in_flight");
+    const json_t *next = json_array_get(json_object_get(rest, "waves"), 0);
+    struct buf line = {0};
+    buf_addf(&line, "VMs left in %s: %lld", text_or(drain, "site", "?"),
+             (long long)number_at(drain, "vms_left"));
+    if (text_at(drain, "reason") != NULL)
+        buf_addf(&line, "; %s", text_at(drain, "reason"));
+    else if (next != NULL && time_at(next, "starts_at") > time_at(rest, "at"))
+        buf_addf(&line, "; the next wave starts at %.16s UTC", text_or(next, "starts_at", "?"));
+    for (size_t i = 0; i < json_array_size(moving); i++) {
+        const json_t *m = json_array_get(moving, i);
+        buf_addf(&line, "; %s -> %s", text_or(m, "vm", "?"), text_or(m, "to", "?"));
+        if (number_at(m, "percent") >= 10)
+            buf_addf(&line, " %lld %%", (long long)number_at(m, "percent") / 10 * 10);
+    }
+    _cleanup_(freep) char *raw = buf_take(&line);
+    return text_escape(raw);
+}
+
+struct follower {
+    json_t *status, *rest; /* owned */
+    char *line;            /* owned; printed last */
+    msec forecast_at;
+};
+
+static void follower_done(struct follower *f)
+{
+    json_decref(f->status);
+    json_decref(f->rest);
+    free(f->line);
+}
+
+/* Returns 1 if the drain can make no further progress, and 0 if it continues. */
+static int look(const struct cli *cli, const char *site, struct follower *f, struct err *err)
+{
+    json_decref(TAKE_PTR(f->status));
+    if (cli_call(cli, "/v1/status", NULL, &f->status, err) < 0)
+        return -(int)err->code;
+    if (json_is_true(json_object_get(f->status, "stale")))
+        return 0; /* an election, or an outage of the link */
+    const json_t *drain = find_drain(f->status, site);
+    if (drain == NULL)
+        return not_drained(site, err);
+    bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
+    bool is_idle = text_at(drain, "reason") == NULL && follow_now() >= f->forecast_at;
+    if (!is_running || is_idle) {
+        json_decref(TAKE_PTR(f->rest));
+        f->forecast_at = follow_now() + FORECAST_EVERY_MS;
+        if (forecast_rest(cli, drain, &f->rest, err) < 0)
+            return -(int)err->code;
+        if (!is_running || !can_progress(f->rest))
+            return 1;
+    }
+    char *line = progress_line(f->status, drain, f->rest);
+    if (f->line == NULL || strcmp(f->line, line) != 0)
+        fprintf(progress_stream(cli), "%s\n", line);
+    fflush(progress_stream(cli));
+    free(f->line);
+    f->line = line;
+    return 0;
+}
+
+static int follow(const struct cli *cli, const struct site_drain_args *a, msec limit,
+                  struct err *err)
+{
+    _cleanup_(follower_done) struct follower f = {0};
+    msec began = follow_now(), answered = began;
+    for (int rc; (rc = look(cli, a->site, &f, err)) != 1; follow_pause()) {
+        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+            return rc;
+        answered = rc == 0 ? follow_now() : answered;
+        if (limit > 0 && follow_now() - began >= limit)
+            return err_set(err, ERR_TIMEOUT,
+                           "the drain has not ended yet, and continues; try: skein drain --site "
+                           "%s --follow",
+                           a->site);
+    }
+    const json_t *drain = find_drain(f.status, a->site);
+    if (show_report(cli, a, drain, f.rest, err) < 0)
+        return -(int)err->code;
+    if (strcmp(text_or(drain, "state", ""), "stopped") == 0)
+        return err_set(err, ERR_CONFLICT, "the drain has stopped: %s",
+                       text_or(drain, "reason", "?"));
+    if (json_array_size(json_object_get(f.rest, "blocked")) > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "some VMs cannot leave site %s; the drain moves them as soon as they can",
+                       a->site);
+    return 0;
+}
+
+/* ---- signing ---- */
+
+static int start(const struct cli *cli, const struct site_drain_args *a,
+                 const struct sign_args *sign, const struct wait_args *wait, json_t *order,
+                 struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    if (forecast(cli, order, &doc, err) < 0 || show(cli, a, doc, a->dry_run, err) < 0)
+        return -(int)err->code;
+    if (a->dry_run)
+        return 0;
+    int64_t seconds = (time_at(doc, "ends_at") - time_at(doc, "at")) / 1000;
+    if (seconds > LIFETIME_S)
+        fputs("warning: a signature lasts 30 days; run the command again before then\n", stderr);
+    if (!sign->yes && isatty(STDIN_FILENO) &&
+        !confirm("Move these VMs from %s to %s, without further approvals?", a->site, a->to_site))
+        return err_set(err, ERR_CANCELLED, "nothing was signed");
+    json_object_set_new(order, "forecast",
+                        json_pack("{s:I, s:I, s:I, s:I}", "waves",
+                                  (json_int_t)json_array_size(json_object_get(doc, "waves")), "vms",
+                                  (json_int_t)number_at(doc, "vms"), "mib",
+                                  (json_int_t)number_at(doc, "predicted.mib"), "seconds",
+                                  (json_int_t)seconds));
+    if (sign_command(cli, sign, json_incref(order), "/v1/orders", &answer, err) < 0)
+        return -(int)err->code;
+    if (wait->given)
+        return follow(cli, a, wait_limit_ms(wait), err);
+    if (cli->format == CLI_JSON)
+        cli_print_json(doc);
+    else
+        printf("The drain has started; try: skein drain --site %s --follow\n", a->site);
+    return 0;
+}
+
+/* Each start adds an order, and the newest one counts. A pause removes all of them. */
+static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
+                       const struct sign_args *sign, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *removed = json_array();
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (cli_call(cli, "/v1/orders", NULL, &doc, err) < 0 || sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    const json_t *orders = json_object_get(doc, "orders");
+    for (size_t i = 0; i < json_array_size(orders); i++) {
+        const json_t *order = json_array_get(orders, i);
+        _cleanup_json_ json_t *answer = NULL;
+        if (text_at(order, "site") == NULL || strcmp(text_at(order, "site"), a->site) != 0)
+            continue;
+        if (sign_post(cli, signer,
+                      json_pack("{s:s, s:s}", "type", "order-remove", "order",
+                                text_or(order, "digest", "")),
+                      "/v1/orders", &answer, err) < 0)
+            return -(int)err->code;
+        json_array_append(removed, json_object_get(order, "id"));
+    }
+    if (json_array_size(removed) == 0)
+        return not_drained(a->site, err);
+    _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
+    if (cli->format == CLI_JSON)
+        cli_print_json(result);
+    else
+        printf("The drain of %s is paused; a running migration finishes. To resume, start the "
+               "drain again.\n",
+               a->site);
+    return 0;
+}
+
+/* ---- the command ---- */
+
+static int check_args(const struct cli *cli, const struct site_drain_args *a, bool starts)
+{
+    if (a->site == NULL)
+        return cli_usage(cli, "--site is missing: name the site to drain");
+    if (a->dry_run + a->follow + a->pause + a->report > 1)
+        return cli_usage(cli, "specify only one of --dry-run, --follow, --pause and --report");
+    if (starts && a->to_site == NULL)
+        return cli_usage(cli, "--to-site is missing: name the site that receives the VMs");
+    if (a->to_site != NULL && strcmp(a->site, a->to_site) == 0)
+        return cli_usage(cli, "--site and --to-site must name different sites");
+    if (!starts && (a->wave_size != NULL || a->together != NULL))
+        return cli_usage(cli, "--wave-size and --together apply only when a drain starts");
+    return 0;
+}
+
+int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struct sign_args *sign,
+                   const struct wait_args *wait)
+{
+    struct err err = {0};
+    bool starts = !a->follow && !a->pause && !a->report;
+    int wave_size = SITE_WAVE_SIZE, rc = check_args(cli, a, starts);
+    if (rc != 0 || (rc = wait_check(cli, wait)) != 0)
+        return rc;
+    if (a->wave_size != NULL &&
+        args_number("--wave-size", a->wave_size, SITE_WAVE_SIZE_MAX, &wave_size, &err) < 0)
+        return cli_usage(cli, "%s", err.msg);
+    if (starts) {
+        sign->lifetime_default = LIFETIME_S;
+        sign->lifetime_max = LIFETIME_S + DAY_S;
+    }
+    if ((a->pause || (starts && !a->dry_run)) && (rc = sign_check(cli, sign)) != 0)
+        return rc;
+    _cleanup_json_ json_t *order =
+        json_pack("{s:s, s:s, s:s*, s:i, s:s*}", "type", SITE_DRAIN_TYPE, "site", a->site,
+                  "to_site", a->to_site, "wave_size", wave_size, "together", a->together);
+    if (order == NULL || (starts && text_at(order, "to_site") == NULL))
+        return cli_usage(cli, "the names of the sites and the tag must be UTF-8 text");
+    if (starts)
+        rc = start(cli, a, sign, wait, order, &err);
+    else if (a->follow)
+        rc = follow(cli, a, wait_limit_ms(wait), &err);
+    else
+        rc = a->pause ? pause_drain(cli, a, sign, &err) : report(cli, a, &err);
+    return rc < 0 ? cli_failed(&err) : 0;
+}

@@ -1,0 +1,182 @@
+/* site_forecast.c - builds the forecast and the report of a site drain. */
+#include "agent/ctl/orders/site_drain.h"
+#include "agent/ctl/show/text.h"
+#include "planner/core/model/sites.h"
+#include "planner/core/planner.h"
+#include "planner/core/site_waves.h"
+#include "proto/canon.h"
+
+/* The leader verifies a wave and plans the next one within this time. */
+#define BETWEEN_WAVES_MS 3000
+
+static json_t *number_or_null(int64_t value)
+{
+    return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
+}
+
+static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
+{
+    return json_pack("{s:o, s:o, s:o}", "mib", number_or_null(mib), "ms", number_or_null(ms),
+                     "downtime_ms", number_or_null(downtime_ms));
+}
+
+/* The sums of the VMs that move, or have moved. key: "predicted" or "measured". */
+static void put_totals(json_t *doc, const char *key)
+{
+    const json_t *waves = json_object_get(doc, "waves");
+    int64_t vms = 0, mib = 0, ms = 0, downtime_ms = 0;
+    for (size_t i = 0; i < json_array_size(waves); i++) {
+        const json_t *moves = json_object_get(json_array_get(waves, i), "moves");
+        for (size_t k = 0; k < json_array_size(moves); k++) {
+            const json_t *move = json_array_get(moves, k), *f = json_object_get(move, key);
+            if (strcmp(text_or(move, "state", "SUCCEEDED"), "SUCCEEDED") != 0)
+                continue;
+            vms++;
+            mib = sat_add(mib, MAX(number_at(f, "mib"), (int64_t)0));
+            ms = sat_add(ms, MAX(number_at(f, "ms"), (int64_t)0));
+            downtime_ms = MAX(downtime_ms, number_at(f, "downtime_ms"));
+        }
+    }
+    json_object_set_new(doc, "vms", json_integer(vms));
+    json_object_set_new(doc, key, figures(mib, ms, downtime_ms));
+}
+
+/* ---- the forecast ---- */
+
+/* Advances *now to the end of the wave. */
+static json_t *wave_json(const struct model *m, const struct planner_result *wave, msec *now)
+{
+    json_t *moves = json_array();
+    json_t *o = json_pack("{s:o, s:o}", "starts_at", canon_time((uint64_t)*now), "moves", moves);
+    msec duration = 0;
+    for (int i = 0; i < wave->n_actions; i++) {
+        const struct planner_action *a = &wave->actions[i];
+        json_array_append_new(
+            moves, json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(&m->vms[a->vm]), "from",
+                             m->hosts[a->from].name, "to", m->hosts[a->to].name, "predicted",
+                             figures(a->estimate.mib, a->estimate.ms, a->estimate.downtime_ms)));
+        duration = sat_add(duration, a->estimate.ms);
+    }
+    bool is_serial = site_budgeted_link(m, wave->actions[0].from, wave->actions[0].to) != NULL;
+    *now = sat_add(*now, sat_add(is_serial ? duration : wave->makespan_ms, BETWEEN_WAVES_MS));
+    return o;
+}
+
+static json_t *blocked_json(const struct model *m, const struct site_waves *waves)
+{
+    json_t *list = json_array();
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct fit_refusal *why = site_waves_obstacle(waves, v);
+        if (why == NULL)
+            continue;
+        bool is_temporary = refusal_get(why->code)->lasts == PASSES &&
+                            why->code != FIT_VM_NOT_RUNNING && why->code != FIT_GROUP_STAYS &&
+                            why->code != FIT_DEADLINE;
+        _cleanup_(freep) char *message = text_label(why->message, sizeof why->message);
+        _cleanup_(freep) char *remedy = text_label(why->relax, sizeof why->relax);
+        json_array_append_new(
+            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "vm", vm_label(&m->vms[v]), "host",
+                            m->hosts[m->vms[v].host].name, "code", fit_code_name(why->code),
+                            "message", message, "remedy", remedy, "temporary", is_temporary));
+    }
+    return list;
+}
+
+static json_t *link_json(const struct model *m, const json_t *order)
+{
+    int from = model_find_host(m, json_string_value(json_array_get(json_at(order, "hosts"), 0)));
+    int to = model_find_host(m, json_string_value(json_array_get(json_at(order, "to_hosts"), 0)));
+    const struct model_link *link = site_link(m, m->hosts[from].site, m->hosts[to].site);
+    return link == NULL ? json_null()
+                        : json_pack("{s:o, s:s?}", "mbps", number_or_null(link->mbps), "windows",
+                                    link->windows);
+}
+
+int site_forecast(const json_t *snapshot, const json_t *order, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
+    _cleanup_(model_freep) struct model *m = NULL;
+    if (text == NULL)
+        return err_set(err, ERR_INTERNAL, "cannot serialise the cluster snapshot");
+    if (model_parse(text, strlen(text), &m, err) < 0)
+        return -(int)err->code;
+    _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, order);
+    _cleanup_json_ json_t *list = json_array();
+    msec end = m->taken_at;
+    for (msec now = m->taken_at; now != QUANTITY_UNKNOWN;) {
+        _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
+        msec retry_at;
+        if (site_waves_next(waves, now, &wave, &retry_at, err) < 0)
+            return -(int)err->code;
+        if (wave == NULL) {
+            now = retry_at;
+            continue;
+        }
+        json_array_append_new(list, wave_json(m, wave, &now));
+        end = now;
+    }
+    *ret = json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:O, s:o}", "kind", "forecast", "site",
+                     text_at(order, "site"), "to_site", text_at(order, "to_site"), "at",
+                     canon_time((uint64_t)m->taken_at), "ends_at", canon_time((uint64_t)end),
+                     "link", link_json(m, order), "waves", list, "blocked", blocked_json(m, waves));
+    put_totals(*ret, "predicted");
+    return 0;
+}
+
+/* ---- the report ---- */
+
+static json_t *reported_figures(const json_t *o)
+{
+    return figures(number_at(o, "transferred_mib"), number_at(o, "duration_ms"),
+                   number_at(o, "downtime_ms"));
+}
+
+static int add_reported_wave(const struct cli *cli, const char *id, json_t *waves, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/report", id);
+    _cleanup_json_ json_t *report = NULL;
+    if (cli_call(cli, path, NULL, &report, err) < 0)
+        return -(int)err->code;
+    const json_t *reported = json_object_get(report, "moves");
+    json_t *moves = json_array();
+    for (size_t i = 0; i < json_array_size(reported); i++) {
+        const json_t *m = json_array_get(reported, i);
+        json_array_append_new(moves, json_pack("{s:s?, s:s?, s:s?, s:s?, s:s?, s:o, s:o}", "vm",
+                                               text_at(m, "vm"), "from", text_at(m, "from"), "to",
+                                               text_at(m, "to"), "state", text_at(m, "state"),
+                                               "message", text_at(m, "message"), "predicted",
+                                               reported_figures(json_object_get(m, "predicted")),
+                                               "measured", reported_figures(m)));
+    }
+    json_array_append_new(waves, json_pack("{s:s, s:s?, s:s?, s:o}", "plan", id, "state",
+                                           text_at(report, "state"), "starts_at",
+                                           text_at(report, "started_at"), "moves", moves));
+    return 0;
+}
+
+int site_report(const struct cli *cli, const json_t *remaining, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *reason =
+        xasprintf(SITE_DRAIN_REASON, text_at(remaining, "site"), text_at(remaining, "to_site"));
+    _cleanup_json_ json_t *answer = NULL, *waves = json_array();
+    if (cli_call(cli, "/v1/plans?limit=564", NULL, &answer, err) < 0) /* all that are stored */
+        return -(int)err->code;
+    const json_t *plans = json_object_get(answer, "plans");
+    for (size_t i = json_array_size(plans); i-- > 0;) {
+        const json_t *plan = json_array_get(plans, i);
+        if (text_at(plan, "policy") == NULL && strcmp(text_or(plan, "reason", ""), reason) == 0 &&
+            add_reported_wave(cli, text_or(plan, "id", ""), waves, err) < 0)
+            return -(int)err->code;
+    }
+    json_t *doc = json_deep_copy(remaining);
+    json_object_set_new(doc, "kind", json_string("report"));
+    json_object_set_new(doc, "vms_left",
+                        json_integer(number_at(remaining, "vms") +
+                                     (json_int_t)json_array_size(json_at(remaining, "blocked"))));
+    json_object_del(doc, "ends_at");
+    json_object_set(doc, "waves", waves);
+    put_totals(doc, "predicted");
+    put_totals(doc, "measured");
+    *ret = doc;
+    return 0;
+}

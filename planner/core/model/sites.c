@@ -1,0 +1,86 @@
+#include "planner/core/model/sites.h"
+
+#include "proto/base/util.h"
+
+#define MINUTE ((msec)60000)
+#define WEEK (MINUTE * 60 * 24 * 7)
+/* Ethernet, IP, TCP, TLS and NBD headers take about 6 % of a link with an MTU of 1500. */
+#define PAYLOAD_PERCENT 93
+
+bool site_is_name(const char *name)
+{
+    size_t n = strlen(name);
+    return n > 0 && n <= SITE_NAME_MAX &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_") == n;
+}
+
+const char *site_label(const char *site)
+{
+    return site != NULL ? site : "(none)";
+}
+
+const struct model_link *site_link(const struct model *m, const char *a, const char *b)
+{
+    for (int i = 0; a != b && i < m->n_links; i++) {
+        const struct model_link *link = &m->links[i];
+        if ((link->a == a && link->b == b) || (link->a == b && link->b == a))
+            return link;
+    }
+    return NULL;
+}
+
+const struct model_link *site_budgeted_link(const struct model *m, int from, int to)
+{
+    const struct model_link *link = site_link(m, m->hosts[from].site, m->hosts[to].site);
+    return link != NULL && link->mbps != QUANTITY_UNKNOWN ? link : NULL;
+}
+
+uint32_t site_budget_mib_s(int64_t mbps)
+{
+    int64_t mib_s = sat_mul(mbps, (int64_t)1000000 / 8 * PAYLOAD_PERCENT / 100) >> 20;
+    return (uint32_t)MAX(MIN(mib_s, (int64_t)UINT32_MAX), (int64_t)1);
+}
+
+int site_windows_parse(const char *text, struct site_windows *ret, struct err *err)
+{
+    _cleanup_(freep) char *copy = xstrdup(text != NULL ? text : "");
+    char *rest = NULL;
+    *ret = (struct site_windows){0};
+    for (char *item = strtok_r(copy, ";", &rest); item != NULL; item = strtok_r(NULL, ";", &rest)) {
+        if (item[strspn(item, " ")] == '\0')
+            continue;
+        if (ret->n == SITE_WINDOWS_MAX)
+            return err_set(err, ERR_LIMIT, "a link can have at most %d time windows",
+                           SITE_WINDOWS_MAX);
+        _cleanup_(freep) char *normal = window_normalise(item);
+        if (window_parse(normal, &ret->items[ret->n], err) < 0)
+            return -(int)err->code;
+        ret->n++;
+    }
+    return 0;
+}
+
+static msec next_minute(msec at)
+{
+    return at / MINUTE * MINUTE + MINUTE;
+}
+
+msec site_windows_left(const struct site_windows *w, msec now)
+{
+    for (msec at = now; w->n > 0 && at <= now + WEEK; at = next_minute(at))
+        if (!window_open(w->items, w->n, at))
+            return at - now;
+    return INT64_MAX;
+}
+
+msec site_windows_next(const struct site_windows *w, msec now, msec duration)
+{
+    /* The window that is open now returns in full length after a week. */
+    for (msec at = now; at <= now + WEEK + MINUTE;) {
+        msec left = site_windows_left(w, at);
+        if (left > 0 && left >= duration)
+            return at;
+        at = next_minute(at + left);
+    }
+    return QUANTITY_UNKNOWN;
+}

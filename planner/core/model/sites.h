@@ -1,0 +1,41 @@
+/* sites.h - the links between sites: their bandwidth budgets and time windows. Pure. */
+#ifndef SKEIN_PLANNER_CORE_MODEL_SITES_H
+#define SKEIN_PLANNER_CORE_MODEL_SITES_H
+
+#include "planner/core/model/model.h"
+#include "proto/base/window.h"
+
+#define SITE_NAME_MAX 63      /* bytes */
+#define SITE_LINK_MIN_MBPS 10 /* libvirt's smallest limit is 1 MiB/s */
+#define SITE_WINDOWS_MAX 8
+
+struct site_windows {
+    struct window items[SITE_WINDOWS_MAX];
+    size_t n; /* 0: always open */
+};
+
+bool site_is_name(const char *name);
+
+/* For messages: the name, or "(none)" for a host without a site. */
+const char *site_label(const char *site);
+
+/* The link between two sites of the model, or NULL. Either site may be NULL. */
+const struct model_link *site_link(const struct model *m, const char *a, const char *b);
+
+/* The link between the sites of two hosts if it has a bandwidth budget, or NULL. */
+const struct model_link *site_budgeted_link(const struct model *m, int from, int to);
+
+/* The migration bandwidth that stays within a budget, including the protocol overhead. */
+uint32_t site_budget_mib_s(int64_t mbps);
+
+/* Parses windows that are separated by semicolons. A NULL text gives no windows. */
+int site_windows_parse(const char *text, struct site_windows *ret, struct err *err);
+
+/* How long the windows stay open from now on: 0 if closed, INT64_MAX if they never close. */
+msec site_windows_left(const struct site_windows *w, msec now);
+
+/* The earliest time from now on at which the windows stay open for the duration.
+ * QUANTITY_UNKNOWN if no window is long enough. */
+msec site_windows_next(const struct site_windows *w, msec now, msec duration);
+
+#endif

@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# Sites: drains and policies stay within a site, and the guide moves a site across a pause, a failure and a new leader.
+# shellcheck disable=SC2046
+set -eu
+REPO=$(cd "$(dirname "$0")/../../.." && pwd)
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$REPO/tests/e2e/lib/lib.sh"
+. "$REPO/tests/e2e/lib/sim.sh"
+. "$REPO/tests/e2e/lib/guide.sh"
+
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-22T12:00:00Z",
+    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", cpu: {cores: 32}, memory: {total_mib: 65536}, migration_mbps: 10000,
+        storage: [{name: "local", shared: false, free_mib: 900000, total_mib: 1000000}]}],
+    vms: [{name: "web", tags: {app: "shop"}}, {name: "db", tags: {app: "shop"}}, {name: "<b>wiki"}, {name: "mail", local_disk_mib: 0, storage: []}]
+        | to_entries | map({state: "running", host: "hv\(.key % 2 + 1)", persistent: true, uuid: "00000000-0000-4000-8000-00000000000\(.key)",
+            vcpus: 2, memory_mib: 1024, cpu_used_cores: 1, dirty_mib_s: 1, local_disk_mib: 4096, storage: ["local"]} + .value)}' >"$SIM_FOLDER/fleet.json"
+
+terminal() {
+    as_user env SKEIN_KEY="$PEOPLE/admin.key" SKEIN_CERT="$PEOPLE/admin.pem" PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" \
+        SKEIN_SOCKET="$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts/$(cat "$WORK/eye")/agent.sock" bash -c "cd '$SIM_FOLDER'; $1"
+}
+status_has() { skein status -o json | jq -e "$1"; }
+report_has() { skein drain --site ams --to-site fra --report -o json | jq -e "$1"; }
+forecast_has() { skein drain --site ams --to-site fra --together app --wave-size 2 --dry-run -o json | jq -e "$1"; }
+no_plan_runs() { status_has '.stale == false and .running == [] and .waiting == []'; }
+a_vm_moves() { world | jq -e 'any(.guests[]; .moving_to != null)'; }
+restart_leader() {
+    local leader
+    wait_until 60 planner_known
+    leader=$(planner_now)
+    sim agent kill "$leader"
+    sim agent start "$leader"
+    wait_until 60 status_has '.stale == false'
+}
+open_pages maintenance/39-sites.sh how-to/move-site.md
+
+check "four hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1 --voters 3
+check "know their VMs" wait_until 30 guests_known 4
+check "the sites are defined" wait_until 30 step sites.ams.hosts
+check "the status names the site with the quorum" wait_until 30 status_has '[.sites[] | select(.holds_quorum)] | length == 1'
+check "a host drain stays within the site" wait_until 30 eval \
+    'skein drain --dry-run hv1 hv2 -o json | jq -e ".moves == [] and (.blocked | length) == 4"'
+check "the forecast is written" step --dry-run
+check "a VM's name stays text in the page" grep -qF '&lt;b&gt;wiki' "$SIM_FOLDER/forecast.html"
+check "VMs with the same tag share a wave" forecast_has '[.waves[] | [.moves[].vm] | sort] == [["db", "web"], ["<b>wiki", "mail"]]'
+check "an operator cannot start the drain" fails skein drain --site ams --to-site fra $(as operator)
+
+check "the first migration of db will fail" sim ctl fate db fail
+check "time slows down, so that the first wave lasts until the pause" sim ctl speed 1
+check "the drain starts" wait_until 30 step --wave-size
+check "a VM is moving" wait_until 60 a_vm_moves
+check "the drain is paused" wait_until 30 step --pause
+check "time speeds up" sim ctl speed 20
+check "the wave ends" wait_until 90 no_plan_runs
+check "and no other wave has started" report_has '(.waves | length) == 1 and .vms_left >= 2'
+check "the drain resumes" wait_until 30 step --wave-size
+check "the leader is killed" restart_leader
+check "the drain ends" wait_until 240 status_has '.site_drains[0].state == "done"'
+check "and is reported" wait_until 30 step --follow
+check "the guide is complete" all_steps_run
+check "all VMs are in the new site" eval 'world | jq -e "all(.guests[]; .host == \"hv3\" or .host == \"hv4\")"'
+check "no VM was restarted or duplicated" all_guests_well
+check "each VM has moved once" wait_until 30 report_has '.vms == 4 and .vms_left == 0'
+check "the quorum follows the VMs" wait_until 120 status_has 'any(.sites[]; .name == "fra" and .voters == 2)'

@@ -1,0 +1,223 @@
+/* Sites: no goal crosses them, and a site drain keeps to its groups, its link and its windows. */
+#include "tests/lib/test.h"
+
+#include "planner/check/check.h"
+#include "planner/core/model/sites.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/core/planner.h"
+#include "planner/core/site_waves.h"
+#include "proto/canon.h"
+
+#define MINUTE ((msec)60000)
+#define HOUR (60 * MINUTE)
+
+static json_t *parse(const char *text)
+{
+    _cleanup_(freep) char *copy = xstrdup(text);
+    for (char *c = strchr(copy, '\''); c != NULL; c = strchr(c, '\''))
+        *c = '"';
+    json_t *doc = json_loads(copy, 0, NULL);
+    assert_non_null(doc);
+    return doc;
+}
+
+/* Monday noon. The VMs vm0 ... alternate between a1 and a2, and b1 and b2 are empty. */
+static json_t *two_sites(int n_vms)
+{
+    json_t *doc = parse("{'schema':'skein.snapshot/1','taken_at':'2026-11-23T12:00:00Z',"
+                        "'hosts':[],'vms':[],'site_links':[{'a':'b','b':'a','mbps':100}]}");
+    for (int i = 0; i < 4; i++) {
+        json_t *host =
+            parse("{'state':'up','cpu':{'cores':16,'used_cores':1},'migration_mbps':1000,"
+                  "'memory':{'total_mib':8192},'failure_domain':'dc',"
+                  "'storage':[{'name':'local','shared':false,'free_mib':900000}]}");
+        json_object_set_new(host, "name", json_sprintf("%c%d", i < 2 ? 'a' : 'b', i % 2 + 1));
+        json_object_set_new(host, "site", json_string(i < 2 ? "a" : "b"));
+        json_array_append_new(json_object_get(doc, "hosts"), host);
+    }
+    for (int i = 0; i < n_vms; i++) {
+        json_t *vm = parse("{'state':'running','vcpus':1,'memory_mib':1024,'cpu_used_cores':0.1,"
+                           "'dirty_mib_s':0,'postcopy_allowed':true}");
+        json_object_set_new(vm, "name", json_sprintf("vm%d", i));
+        json_object_set_new(vm, "uuid", json_sprintf("00000000-0000-4000-8000-%012d", i));
+        json_object_set_new(vm, "host", json_string(i % 2 == 0 ? "a1" : "a2"));
+        json_array_append_new(json_object_get(doc, "vms"), vm);
+    }
+    return doc;
+}
+
+static void update(json_t *doc, const char *list, size_t i, const char *members)
+{
+    json_object_update_new(json_array_get(json_object_get(doc, list), i), parse(members));
+}
+
+static struct model *model_of(const json_t *doc)
+{
+    struct err err = {0};
+    struct model *m = NULL;
+    _cleanup_(freep) char *text = json_dumps(doc, 0);
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    return m;
+}
+
+/* The code of the checker's first finding, or "". To be freed. */
+static char *checked(const json_t *doc, const struct model *m, const struct planner_result *r,
+                     const char *class)
+{
+    struct err err = {0};
+    const struct plan_origin origin = {.class = class, .reason = "test"};
+    _cleanup_json_ json_t *body = NULL;
+    _cleanup_(check_report_freep) struct check_report *report = NULL;
+    assert_ok(plan_body_new(m, r, &origin, &body, &err), &err);
+    _cleanup_(freep) char *snapshot = json_dumps(doc, 0), *plan = json_dumps(body, 0);
+    assert_ok(plan_check(snapshot, strlen(snapshot), plan, strlen(plan), NULL, &report, &err),
+              &err);
+    return xstrdup(report->ok ? "" : report->findings[0].code);
+}
+
+static int count_crossings(const json_t *doc, enum planner_mode mode, enum site_reach reach)
+{
+    static const int sources[] = {0, 1};
+    struct err err = {0};
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    const struct planner_problem p = {.model = m,
+                                      .mode = mode,
+                                      .sources = sources,
+                                      .n_sources = mode == PLANNER_BALANCE ? 0 : 2,
+                                      .effort = 20000};
+    int n = 0;
+    for (int v = 0; v < m->n_vms; v++)
+        m->vms[v].reach = reach;
+    assert_ok(planner_run(&p, &r, &err), &err);
+    for (int i = 0; i < r->n_actions; i++)
+        n += m->hosts[r->actions[i].from].site != m->hosts[r->actions[i].to].site;
+    return n;
+}
+
+static void goals_stay_within_a_site(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(12);
+    assert_int_equal(count_crossings(doc, PLANNER_BALANCE, REACH_OWN_SITE), 0);
+    assert_true(count_crossings(doc, PLANNER_BALANCE, REACH_ANY_SITE) > 0);
+    assert_int_equal(count_crossings(doc, PLANNER_DRAIN, REACH_OWN_SITE), 0);
+    assert_int_equal(count_crossings(doc, PLANNER_RESTART, REACH_FAILOVER_SITE), 0);
+    update(doc, "hosts", 0, "{'failover_site':'b'}");
+    assert_int_equal(count_crossings(doc, PLANNER_RESTART, REACH_FAILOVER_SITE), 6);
+    assert_int_equal(count_crossings(doc, PLANNER_DRAIN, REACH_OWN_SITE), 0);
+}
+
+struct drain {
+    int wave_of[16]; /* by VM, from 1; 0: the VM stays */
+    enum fit_code obstacle[16];
+    msec starts[16]; /* by wave, from the snapshot's time */
+    int n_waves;
+};
+
+static void check_wave(const struct planner_result *r)
+{
+    for (int i = 0; i < r->n_actions; i++) {
+        const struct migration_choice *how = &r->actions[i].how;
+        assert_true(r->actions[i].to >= 2 && how->between_sites && !how->plain);
+        assert_int_equal(how->mode, MIGRATE_PRECOPY);
+        assert_int_equal(how->bandwidth_mib_s, 11);
+        assert_int_equal(r->actions[i].step, i);
+    }
+}
+
+static struct drain drain_site(const json_t *doc, int wave_size)
+{
+    struct drain d = {0};
+    struct err err = {0};
+    _cleanup_json_ json_t *order = parse("{'site':'a','to_site':'b','hosts':['a1','a2'],"
+                                         "'to_hosts':['b1','b2'],'together':'app'}");
+    json_object_set_new(order, "wave_size", json_integer(wave_size));
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    _cleanup_(site_waves_freep) struct site_waves *w = site_waves_new(m, order);
+    for (msec now = m->taken_at, retry_at; now != QUANTITY_UNKNOWN;) {
+        _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+        assert_ok(site_waves_next(w, now, &r, &retry_at, &err), &err);
+        if (r == NULL) {
+            now = retry_at;
+            continue;
+        }
+        d.starts[++d.n_waves] = now - m->taken_at;
+        now += r->makespan_ms;
+        check_wave(r);
+        for (int i = 0; i < r->n_actions; i++)
+            d.wave_of[r->actions[i].vm] = d.n_waves;
+        if (d.n_waves > 1)
+            continue;
+        _cleanup_(freep) char *as_wave = checked(doc, m, r, "drain");
+        _cleanup_(freep) char *as_policy = checked(doc, m, r, "optimise");
+        assert_string_equal(as_wave, "");
+        assert_string_equal(as_policy, "SITE");
+    }
+    for (int v = 0; v < m->n_vms; v++)
+        d.obstacle[v] =
+            site_waves_obstacle(w, v) != NULL ? site_waves_obstacle(w, v)->code : FIT_OK;
+    return d;
+}
+
+static void a_group_moves_in_one_wave_or_not_at_all(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(8);
+    update(doc, "vms", 0, "{'tags':{'app':'shop'},'priority':90}");
+    update(doc, "vms", 3, "{'tags':{'app':'shop'},'local_disk_mib':500,'storage':['local']}");
+    update(doc, "vms", 7, "{'tags':{'app':'shop'}}");
+    update(doc, "vms", 1, "{'tags':{'app':'cad'},'devices':['pci']}");
+    update(doc, "vms", 2, "{'tags':{'app':'cad'}}");
+    update(doc, "vms", 4, "{'state':'stopped'}");
+    struct drain d = drain_site(doc, 2);
+    static const int expected[] = {2, 0, 0, 2, 0, 1, 1, 2};
+    assert_memory_equal(d.wave_of, expected, sizeof expected);
+    assert_int_equal(d.obstacle[1], FIT_DEVICE);
+    assert_int_equal(d.obstacle[2], FIT_GROUP_STAYS);
+    assert_int_equal(d.obstacle[4], FIT_VM_NOT_RUNNING);
+}
+
+static void later_waves_count_the_capacity_of_earlier_ones(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(12);
+    update(doc, "hosts", 2, "{'memory':{'total_mib':4096}}");
+    update(doc, "hosts", 3, "{'memory':{'total_mib':3072}}");
+    struct drain d = drain_site(doc, 5);
+    int moved = 0;
+    for (int v = 0; v < 12; v++) {
+        moved += d.wave_of[v] > 0;
+        assert_int_equal(d.obstacle[v], d.wave_of[v] > 0 ? FIT_OK : FIT_MEMORY);
+    }
+    assert_int_equal(moved, 7);
+}
+
+/* A VM needs about 94 s, so three fit into a window of five minutes. */
+static void waves_fit_into_the_time_windows(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(5);
+    update(doc, "site_links", 0, "{'windows':'Mon - Fri 22:00-22:05'}");
+    update(doc, "vms", 4, "{'local_disk_mib':4000,'storage':['local']}");
+    struct drain d = drain_site(doc, 10);
+    static const int expected[] = {1, 1, 1, 2, 0};
+    assert_memory_equal(d.wave_of, expected, sizeof expected);
+    assert_int_equal(d.starts[1], 10 * HOUR);
+    assert_int_equal(d.starts[2], 34 * HOUR);
+    assert_int_equal(d.obstacle[4], FIT_DEADLINE);
+}
+
+static void the_bandwidth_stays_within_the_budget(void **state _unused_)
+{
+    for (int64_t mbps = SITE_LINK_MIN_MBPS; mbps < 100000; mbps += 1 + mbps / 50)
+        assert_true((int64_t)site_budget_mib_s(mbps) * 8388608 * 106 / 100 <= mbps * 1000000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(goals_stay_within_a_site),
+        cmocka_unit_test(a_group_moves_in_one_wave_or_not_at_all),
+        cmocka_unit_test(later_waves_count_the_capacity_of_earlier_ones),
+        cmocka_unit_test(waves_fit_into_the_time_windows),
+        cmocka_unit_test(the_bandwidth_stays_within_the_budget),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
