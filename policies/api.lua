@@ -223,6 +223,7 @@ function Memory:pct() end
 ---@field state "up"|"cordoned"|"draining"|"maintenance"|"quarantine"|"standby"|"offline"|"unknown"
 ---@field tags table<string, string>
 ---@field failure_domain string?
+---@field site string? policies move VMs only between hosts of the same site
 ---@field voter boolean?
 ---@field age seconds? the time since the host's last status update
 ---@field cpu skein.Cpu

@@ -139,6 +139,12 @@ enum refusal_by {
     X(OTHER_MANAGER, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                       \
       "the VM and the destination do not belong to the same manager",                              \
       "choose a host that belongs to the VM's manager")                                            \
+    X(SITE, OF_MOVE, FINAL, BY_PLANNER | BY_CHECKER,                                               \
+      "the destination is in another site, or in a site that is being drained",                    \
+      "name the destination in skein migrate, use skein drain --site, or set a failover site")     \
+    X(GROUP_STAYS, OF_VM, PASSES, BY_PLANNER,                                                      \
+      "a site drain cannot move another VM that this VM belongs together with",                    \
+      "remove the obstacle of the other VM")                                                       \
     X(UNKNOWN_HOST_STATE, OF_MOVE, PASSES, BY_PLANNER, "the destination's state is unknown",       \
       "wait until the host reports its state")                                                     \
     X(HOST_IMPLAUSIBLE, OF_MOVE, PASSES, BY_PLANNER, "the destination reports implausible data",   \

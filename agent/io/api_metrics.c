@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "agent/core/api/metrics.h"
+#include "agent/core/fleet/sites.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "proto/canon.h"
 #include "tls/pki/pki.h"
 
 static double descriptors(void)
@@ -113,9 +115,35 @@ void api_metrics_authorities(struct buf *b, const struct config *config, msec wa
         authority(b, name, config->issuer_cert, "of=\"issuer\"", wall);
 }
 
+/* Two connections to one peer can exist for a moment, so the times are collected by name. */
+static bool note_round_trip(void *arg, const struct transport_link *link)
+{
+    if (link->peer.host[0] != '\0' && link->rtt_ms != QUANTITY_UNKNOWN)
+        json_object_set_new(arg, link->peer.host, json_integer(link->rtt_ms));
+    return true;
+}
+
+static void round_trips(struct buf *b, const struct mesh *mesh, const struct settings *settings)
+{
+    static const char name[] = "skein_peer_round_trip_seconds";
+    _cleanup_json_ json_t *sites = sites_read(settings), *times = json_object();
+    const char *peer;
+    json_t *ms;
+    if (json_object_size(sites) == 0)
+        return;
+    mesh_links(mesh, note_round_trip, times);
+    metrics_family(b, name, "gauge",
+                   "Latest round-trip time to each connected agent, if the cluster has sites.");
+    json_object_foreach(times, peer, ms)
+    {
+        _cleanup_(freep) char *labels = xasprintf("peer=\"%s\"", peer);
+        metrics_sample(b, name, labels, (double)json_integer_value(ms) / 1e3);
+    }
+}
+
 bool api_metrics_call(struct http *http, struct node *node, const struct mesh *mesh,
-                      const struct config *config, struct moment now, uint64_t token,
-                      const Skein__ApiCall *call)
+                      const struct config *config, const struct settings *settings,
+                      struct moment now, uint64_t token, const Skein__ApiCall *call)
 {
     _cleanup_(buf_done) struct buf text = {0};
     if (strcmp(call->path, "/metrics") != 0 || strcmp(call->method, "GET") != 0)
@@ -126,6 +154,7 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     metrics_sample(&text, "skein_build_info", "version=\"" SKEIN_VERSION "\"", 1);
     buf_adds(&text, of_node);
     certificates(&text, mesh, now.wall);
+    round_trips(&text, mesh, settings);
     api_metrics_authorities(&text, config, now.wall);
     if (config_drives_libvirt(config))
         api_metrics_hypervisor(&text, LIBVIRT_CONF_DIRECTORY, LIBVIRT_PKI_DIRECTORY, now.wall);

@@ -260,6 +260,12 @@ void mesh_disconnect(struct mesh *mesh, const char *host, const char *reason)
     transport_close(mesh->transport, host, reason);
 }
 
+void mesh_links(const struct mesh *mesh,
+                bool (*visit)(void *arg, const struct transport_link *link), void *arg)
+{
+    transport_links(mesh->transport, visit, arg);
+}
+
 void mesh_validity(const struct mesh *mesh, msec *ret_certificate, msec *ret_crl)
 {
     transport_validity(mesh->transport, ret_certificate, ret_crl);

@@ -42,6 +42,8 @@ int mesh_reload(struct mesh *mesh, struct err *err); /* certificates and revocat
 /* Wall clock: the ends of this host's certificate, and of its roots' list of revocations
  * (QUANTITY_UNKNOWN without one). */
 void mesh_validity(const struct mesh *mesh, msec *ret_certificate, msec *ret_crl);
+void mesh_links(const struct mesh *mesh,
+                bool (*visit)(void *arg, const struct transport_link *link), void *arg);
 void mesh_close(struct mesh *mesh, void (*closed)(void *arg), void *arg);
 
 #endif

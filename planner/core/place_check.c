@@ -109,6 +109,11 @@ static enum fit_code check_new(const struct placing *x, int vm, int host, struct
 {
     const struct model_host *h = &x->m->hosts[host];
     const struct model_vm *v = &x->m->vms[vm];
+    if (h->drain_to_site != NULL)
+        return fit_relax(why,
+                         fit_refuse(why, FIT_SITE, "%s is in a site that is being drained to %s",
+                                    h->name, h->drain_to_site),
+                         NULL, QUANTITY_UNKNOWN, NULL, "choose a host in another site");
     if (x->job->arch != NULL && h->arch != NULL && strcmp(x->job->arch, h->arch) != 0)
         return fit_refuse(why, FIT_ARCH, "%s is %s, but %s needs %s", h->name, h->arch, vm_label(v),
                           x->job->arch);

@@ -221,6 +221,10 @@ void api_check_hosts_reports(const struct api_context *c, json_t *health);
 /* Adds findings about standing orders that expire, have expired or cover nothing, and about the
  * certificate of the admin who signed the roster. */
 void api_check_automation(const struct api_context *c, json_t *health);
+const struct settings *api_settings(const struct api_context *c);
+/* Adds "sites", "site_links" and "site_drains" to the status, if the cluster has sites. */
+void api_put_sites(const struct api_context *c, json_t *status, json_t *health);
+int api_check_site_drain(const struct api_context *c, const struct order *order, struct err *err);
 /* Adds "problem" to each standing order of GET /v1/orders. */
 void api_mark_orders(const struct api_context *c, json_t *orders);
 /* Adds "automation", "shipped_differs" and "configured_params" to a policy's JSON. */

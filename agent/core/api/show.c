@@ -7,6 +7,7 @@
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/sites.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -52,7 +53,7 @@ static int query_number(const char *query, const char *key, size_t max, size_t f
 /* ---- hosts and VMs ---- */
 
 /* A host that does not vote has only its own copy of the settings. */
-static const struct settings *api_settings(const struct api_context *c)
+const struct settings *api_settings(const struct api_context *c)
 {
     const struct node_conf *conf = c->step->conf;
     return step_votes(conf, conf->host) ? state_settings(c->state) : conf->settings;
@@ -110,6 +111,7 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
     for (size_t i = 0; i < view_count(c->view); i++)
         json_array_append_new(list, host_json(c, view_at(c->view, i)));
     tags_add_to_list(api_settings(c), TAG_HOST, list);
+    sites_add_to_hosts(api_settings(c), c->state, c->step->now.wall, list);
     if (api_keep_fields(r->query, &list, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O}", "hosts", list);

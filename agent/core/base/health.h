@@ -111,6 +111,8 @@
       "wait for the freeze to expire, or run: skein unfreeze @")                                   \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
+    X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \
+      "run skein drain --site @ --report, fix the cause, and sign the drain again")                \
     X(DRAIN_OVERDUE, "warning", "a drain is overdue",                                              \
       "to see which VMs cannot move, run: skein drain --dry-run @")
 

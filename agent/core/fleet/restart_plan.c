@@ -148,6 +148,7 @@ static int search_init(struct search *x, const char *snapshot, size_t len, struc
         x->of[v] = &vms[i];
         x->m->vms[v].state = VM_RUNNING;
         x->m->vms[v].keep_rule = MODEL_NONE; /* it forbids migrations only */
+        x->m->vms[v].reach = REACH_FAILOVER_SITE;
         if (vms[i].host == NULL)
             add_source(x, x->m->vms[v].host);
     }

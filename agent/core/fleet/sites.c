@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 
+#include "agent/core/fleet/disk_check.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
@@ -226,6 +227,28 @@ json_t *sites_links(const struct settings *settings)
             json_object_set(link, "windows", value);
     }
     return links;
+}
+
+void sites_add_disk_sizes(const struct view *view, json_t *vms)
+{
+    static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        json_t *o = json_array_get(vms, i);
+        const Skein__VmDetail *vm = view_vm_on(view, text_of(o, "host"), text_of(o, "uuid"));
+        uint64_t largest = 0;
+        int n = 0;
+        for (size_t k = 0; vm != NULL && k < vm->n_disks; k++) {
+            if (!disk_is_copied(vm->disks[k], &full_copy))
+                continue;
+            largest = MAX(largest, disk_copy_mib(vm->disks[k], &full_copy));
+            n++;
+        }
+        if (n < 2)
+            continue;
+        json_object_set_new(o, "local_disks", json_integer(n));
+        json_object_set_new(o, "largest_disk_mib",
+                            json_integer((json_int_t)MIN(largest, (uint64_t)INT32_MAX)));
+    }
 }
 
 /* ---- drains ---- */

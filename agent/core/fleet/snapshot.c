@@ -496,8 +496,10 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
     if (json_array_size(guards) > 0)
         json_object_set(o, "guards", guards);
     _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
-    if (json_array_size(links) > 0)
+    if (json_array_size(links) > 0) {
         json_object_set(o, "site_links", links);
+        sites_add_disk_sizes(view, vms);
+    }
     json_object_set_new(o, "limits", limits_part(conf));
     return o;
 }

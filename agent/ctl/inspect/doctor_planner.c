@@ -167,7 +167,8 @@ int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to
         return rc;
     struct planner_move move = {model_find_vm(m, uuid), model_find_host(m, to)};
     if (move.vm == MODEL_NONE || move.to == MODEL_NONE)
-        return 0; /* not known yet */
+        return 0;                           /* not known yet */
+    m->vms[move.vm].reach = REACH_ANY_SITE; /* as for skein migrate */
     if ((rc = add_refusals(m, &move, findings, err)) < 0)
         return rc;
     add_lacks(m, &move, findings);

@@ -38,6 +38,7 @@ static const struct table_column host_columns[] = {
     {.name = "SEEN", .right = true},
     {.name = "ALLOCATED", .right = true},
     {.name = "TAGS", .wide = true},
+    {.name = "SITE", .wide = true},
 };
 
 enum {
@@ -57,7 +58,8 @@ enum {
     HOST_LIBVIRT,
     HOST_AGE,
     HOST_ALLOCATED,
-    HOST_TAGS
+    HOST_TAGS,
+    HOST_SITE
 };
 
 /* "3.2 / 16" */
@@ -94,6 +96,7 @@ static void add_host(struct table *t, const json_t *host)
     table_set(t, HOST_QEMU, text_or(host, "qemu", "-"));
     table_set(t, HOST_LIBVIRT, text_or(host, "libvirt", "-"));
     set_tags(t, HOST_TAGS, host);
+    table_set(t, HOST_SITE, text_or(host, "site", "-"));
     table_set(t, HOST_AGE, age == QUANTITY_UNKNOWN ? "never" : text_age(sat_mul(age, 1000), a));
 }
 

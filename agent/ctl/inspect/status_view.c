@@ -106,6 +106,27 @@ static void print_roll(FILE *to, const json_t *roll)
                 text_or(roll, "state", "?"), through, i, turn.len > 0 ? turn.data : "");
 }
 
+static void print_sites(FILE *to, const json_t *status)
+{
+    size_t i;
+    const json_t *o, *sites = json_object_get(status, "sites");
+    json_array_foreach(sites, i, o)
+    {
+        fprintf(to, "%s%s: hosts %lld, voters %lld%s\n", i == 0 ? "sites    " : "         ",
+                text_or(o, "name", "(no site)"), (long long)number_at(o, "hosts"),
+                (long long)number_at(o, "voters"),
+                json_is_true(json_object_get(o, "holds_quorum"))
+                    ? ";  losing this site would cost the quorum"
+                    : "");
+    }
+    json_array_foreach(json_object_get(status, "site_drains"), i, o)
+    {
+        fprintf(to, "drain    %s -> %s: %s, VMs left %lld;  try: skein drain --site %s --report\n",
+                text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
+                (long long)number_at(o, "vms_left"), text_or(o, "site", "?"));
+    }
+}
+
 static void print_more(FILE *to, size_t n, size_t shown)
 {
     if (n > shown)
@@ -211,6 +232,7 @@ static void print_ha(FILE *to, const json_t *status)
 void status_print(FILE *to, const json_t *status)
 {
     print_head(to, status);
+    print_sites(to, status);
     print_roll(to, json_object_get(status, "roll"));
     print_health(to, status);
     print_ha(to, status);

@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "agent/core/fleet/sites.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
 #include "agent/io/config/keys.h"
@@ -342,6 +343,22 @@ static void describe_prometheus(struct effective *e, json_t *values, struct err 
     }
 }
 
+static void describe_sites(struct effective *e, json_t *values, struct err *problem)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value)
+    {
+        struct err err;
+        if (!json_is_string(value) || !sites_is_setting(key))
+            continue;
+        if (sites_check_setting(key, json_string_value(value), &err) == 0)
+            show(e, key, json_incref(value), "cluster", false);
+        else if (problem->code == ERR_OK)
+            *problem = err;
+    }
+}
+
 /* ---- the whole ---- */
 
 static struct effective *copy_of(const struct config *file)
@@ -385,6 +402,7 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
         describe(e, &shared[i], file, accepted);
     describe_prometheus(e, values, problem);
+    describe_sites(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
                         count_and_checksum(json_array_size(file->policies_params), "group",
@@ -427,6 +445,8 @@ static int check_key(const char *key, struct err *err)
             return 0;
     if (shared_of(key) != NULL)
         return 0;
+    if (sites_is_setting(key))
+        return sites_check_setting(key, NULL, err);
     if (prometheus_is_setting(key))
         return prometheus_check_setting(key, NULL, err);
     if (config_key(key) != NULL || strchr(key, '[') != NULL)

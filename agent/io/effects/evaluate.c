@@ -5,6 +5,7 @@
 #include "planner/core/model/settings.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
+#include "planner/core/site_waves.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
@@ -213,6 +214,36 @@ static int drill_body(const struct evaluation *e, const struct model *model, str
     return fixed_body(e, model, sleeps ? &actions[1] : actions, sleeps ? 1 : 2, ret, err);
 }
 
+/* The next wave of the site drain whose order is in e->parameters. */
+static int wave_body(const struct evaluation *e, struct model *model, struct evaluated *ret,
+                     struct err *err)
+{
+    _cleanup_json_ json_t *order = json_loads(e->parameters, 0, NULL), *body = NULL;
+    _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(model, order);
+    _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
+    struct plan_origin origin = {.class = e->class, .reason = e->reason, .seed = e->seed};
+    msec retry_at;
+    int rc = site_waves_next(waves, e->at, &wave, &retry_at, err);
+    if (rc == 0 && wave == NULL)
+        ret->nothing = xstrdup("no VM of the drained site can move now");
+    if (rc < 0 || wave == NULL || (rc = plan_body_new(model, wave, &origin, &body, err)) < 0)
+        return rc;
+    return canon_dump(body, &ret->body, &ret->body_len, err);
+}
+
+/* A user has named these destinations, so they may be in any site. Returns true if all are. */
+static bool allow_other_sites(struct model *model, const struct planner_move *moves, int n)
+{
+    bool all_cross = true;
+    for (int i = 0; i < n; i++) {
+        struct model_vm *vm = &model->vms[moves[i].vm];
+        vm->reach = REACH_ANY_SITE;
+        all_cross = all_cross && vm->host != MODEL_NONE &&
+                    model->hosts[vm->host].site != model->hosts[moves[i].to].site;
+    }
+    return all_cross;
+}
+
 static int explicit_body(const struct evaluation *e, struct evaluated *ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *model = NULL;
@@ -223,6 +254,8 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
         return rc;
     if (e->drill)
         return drill_body(e, model, ret, err);
+    if (strcmp(e->class, "drain") == 0)
+        return wave_body(e, model, ret, err);
     struct migration_choice how = {0};
     if (e->parameters != NULL && read_how(e->parameters, &how, err) < 0)
         return -(int)err->code;
@@ -232,6 +265,8 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
     _cleanup_(freep) struct planner_move *moves = NULL;
     if ((rc = find_moves(model, e, &moves, &n_moves, err)) < 0)
         return rc;
+    bool copies_back =
+        allow_other_sites(model, moves, n_moves) && strcmp(e->class, "rollback") == 0;
     if (how.accepted != 0) /* only a request for one VM has parameters */
         fit_accept_losses(&model->vms[moves[0].vm], how.accepted);
     if (goes_back_offline(e, model, moves, n_moves))
@@ -242,7 +277,7 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
         .model = model,
         .mode = PLANNER_MOVES,
         .how = e->parameters != NULL ? &how : NULL,
-        .copy_storage = how.storage != MIGRATE_STORAGE_NONE,
+        .copy_storage = how.storage != MIGRATE_STORAGE_NONE || copies_back,
         .deadline_ms = (msec)how.deadline_s * 1000, /* what cannot end by then is not begun */
         .now = e->at,
         /* what comes home does so without those that are held: the checker would refuse them all */

@@ -77,10 +77,10 @@ static int record_file(const Skein__VmDetail *vm, const char *path, enum file_ki
 }
 
 static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
-                       inventory_set accepted, struct err *err)
+                       const struct migration_choice *how, struct err *err)
 {
-    const char *keep = "";
-    if (disk->encrypted && inventory_has(accepted, ITEM_SECRETS))
+    const char *keep = how->between_sites ? "the VM has moved to another site" : "";
+    if (disk->encrypted && inventory_has(how->accepted, ITEM_SECRETS))
         keep = "the copy may be encrypted with another passphrase";
     if (disk->snapshots > 0 || disk->bitmaps > 0)
         keep = "it holds internal snapshots or bitmaps that were not copied";
@@ -104,7 +104,7 @@ int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
     close_earlier_records(move->uuid);
     for (size_t i = 0; i < s.d.vm->n_disks && rc == 0; i++)
         if (disk_is_copied(s.d.vm->disks[i], &move->how))
-            rc = record_disk(s.d.vm, s.d.vm->disks[i], move->how.accepted, err);
+            rc = record_disk(s.d.vm, s.d.vm->disks[i], &move->how, err);
     leftovers_unlock();
     return rc;
 }

@@ -204,9 +204,11 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
             rc |= virTypedParamsAddString(&p->items, &p->n, &p->max,
                                           VIR_MIGRATE_PARAM_TLS_DESTINATION, move->to);
     }
+    /* libvirt copies all disks at once, and applies this limit to each of them. */
+    size_t streams = move->how.between_sites ? MAX(disks->n, (size_t)1) : 1;
     if (move->bandwidth_mib_s > 0)
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_BANDWIDTH,
-                                      move->bandwidth_mib_s);
+                                      MAX(move->bandwidth_mib_s / streams, (size_t)1));
     if (move->bandwidth_mib_s > 0 && uses_postcopy(move, state))
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max,
                                       VIR_MIGRATE_PARAM_BANDWIDTH_POSTCOPY, move->bandwidth_mib_s);

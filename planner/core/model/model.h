@@ -211,6 +211,7 @@ struct model_vm {
     int64_t memory_mib;
     struct model_strings storage; /* not known = no need, as all below */
     int64_t local_disk_mib;
+    int64_t local_disks, largest_disk_mib; /* 0 unless the VM has several local disks */
     struct model_strings networks;
     const char *machine, *cpu_model;
     struct model_strings cpu_features;

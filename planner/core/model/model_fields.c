@@ -512,6 +512,8 @@ static const struct field vm_fields[] = {
     {"memory_mib", FIELD_CEIL, VM(memory_mib), NULL},
     {"storage", FIELD_CALL, 0, read_vm_storage},
     {"local_disk_mib", FIELD_CEIL, VM(local_disk_mib), NULL},
+    {"local_disks", FIELD_CEIL, VM(local_disks), NULL},
+    {"largest_disk_mib", FIELD_CEIL, VM(largest_disk_mib), NULL},
     {"networks", FIELD_STRINGS, VM(networks), NULL},
     {"machine", FIELD_STRING, VM(machine), NULL},
     {"cpu_model", FIELD_STRING, VM(cpu_model), NULL},

@@ -167,11 +167,17 @@ static void predict_postcopy(struct api_client g, int64_t kib_s, int64_t setup,
                                      .mib = (g.memory_kib + g.wset_kib) / 1024};
 }
 
-static void add_storage(const struct model_vm *vm, int64_t kib_s, struct planner_estimate *ret)
+static void add_storage(const struct model_vm *vm, int64_t kib_s,
+                        const struct migration_choice *how, struct planner_estimate *ret)
 {
     int64_t mib = vm->local_disk_mib == QUANTITY_UNKNOWN ? 0 : vm->local_disk_mib;
     ret->mib = sat_add(ret->mib, mib);
-    ret->ms = sat_add(ret->ms, ms_for(sat_mul(mib, 1024), kib_s));
+    int64_t ms = ms_for(sat_mul(mib, 1024), kib_s);
+    if (how->between_sites && vm->local_disks > 1) { /* each disk has a fixed share of the limit */
+        int64_t share_mib_s = MAX(how->bandwidth_mib_s / vm->local_disks, (int64_t)1);
+        ms = MAX(ms, ms_for(sat_mul(vm->largest_disk_mib, 1024), share_mib_s * 1024));
+    }
+    ret->ms = sat_add(ret->ms, ms);
 }
 
 /* Of two limits, 0 being none. */
@@ -228,7 +234,7 @@ static void estimate(const struct model_vm *vm, int64_t kib_s, int64_t setup,
     }
     correct(ret, vm, learnt_factor(vm, g, allowed_downtime(vm), setup), setup);
     if (how->storage != MIGRATE_STORAGE_NONE)
-        add_storage(vm, kib_s, ret);
+        add_storage(vm, kib_s, how, ret);
 }
 
 void predict_move(const struct model *m, int v, int from, int to, bool copy_storage,
@@ -296,5 +302,5 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
                                          .downtime_ms = stop,
                                          .mib = (c.sent_kib + c.rest_kib + 1023) / 1024};
     if (how->storage != MIGRATE_STORAGE_NONE)
-        add_storage(vm, kib_s, ret);
+        add_storage(vm, kib_s, how, ret);
 }

@@ -4,6 +4,7 @@
 #include "planner/check/check.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/plan_doc.h"
+#include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "planner/core/site_waves.h"
 #include "proto/canon.h"
@@ -204,6 +205,18 @@ static void waves_fit_into_the_time_windows(void **state _unused_)
     assert_int_equal(d.obstacle[4], FIT_DEADLINE);
 }
 
+/* 1,000 MiB at 5 MiB/s take 200 s, and the memory takes 94 s. */
+static void disks_share_the_bandwidth(void **state _unused_)
+{
+    struct migration_choice how;
+    struct planner_estimate estimate;
+    _cleanup_json_ json_t *doc = two_sites(1);
+    update(doc, "vms", 0, "{'local_disk_mib':1010,'local_disks':2,'largest_disk_mib':1000}");
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    predict_move(m, 0, 0, 2, true, 1, 1, &how, &estimate);
+    assert_in_range(estimate.ms, 293000, 295000);
+}
+
 static void the_bandwidth_stays_within_the_budget(void **state _unused_)
 {
     for (int64_t mbps = SITE_LINK_MIN_MBPS; mbps < 100000; mbps += 1 + mbps / 50)
@@ -217,6 +230,7 @@ int main(void)
         cmocka_unit_test(a_group_moves_in_one_wave_or_not_at_all),
         cmocka_unit_test(later_waves_count_the_capacity_of_earlier_ones),
         cmocka_unit_test(waves_fit_into_the_time_windows),
+        cmocka_unit_test(disks_share_the_bandwidth),
         cmocka_unit_test(the_bandwidth_stays_within_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
