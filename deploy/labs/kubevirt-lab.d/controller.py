@@ -77,7 +77,7 @@ class Move:
             self.state.update(startTimestamp=timestamp(), mode="PreCopy")
             self.api.update(self.vmi)
         if self.guest.target is not None and self.guest.copy_began is None:
-            self.machines.qemu_start(self.guest.target)
+            self.machines.qemu_start(self.guest.target, self.guest.name if self.guest.pod.real else None, incoming=True)
             self.guest.copy_began = time.monotonic()
         return "Running"
 
@@ -139,7 +139,7 @@ class Controller:
         if metadata["uid"] not in self.machines.guests:
             qos = "Guaranteed" if domain["cpu"].get("dedicatedCpuPlacement") else "Burstable"
             pod = self.machines.pod_start(wishes["lab/node"], qos)
-            self.machines.qemu_start(pod)
+            self.machines.qemu_start(pod, metadata["name"] if wishes.get("lab/qemu") == "true" else None)
             self.machines.guests[metadata["uid"]] = Guest(
                 metadata["name"], float(wishes["lab/cores"]), int(wishes["lab/mib"]) << 20, pod)
         pod = self.machines.guests[metadata["uid"]].pod

@@ -10,6 +10,8 @@ import uuid
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from qemu import Qemu, QemuError
+
 COPY_SECONDS = 2.0
 CORES, MEMORY = 16, 16 << 30  # of a node
 
@@ -36,6 +38,7 @@ class Pod:
     launcher: subprocess.Popen[bytes]
     uid: str = field(default_factory=lambda: str(uuid.uuid4()))
     qemu: subprocess.Popen[bytes] | None = None
+    real: Qemu | None = None  # set if `qemu` is a real QEMU
     cpu_seconds: float = 0
 
 
@@ -49,6 +52,7 @@ class Guest:
     copy_began: float | None = None
     moves: int = 0
     migrations: int = 0  # objects that were made for it
+    downtime_ms: float | None = None  # of its last migration, if it runs in a real QEMU
 
 
 class Tree:
@@ -111,12 +115,16 @@ class Machines:
         self.trees[node].populate(pod)
         return pod
 
-    def qemu_start(self, pod: Pod) -> None:
+    def qemu_start(self, pod: Pod, real_guest: str | None = None, incoming: bool = False) -> None:
+        """Without the name of a real guest, a placeholder process stands for QEMU."""
         if pod.qemu is None:
-            pod.qemu = self.run("qemu-kvm")
+            pod.real = Qemu(self.state, real_guest, incoming) if real_guest else None
+            pod.qemu = pod.real.process if pod.real else self.run("qemu-kvm")
             self.trees[pod.node].populate(pod)
 
     def pod_end(self, pod: Pod) -> None:
+        if pod.real is not None:
+            pod.real.process.kill()
         for process in (pod.qemu, pod.launcher):
             if process is not None:
                 process.communicate()
@@ -132,6 +140,13 @@ class Machines:
         if guest.target is None or guest.copy_began is None or now - guest.copy_began < COPY_SECONDS:
             return
         if fate_of(self.state, guest.name) not in ("stuck", "fail", "lie"):
+            if guest.pod.real is not None and guest.target.real is not None:
+                try:
+                    guest.downtime_ms = round(guest.pod.real.migrate_to(guest.target.real), 1)
+                except (QemuError, OSError) as error:
+                    print(guest.name, error, flush=True)
+                    put(self.state / "fates" / guest.name, "fail")
+                    return
             guest.pod, guest.target = guest.target, guest.pod
             guest.moves += 1
             self.target_end(guest)
@@ -153,5 +168,6 @@ class Machines:
         self.count(now)
         put(self.state / "guests.json", json.dumps({"guests": [
             {"name": guest.name, "node": guest.pod.node, "moves": guest.moves, "migrations": guest.migrations,
+             "downtime_ms": guest.downtime_ms,
              "moving_to": guest.target.node if guest.target and guest.copy_began else None}
             for guest in self.guests.values()]}))

@@ -7,14 +7,25 @@ node_add() {
         status: {conditions: [{type: "Ready", status: "True"}]}}')" >>"$STATE/log/objects"
 }
 
+need_qemu() {
+    type -P qemu-system-x86_64 >/dev/null && type -P gcc >/dev/null ||
+        impossible "real guests need QEMU and gcc (deploy/install-packages --profile lab installs them)"
+}
+
 cmd_vm() {
-    local said
+    local said qemu=false
+    [ "${1-}" != --qemu ] || { qemu=true && shift; }
     [[ $# =~ ^[34]$ && $3 =~ ^[0-9]+(\.[0-9]+)?$ ]] || usage "vm expects a name, a node and a number of cores"
     need_host "$2"
+    if $qemu && [ ! -e "$STATE/guest" ]; then
+        need_qemu
+        mkdir -p "$STATE/consoles"
+        guest_build "$STATE/guest"
+    fi
     said=$(api POST /apis/kubevirt.io/v1/namespaces/default/virtualmachineinstances "$(jq -n --arg name "$1" \
-        --arg node "$2" --arg cores "$3" --argjson more "${4:-null}" '{
+        --arg node "$2" --arg cores "$3" --arg qemu "$qemu" --argjson more "${4:-null}" '{
         apiVersion: "kubevirt.io/v1", kind: "VirtualMachineInstance",
-        metadata: {name: $name, annotations: {"lab/node": $node, "lab/cores": $cores, "lab/mib": "512"}},
+        metadata: {name: $name, annotations: {"lab/node": $node, "lab/cores": $cores, "lab/mib": "512", "lab/qemu": $qemu}},
         spec: {domain: {cpu: {cores: ([$cores | tonumber | ceil, 1] | max)}, memory: {guest: "512Mi"}}}} * ($more // {})')") ||
         die "$said"
 }

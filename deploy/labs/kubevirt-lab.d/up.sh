@@ -91,6 +91,7 @@ cmd_up() {
     mkdir -p "$STATE"/{log,api,fates} "${all[@]/#/$STATE/hosts/}"
     printf '%s\n' "${all[@]}" >"$STATE/names"
     : >"$STATE/voters"
+    : >"$STATE/https"
     up_kubernetes
     if [ -n "$agents" ]; then
         make_keys

@@ -160,3 +160,11 @@ kube fate liar lie
 check "a false success: asked" asked liar hv2
 check "a false success: the plan fails" ends FAILED
 check "a false success: the VM is seen where it runs" vm_seen liar '.host == "hv3"'
+
+# ---- the node drill, in a temporary cluster with real guests
+kube down
+drilled() {
+    kube drill hv3 -o json | jq -e '., (.passed and (.vms | length == 3 and all(.node != "hv3" and .survived and .downtime_ms > 0)))'
+}
+check "the node drill reports the downtime of each VM" drilled
+check "the node drill removes its cluster" test ! -e "$LAB"
