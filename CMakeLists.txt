@@ -39,11 +39,12 @@ include_directories(${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 foreach(dep
-        libprotobuf-c jansson gnutls libzmq libuv raft sqlite3 libzstd lua5.4 libseccomp yajl
+        libprotobuf-c jansson gnutls libzmq libuv raft sqlite3 libzstd libseccomp yajl
         libmicrohttpd libconfig libcurl smartcols libvirt libvirt-admin libvirt-qemu)
     string(MAKE_C_IDENTIFIER ${dep} id)
     pkg_check_modules(${id} REQUIRED IMPORTED_TARGET ${dep})
 endforeach()
+pkg_search_module(lua5_4 REQUIRED IMPORTED_TARGET lua5.4 lua>=5.4) # Debian's name, Fedora's name
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 find_library(SENSORS_LIBRARY sensors REQUIRED)
 

@@ -425,6 +425,9 @@ enum refusal_by {
     X(PORT_TAKEN, OF_HOST, ADVICE, BY_DOCTOR, "another program is listening on a migration port",  \
       "move that program to another port, or change the migration port range "                     \
       "(migration_port_min)")                                                                      \
+    X(FIREWALL_CLOSED, OF_HOST, ADVICE, BY_DOCTOR,                                                 \
+      "firewalld does not open the ports for incoming migrations",                                 \
+      "run skein setup again, or open the ports with firewall-cmd --add-port")                     \
     X(NO_LOCK_MANAGER, OF_HOST, FINAL, BY_DOCTOR,                                                  \
       "libvirt has no lock manager to prevent a second copy of a VM from starting",                \
       "set lock_manager = \"lockd\" (or \"sanlock\") on all hosts")                                \

@@ -10,6 +10,8 @@
 /* The libvirt hook that the agent installs for high availability. */
 #define START_GATE_HOOK "/etc/libvirt/hooks/qemu.d/50-skein-start-gate"
 
+#define LIBVIRT_TLS_PORT "16514"
+
 enum libvirt_kind {
     LIBVIRT_ALONE,   /* libvirtd opens its sockets itself: --listen */
     LIBVIRT_SOCKETS, /* libvirtd is given them by systemd, and refuses --listen */

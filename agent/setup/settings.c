@@ -5,10 +5,6 @@
 #include "agent/setup/virconf.h"
 #include "proto/base/util.h"
 
-#define MESH_PORT "7440"
-#define API_PORT "7443"
-#define ISSUER_PORT "7444"
-
 /* ---- libvirt's and QEMU's ---- */
 
 static bool has_item(const struct virconf_entry *list, const char *item)
@@ -194,13 +190,13 @@ char *settings_agent(const struct settings_agent *a)
              "# Written by skein setup; see skein-agent.conf(5) for all settings.\n"
              "cluster = \"%s\";\n"
              "host = \"%s\";\n\n"
-             "mesh = {\n    listen = \"%s%s%s:" MESH_PORT "\";\n    seeds = ",
+             "mesh = {\n    listen = \"%s%s%s:" SETTINGS_MESH_PORT "\";\n    seeds = ",
              a->cluster, a->host, open, a->address, close);
     add_list(&text, a->seeds, a->n_seeds);
     buf_addf(&text,
              ";\n};\n\nmigration = { address = \"%s\"; };\n\n"
              "# HTTPS API for the users in the roster, who authenticate with certificates.\n"
-             "api = { listen = \"%s%s%s:" API_PORT "\"; };\n\n",
+             "api = { listen = \"%s%s%s:" SETTINGS_API_PORT "\"; };\n\n",
              a->address, open, a->address, close);
     buf_adds(&text,
              "# The voters elect the leader. Use the same list on every host.\nraft = { voters = ");
@@ -214,7 +210,7 @@ char *settings_agent(const struct settings_agent *a)
     if (a->issues || a->issuer != NULL)
         buf_adds(&text, "\n# Automatic certificate renewal.\nissuer = {");
     if (a->issues)
-        buf_addf(&text, " listen = \"%s%s%s:" ISSUER_PORT "\";", open, a->address, close);
+        buf_addf(&text, " listen = \"%s%s%s:" SETTINGS_ISSUER_PORT "\";", open, a->address, close);
     if (a->issuer != NULL)
         buf_addf(&text, " from = [ \"%s\" ];", a->issuer);
     if (a->issues || a->issuer != NULL)

@@ -11,6 +11,10 @@
 #include "agent/setup/daemons.h"
 #include "proto/base/err.h"
 
+#define SETTINGS_MESH_PORT "7440"
+#define SETTINGS_API_PORT "7443"
+#define SETTINGS_ISSUER_PORT "7444"
+
 struct settings_members {
     const char *const *names; /* whom libvirt is to let in: "O=dc1,OU=libvirt,CN=*" ... */
     size_t n_names;

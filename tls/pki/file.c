@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "proto/base/util.h"
@@ -109,6 +110,15 @@ static int sync_parent(const char *path)
     return fd < 0 || fsync(fd) < 0 ? -1 : 0;
 }
 
+/* A new file inherits its directory's SELinux label, which is wrong for files like /etc/hosts. */
+static void copy_label(const char *from, int to)
+{
+    char label[256];
+    ssize_t n = lgetxattr(from, FILE_SELINUX_LABEL, label, sizeof label);
+    if (n > 0)
+        fsetxattr(to, FILE_SELINUX_LABEL, label, (size_t)n, 0);
+}
+
 int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
                struct err *err)
 {
@@ -116,6 +126,7 @@ int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_
     _cleanup_(closep) int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return io_error(err, path);
+    copy_label(path, fd);
     if (fill_and_sync(fd, data, len, mode, group) == 0 && rename(temporary, path) == 0 &&
         sync_parent(path) == 0)
         return 0;

@@ -10,7 +10,8 @@
 
 #define FILE_KEY_MODE 0600
 #define FILE_PUBLIC_MODE 0644
-#define FILE_ANY_GROUP ((gid_t)-1) /* leave the group as it comes */
+#define FILE_SELINUX_LABEL "security.selinux" /* the extended attribute */
+#define FILE_ANY_GROUP ((gid_t)-1)            /* leave the group as it comes */
 
 /* The whole file as a NUL-terminated string, to be freed. ERR_NOT_FOUND, ERR_LIMIT (more than max
  * bytes), ERR_IO. ret_len may be NULL. */

@@ -10,6 +10,7 @@
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/issuer_setting.h"
+#include "agent/ctl/setup/open_ports.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
@@ -146,7 +147,7 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
     if (c->qemu && !has_lockd())
         return err_set(
             err, ERR_UNSUPPORTED,
-            "libvirt's lock manager is missing: apt install libvirt-daemon-plugin-lockd");
+            "libvirt's lock manager is missing; install the package libvirt-daemon-plugin-lockd");
     return 0;
 }
 
@@ -229,11 +230,11 @@ static void find_agent(const json_t *order, struct changes *c)
 
 int changes_find(const json_t *order, enum libvirt_kind kind, struct changes *ret, struct err *err)
 {
-    struct changes c = {0};
+    struct changes c = {.ports = json_array()};
     if ((!witness_is_ordered(order) &&
          (find_libvirt(order, kind, &c, err) < 0 || find_listen(kind, &c, err) < 0 ||
           find_authorities(order, &c, err) < 0)) ||
-        find_names(order, &c, err) < 0) {
+        find_names(order, &c, err) < 0 || open_ports_find(order, c.ports, err) < 0) {
         changes_done(&c);
         return -(int)err->code;
     }
@@ -249,6 +250,7 @@ void changes_done(struct changes *c)
         free(c->items[i].text);
     }
     free(c->items);
+    json_decref(c->ports);
     *c = (struct changes){0};
 }
 
@@ -266,6 +268,7 @@ int changes_show(const struct changes *c, struct err *err)
         run_end(&run, &out, NULL);
         fputs(out, stdout);
     }
+    open_ports_show(c->ports, "open");
     return 0;
 }
 
@@ -283,5 +286,5 @@ int changes_write(const struct changes *c, struct undo *undo, struct err *err)
                              err)) < 0)
             return rc;
     }
-    return 0;
+    return open_ports_apply(c->ports, undo, err);
 }

@@ -14,6 +14,7 @@ struct change {
 struct changes {
     struct change *items; /* owned */
     size_t n;
+    json_t *ports;           /* owned: changes of firewalld (open_ports.h) */
     bool serve, qemu, agent; /* whose files are among them: who has to read them anew */
 };
 

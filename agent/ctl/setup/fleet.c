@@ -62,7 +62,7 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
     printf(
         "the packages skein and skein-agent (%s) will be installed on:%s\nInstalling them starts "
         "no service. The remaining changes are shown after the installation.\n",
-        archive.len > 0 ? "from local files" : "from apt's sources", names.data);
+        archive.len > 0 ? "from local files" : "from the hosts' repositories", names.data);
     fflush(stdout);
     if (f->options->consent == HOST_DRY_RUN)
         return 1;
@@ -332,7 +332,8 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
     puts("undone; each agent's state was moved to /var/lib/skein/undone-* on its host\nthe "
-         "packages are still installed; to remove them, run: apt purge skein-agent skein");
+         "packages are still installed; to remove them, run: apt purge skein-agent skein "
+         "(or dnf remove)");
     return 0;
 }
 

@@ -12,7 +12,7 @@ struct fleet_options {
     const char *directory;       /* of the identity; made when it is missing */
     const char *cluster, *admin; /* of a new one; cluster NULL: any, or "skein" */
     const char *passphrase_file; /* of a new admin's key; NULL: not encrypted */
-    const char *packages;        /* a folder with *.deb; NULL: hosts have them, or apt does */
+    const char *packages;        /* a folder with *.deb or *.rpm; NULL: the hosts' repositories */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
     const char *witness; /* the name of one of the hosts; may be NULL */
     enum host_consent consent;

@@ -7,26 +7,46 @@
 #include "proto/base/util.h"
 
 #define APT "DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=120"
-#define INSTALL(what)                                                                              \
+#define APT_INSTALL(what)                                                                          \
     "{ " APT " install " what " || { " APT " update && " APT " install " what "; }; }"
+#define DNF_INSTALL(what) "dnf -q -y install " what
 
-/* Below the folder of packages: those for one release of Debian; and those for all others. */
-static const char *const places[] = {"12", "bookworm", "13", "trixie", "."};
+/* Sets $format to the host's package format, and $release to its subdirectory. */
+#define DETECT                                                                                     \
+    ". /etc/os-release; case \" $ID $ID_LIKE \" in "                                               \
+    "*' rhel '* | *' centos '* | *' fedora '*) format=rpm release=el${VERSION_ID%%.*} ;; "         \
+    "*) format=deb release=$VERSION_ID ;; esac; "
+#define INSTALL(what)                                                                              \
+    "if [ $format = rpm ]; then " DNF_INSTALL(what) "; else " APT_INSTALL(what) "; fi"
 
+/* The subdirectories for single releases, then the directory for all other hosts. */
+static const char *const places[] = {"12",    "bookworm", "13",   "trixie", "24.04",
+                                     "noble", "el9",      "el10", "."};
+
+/* The file names of both packages in each format. [!c] excludes skein-*.src.rpm. */
+static const char *const formats[][2] = {
+    {"skein_*.deb", "skein-agent_*.deb"},
+    {"skein-[0-9]*[!c].rpm", "skein-agent-[0-9]*.rpm"},
+};
+
+static const char from_repositories[] = DETECT INSTALL("skein-agent");
+
+/* A minimal installation of Enterprise Linux has no tar. */
 static const char from_archive[] =
+    DETECT "[ $format = deb ] || command -v tar >/dev/null || " DNF_INSTALL("tar </dev/null; ") //
     "here=$(mktemp -d) && trap 'rm -rf \"$here\"' EXIT && tar -xf - -C \"$here\" && "
-    ". /etc/os-release && for at in \"$VERSION_ID\" \"$VERSION_CODENAME\" .; do "
-    "set -- \"$here/$at\"/*.deb; [ ! -e \"$1\" ] || break; done; "
+    "for at in \"$release\" \"${VERSION_CODENAME:-.}\" .; do "
+    "set -- \"$here/$at\"/*.$format; [ ! -e \"$1\" ] || break; done; "
     "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME\" >&2; exit 1; }; " //
     INSTALL("\"$@\"");
 
 /* Appends the names of both packages there, or of none. */
-static int find_at(const char *folder, const char *place, struct buf *names, struct err *err)
+static int find_at(const char *folder, const char *place, const char *const patterns[2],
+                   struct buf *names, struct err *err)
 {
-    static const char *const packages[] = {"skein", "skein-agent"};
     _cleanup_(buf_done) struct buf both = {0};
-    for (size_t i = 0; i < ARRAY_SIZE(packages); i++) {
-        _cleanup_(freep) char *pattern = xasprintf("%s/%s/%s_*.deb", folder, place, packages[i]);
+    for (size_t i = 0; i < 2; i++) {
+        _cleanup_(freep) char *pattern = xasprintf("%s/%s/%s", folder, place, patterns[i]);
         glob_t found = {0};
         size_t n = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
         if (n == 1)
@@ -51,11 +71,14 @@ int fleet_read_packages(const char *given, struct buf *ret, struct err *err)
     struct run run;
     size_t len;
     for (size_t i = 0; i < ARRAY_SIZE(places); i++)
-        if (find_at(folder, places[i], &names, err) < 0)
-            return -(int)err->code;
+        for (size_t k = 0; k < ARRAY_SIZE(formats); k++)
+            if (find_at(folder, places[i], formats[k], &names, err) < 0)
+                return -(int)err->code;
     if (names.len == 0 && given != NULL)
         return err_set(err, ERR_NOT_FOUND,
-                       "%s does not contain both skein_*.deb and skein-agent_*.deb", given);
+                       "%s does not contain both skein_*.deb and skein-agent_*.deb, or both "
+                       "skein-*.rpm and skein-agent-*.rpm",
+                       given);
     if (names.len == 0)
         return 0;
     if (run_start(tar, names.data, names.len, &run, err) < 0)
@@ -73,11 +96,12 @@ int fleet_install(const struct ssh *ssh, const struct buf *archive, struct ssh_t
         tasks[i].input = archive->data;
         tasks[i].len = archive->len;
     }
-    ssh_all(ssh, archive->len > 0 ? from_archive : INSTALL("skein-agent"), tasks, n);
+    ssh_all(ssh, archive->len > 0 ? from_archive : from_repositories, tasks, n);
     if (fleet_failures(tasks, n, err) == 0)
         return 0;
-    return err_wrap(err,
-                    "cannot install skein (use --packages DIR to specify the directory with the "
-                    "*.deb files, %s)",
-                    "with subdirectories 12/ and 13/ if the hosts run different Debian releases");
+    return err_wrap(
+        err,
+        "cannot install skein (use --packages DIR to specify the directory with the "
+        ".deb or .rpm files, %s)",
+        "with subdirectories such as 12/, 13/ and el9/ if the hosts run different releases");
 }

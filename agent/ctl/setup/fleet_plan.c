@@ -6,12 +6,12 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/witness.h"
+#include "agent/setup/settings.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
 #define LASTS_MS (30 * 86400000LL) /* a certificate that ends sooner is made anew */
 #define VOTERS_MAX 5
-#define MESH_PORT "7440"
 
 const char *fleet_text(const json_t *o, const char *key)
 {
@@ -260,7 +260,8 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
     json_t *seeds = json_array(), *address, *files = NULL;
     json_object_foreach((json_t *)(uintptr_t)hosts, name, address)
     {
-        _cleanup_(freep) char *seed = fleet_with_port(json_string_value(address), MESH_PORT);
+        _cleanup_(freep) char *seed =
+            fleet_with_port(json_string_value(address), SETTINGS_MESH_PORT);
         if (strcmp(name, h->name) != 0)
             json_array_append_new(seeds, json_string(seed));
     }

@@ -13,6 +13,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/changes.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/ctl/setup/open_ports.h"
 #include "agent/ctl/setup/services.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/daemons.h"
@@ -144,7 +145,7 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
         undo_open(HOST_UNDO, &undo, err) < 0)
         return -(int)err->code;
     struct services s = {.kind = services_kind(), .witness = witness};
-    if (changes_find(order, s.kind, &c, err) < 0)
+    if (services_check(&s, err) < 0 || changes_find(order, s.kind, &c, err) < 0)
         return -(int)err->code;
     bool believes = identity_believes(text_at(order, "authorities"));
     bool new = json_object_get(order, "files") != NULL, again = undo_is_unfinished(&undo);
@@ -156,7 +157,7 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
         puts(HOST_PKI
              "/libvirt-migrate: move to " HOST_PKI
              "/qemu/skein and leave a link, so that AppArmor lets QEMU read the certificates");
-    } else if (c.n == 0 && !services_needed(&s)) {
+    } else if (c.n == 0 && json_array_size(c.ports) == 0 && !services_needed(&s)) {
         fputs(HOST_NOTHING, stdout);
         return 0;
     }
@@ -210,6 +211,7 @@ int host_undo(enum host_consent consent, struct err *err)
         if (json_object_get(note, "copy") != NULL || file_exists(path))
             printf("%s: %s\n", path, json_object_get(note, "mode") != NULL ? "restore" : "remove");
     }
+    open_ports_show(json_object_get(undo.doc, "ports"), "close");
     if (consent == HOST_DRY_RUN)
         return 0;
     if ((rc = host_agree(consent, "Revert these changes and stop the agent?", err)) < 0)
@@ -220,6 +222,7 @@ int host_undo(enum host_consent consent, struct err *err)
     if ((rc = services_stop(&undo, err)) < 0)
         return rc;
     unlink(START_GATE_HOOK); /* without an agent, the hook would refuse every protected VM */
+    open_ports_revert(&undo);
     if ((rc = undo_files(&undo, aside, &kept, err)) < 0 ||
         (rc = services_restore(&undo, err)) < 0 || (new && (rc = keep_state(aside, err)) < 0) ||
         (rc = undo_forget(&undo, err)) < 0)

@@ -10,6 +10,13 @@
 #define AGENT "skein-agent.service"
 #define LOCKS "virtlockd.socket"
 
+/* The agent queries each of these daemons that is installed. It uses virtproxyd's admin socket to
+ * load renewed certificates, also while virtproxyd has exited because it was idle. */
+static const char *const modular_sockets[] = {"virtqemud.socket",     "virtstoraged.socket",
+                                              "virtnetworkd.socket",  "virtsecretd.socket",
+                                              "virtnwfilterd.socket", "virtinterfaced.socket",
+                                              "virtproxyd.socket",    "virtproxyd-admin.socket"};
+
 /* systemctl VERB UNIT [UNIT] */
 static int systemctl(const char *verb, const char *unit, const char *other, struct err *err)
 {
@@ -22,17 +29,49 @@ static bool is_active(const char *unit)
     return run_succeeds((const char *const[]){"systemctl", "--quiet", "is-active", unit, NULL});
 }
 
-enum libvirt_kind services_kind(void)
+/* Compares the beginning of what `systemctl is-enabled` prints, so "masked" includes
+ * "masked-runtime". A unit that is not installed has neither of the states used here. */
+static bool has_state(const char *unit, const char *wanted)
 {
     struct run run;
     struct err err;
     _cleanup_(freep) char *state = NULL;
-    const char *const argv[] = {"systemctl", "is-enabled", "libvirtd.socket", NULL};
-    bool systemd = file_exists("/run/systemd/system");
-    if (systemd && run_start(argv, NULL, 0, &run, &err) == 0)
+    const char *const argv[] = {"systemctl", "is-enabled", unit, NULL};
+    if (run_start(argv, NULL, 0, &run, &err) == 0)
         run_end(&run, &state, NULL);
-    return libvirt_kind(file_exists("/run/libvirt/virtqemud-sock"), systemd,
-                        state != NULL && strncmp(state, "masked", 6) == 0);
+    return state != NULL && strncmp(state, wanted, strlen(wanted)) == 0;
+}
+
+static bool can_start(const char *unit)
+{
+    return has_state(unit, "enabled") || has_state(unit, "disabled");
+}
+
+/* A package installation enables the modular daemons, but starts none of them before a reboot. */
+static bool is_modular(bool systemd)
+{
+    return file_exists("/run/libvirt/virtqemud-sock") ||
+           (systemd &&
+            (has_state("virtqemud.socket", "enabled") ||
+             has_state("virtqemud.service", "enabled")) &&
+            !is_active("libvirtd.socket") && !is_active("libvirtd.service"));
+}
+
+enum libvirt_kind services_kind(void)
+{
+    bool systemd = file_exists("/run/systemd/system");
+    return libvirt_kind(is_modular(systemd), systemd,
+                        systemd && has_state("libvirtd.socket", "masked"));
+}
+
+int services_check(const struct services *s, struct err *err)
+{
+    if (s->witness || s->kind != LIBVIRT_MODULAR || can_start(libvirt_daemons(s->kind)->socket))
+        return 0;
+    return err_set(
+        err, ERR_UNSUPPORTED,
+        "virtproxyd-tls.socket is missing or masked, so other hosts cannot reach libvirt "
+        "on this host; install the package libvirt-daemon-proxy, or unmask the unit");
 }
 
 const char *services_manager(void)
@@ -57,16 +96,25 @@ void services_look(struct services *s)
     s->serve = s->serve && !s->witness;
     s->qemu = s->qemu && !s->witness;
     s->agent = s->agent || !is_active(AGENT);
+    for (size_t i = 0; !s->witness && s->kind == LIBVIRT_MODULAR && i < ARRAY_SIZE(modular_sockets);
+         i++) {
+        const char *unit = modular_sockets[i];
+        if (has_state(unit, "disabled") || (has_state(unit, "enabled") && !is_active(unit)))
+            s->sockets |= 1u << i;
+    }
 }
 
 bool services_needed(const struct services *s)
 {
-    return s->listen || s->serve || s->qemu || s->agent;
+    return s->listen || s->serve || s->qemu || s->agent || s->sockets != 0;
 }
 
 void services_show(const struct services *s)
 {
     const struct libvirt_daemons *d = libvirt_daemons(s->kind);
+    for (size_t i = 0; i < ARRAY_SIZE(modular_sockets); i++)
+        if ((s->sockets & 1u << i) != 0)
+            printf("%s: start now and enable at boot\n", modular_sockets[i]);
     if (s->listen)
         printf("%s: start now and enable at boot\n", d->socket);
     if (s->listen || s->serve)
@@ -90,6 +138,21 @@ static int open_socket(const struct libvirt_daemons *d, struct err *err)
     return systemctl("start", d->socket, service, err);
 }
 
+/* Starting a daemon also starts its other sockets, so all states are recorded first. Recent units
+ * name each other in Also=, so `enable` and `disable` would change more than one unit. */
+static int start_modular_sockets(const struct services *s, struct undo *undo, struct err *err)
+{
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(modular_sockets); i++)
+        if ((s->sockets & 1u << i) != 0)
+            rc = undo_unit(undo, modular_sockets[i], err);
+    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(modular_sockets); i++)
+        if ((s->sockets & 1u << i) != 0 &&
+            (rc = systemctl("add-wants", "sockets.target", modular_sockets[i], err)) == 0)
+            rc = systemctl("start", modular_sockets[i], NULL, err);
+    return rc;
+}
+
 int services_start(const struct services *s, struct undo *undo, struct err *err)
 {
     const struct libvirt_daemons *d = libvirt_daemons(s->kind);
@@ -99,6 +162,8 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
                          (rc = undo_unit(undo, LOCKS, err)) < 0 ||
                          (!is_active(LOCKS) && ((rc = systemctl("enable", LOCKS, NULL, err)) < 0 ||
                                                 (rc = systemctl("start", LOCKS, NULL, err)) < 0)))))
+        return rc;
+    if ((rc = start_modular_sockets(s, undo, err)) < 0)
         return rc;
     if (s->listen)
         rc = open_socket(d, err);
@@ -128,9 +193,30 @@ int services_stop(const struct undo *undo, struct err *err)
     return 0;
 }
 
+static int disable(const char *unit, struct err *err)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(modular_sockets); i++) {
+        if (strcmp(unit, modular_sockets[i]) != 0)
+            continue;
+        _cleanup_(freep) char *link =
+            xasprintf("/etc/systemd/system/sockets.target.wants/%s", unit);
+        remove(link);
+        return systemctl("daemon-reload", NULL, NULL, err);
+    }
+    return systemctl("disable", unit, NULL, err);
+}
+
+/* Stopping the socket of such a daemon would stop the daemon, which running guests may need. */
+static bool serves_guests(const char *unit, bool modular)
+{
+    return modular && strncmp(unit, "virt", 4) == 0 && strncmp(unit, "virtproxyd", 10) != 0;
+}
+
 int services_restore(const struct undo *undo, struct err *err)
 {
-    const struct libvirt_daemons *d = libvirt_daemons(services_kind());
+    enum libvirt_kind kind = services_kind();
+    const struct libvirt_daemons *d = libvirt_daemons(kind);
+    bool modular = kind == LIBVIRT_MODULAR;
     const char *unit;
     json_t *state;
     int rc = 0;
@@ -139,8 +225,8 @@ int services_restore(const struct undo *undo, struct err *err)
         bool enabled =
             run_succeeds((const char *const[]){"systemctl", "--quiet", "is-enabled", unit, NULL});
         if (rc == 0 && enabled && !was(state, "enabled"))
-            rc = systemctl("disable", unit, NULL, err);
-        if (rc == 0 && is_active(unit) && !was(state, "runs"))
+            rc = disable(unit, err);
+        if (rc == 0 && is_active(unit) && !was(state, "runs") && !serves_guests(unit, modular))
             rc = systemctl("stop", unit, NULL, err);
         if (rc == 0 && strcmp(unit, AGENT) == 0 && was(state, "runs"))
             rc = systemctl("start", unit, NULL, err);
@@ -149,6 +235,6 @@ int services_restore(const struct undo *undo, struct err *err)
     if (json_object_size(units) == 1 && json_object_get(units, AGENT) != NULL) /* a witness */
         return rc;
     if (rc == 0)
-        rc = systemctl("restart", d->tls, NULL, err);
+        rc = systemctl(modular ? "try-restart" : "restart", d->tls, NULL, err);
     return rc == 0 && strcmp(d->qemu, d->tls) != 0 ? systemctl("restart", d->qemu, NULL, err) : rc;
 }

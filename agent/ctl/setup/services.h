@@ -13,12 +13,16 @@ const char *services_manager(void);
 
 struct services {
     enum libvirt_kind kind;
-    bool witness; /* the host has no libvirt */
-    bool listen;  /* the socket for other hosts has to be opened */
-    bool serve;   /* who serves other hosts has files to read anew */
-    bool qemu;    /* so has who runs the VMs */
-    bool agent;   /* so has the agent, or it does not run */
+    bool witness;     /* the host has no libvirt */
+    bool listen;      /* the socket for other hosts has to be opened */
+    bool serve;       /* who serves other hosts has files to read anew */
+    bool qemu;        /* so has who runs the VMs */
+    bool agent;       /* so has the agent, or it does not run */
+    unsigned sockets; /* modular daemons: one bit for each socket unit that must be enabled */
 };
+
+/* ERR_UNSUPPORTED if the daemon that serves TLS is not installed, or is masked. */
+int services_check(const struct services *s, struct err *err);
 
 /* listen and agent by what runs now. */
 void services_look(struct services *s);

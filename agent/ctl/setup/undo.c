@@ -131,6 +131,14 @@ int undo_unit(struct undo *u, const char *unit, struct err *err)
     return save(u, err);
 }
 
+int undo_ports(struct undo *u, json_t *change, struct err *err)
+{
+    if (json_object_get(u->doc, "ports") == NULL)
+        json_object_set_new(u->doc, "ports", json_array());
+    json_array_append(json_object_get(u->doc, "ports"), change);
+    return save(u, err);
+}
+
 static bool digest_of(const char *path, char ret[HASH_HEX_SIZE])
 {
     _cleanup_(freep) char *text = NULL;

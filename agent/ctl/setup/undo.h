@@ -23,6 +23,8 @@ int undo_file(struct undo *u, const char *path, struct err *err);
 /* True if the path did not exist before setup. */
 bool undo_has_created(const struct undo *u, const char *path);
 int undo_unit(struct undo *u, const char *unit, struct err *err);
+/* Records a change of firewalld (open_ports.h) in the list "ports". */
+int undo_ports(struct undo *u, json_t *change, struct err *err);
 
 /* Did a setup end before its time? Then files may be new of which their readers do not know. */
 bool undo_is_unfinished(const struct undo *u);

@@ -11,6 +11,7 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
+#include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
 #include "agent/io/host/mounts.h"
@@ -190,8 +191,9 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     for (size_t i = 0; mounts_hung(i, mount, sizeof mount); i++)
         finding_add(&all, "STORAGE_HUNG", NULL, "shared mount %s does not respond", mount);
     if (result->err.code != ERR_OK)
-        finding_add(&all, "HYPERVISOR_SILENT", "check that libvirtd is running, and read its log",
-                    "%s", result->err.msg);
+        finding_add(&all, "HYPERVISOR_SILENT",
+                    "check that libvirtd (or virtqemud) is running, and read its log", "%s",
+                    result->err.msg);
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
@@ -277,6 +279,7 @@ static void check_certificates(const struct doctor_conf *conf, const struct libv
     check_certificate(client, wall, f);
     check_certificate_in(migration, "server-cert.pem", wall, f);
     check_certificate_in(migration, "client-cert.pem", wall, f);
+    host_security_check_labels(conf->root != NULL ? conf->root : "", migration, f);
 }
 
 static void check_crl(const char *directory, msec wall, struct hv_findings *f)
@@ -355,9 +358,8 @@ static void check_libvirt(const struct doctor_conf *conf, msec wall, struct hv_f
     libvirt_check(&host, f);
     check_ports(conf, f);
     check_certificates(conf, &host, wall, f);
-    check_files_of(d->qemu, f);
-    if (strcmp(d->qemu, d->tls) != 0)
-        check_files_of(d->tls, f);
+    check_files_of(d->qemu,
+                   f); /* virtproxyd holds no VM's files, so its default of 1024 suffices */
 }
 
 /* The running time daemon, found by the file that it keeps in /run; NULL: none. */

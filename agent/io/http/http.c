@@ -366,7 +366,7 @@ static void set_too_large(struct exchange *x)
 {
     char text[64];
     snprintf(text, sizeof text, "the request body is larger than %zu KiB", body_max(x) >> 10);
-    set_error(x, MHD_HTTP_CONTENT_TOO_LARGE, "LIMIT", text);
+    set_error(x, 413, "LIMIT", text);
 }
 
 static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, const char *path,

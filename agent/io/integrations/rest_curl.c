@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <strings.h>
 
+#include "agent/io/integrations/curl_compat.h"
 #include "agent/io/integrations/rest.h"
 
 #define HEADERS_MAX (64u << 10)
@@ -69,6 +70,7 @@ static void set_files(CURL *easy, const struct rest_request *request)
         curl_easy_setopt(easy, CURLOPT_SSLKEY, request->key);
 }
 
+#if HAVE_CURL_PREREQ
 /* Called when the connection stands, right before the request goes out. */
 static int on_connected(void *arg, char *to, char *from, int to_port, int from_port)
 {
@@ -79,6 +81,7 @@ static int on_connected(void *arg, char *to, char *from, int to_port, int from_p
     *(bool *)arg = true;
     return CURL_PREREQFUNC_OK;
 }
+#endif
 
 static int failed(const char *url, CURLcode rc, bool sent, struct err *err)
 {
@@ -108,7 +111,7 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
     curl_easy_setopt(easy, CURLOPT_URL, request->url);
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L); /* this is no main thread */
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    ALLOW_PROTOCOLS(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     curl_easy_setopt(easy, CURLOPT_USERAGENT, "skein");
     curl_easy_setopt(easy, CURLOPT_ACCEPT_ENCODING, "gzip");
@@ -119,13 +122,20 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
     if (request->body != NULL)
         curl_easy_setopt(easy, CURLOPT_POSTFIELDS, request->body);
     set_files(easy, request);
+#if HAVE_CURL_PREREQ
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, &sent);
+#endif
     curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_HEADERDATA, &head);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, &body);
     CURLcode rc = curl_easy_perform(easy);
+#if !HAVE_CURL_PREREQ
+    long request_size = 0;
+    curl_easy_getinfo(easy, CURLINFO_REQUEST_SIZE, &request_size);
+    sent = request_size > 0;
+#endif
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
     curl_easy_cleanup(easy);
     curl_slist_free_all(headers);

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <curl/curl.h>
 
+#include "agent/io/integrations/curl_compat.h"
 #include "agent/io/integrations/webhook.h"
 
 static size_t on_data(char *data, size_t size, size_t n, void *arg)
@@ -53,7 +54,7 @@ int webhook_curl(const char *url, const char *body, long timeout_ms, struct buf 
     headers = curl_slist_append(headers, "Expect:");
     curl_easy_setopt(easy, CURLOPT_URL, url);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L); /* this is no main thread */
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    ALLOW_PROTOCOLS(easy, "http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS);
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
@@ -92,7 +93,7 @@ int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err)
     const char *rest = mail->text;
     curl_easy_setopt(easy, CURLOPT_URL, mail->server);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
+    ALLOW_PROTOCOLS(easy, "smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_USE_SSL, tls_for(mail));
     if (mail->user[0] != '\0') {

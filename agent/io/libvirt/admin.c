@@ -6,10 +6,9 @@
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/libvirt/libvirt.h"
 
-/* The daemon that serves TLS: the one for everything, or the modular ones' proxy. */
-static const struct {
-    const char *uri, *server;
-} daemons[] = {{"libvirtd:///system", "libvirtd"}, {"virtproxyd:///system", "virtproxyd"}};
+/* The daemon that serves TLS: the one for everything, or the modular ones' proxy. Under systemd,
+ * virtproxyd listens on libvirtd's admin socket. */
+static const char *const uris[] = {"libvirtd:///system", "virtproxyd:///system"};
 
 /* "O=dc1,OU=libvirt,CN=hv4": the name, if it is that of a libvirt of ours. */
 static bool host_of(const char *dn, char *ret, size_t size)
@@ -55,10 +54,14 @@ static int end_sessions(virAdmServerPtr server, const struct revoked *revoked, s
     return 0;
 }
 
-static int reload(virAdmConnectPtr conn, const char *name, const struct revoked *revoked,
-                  struct err *err)
+static int reload(virAdmConnectPtr conn, const struct revoked *revoked, struct err *err)
 {
+    const char *name = "libvirtd";
     virAdmServerPtr server = virAdmConnectLookupServer(conn, name, 0);
+    if (server == NULL && virGetLastErrorCode() == VIR_ERR_NO_SERVER) {
+        name = "virtproxyd";
+        server = virAdmConnectLookupServer(conn, name, 0);
+    }
     if (server == NULL)
         return libvirt_error(err, "server %s", name);
     /* First the list, then those who came before it. */
@@ -80,14 +83,14 @@ int libvirt_admin_reload(const struct revoked *revoked, struct err *err)
     virSetErrorFunc(NULL, keep_quiet);
     if (virAdmInitialize() < 0)
         return libvirt_error(err, "libvirt's administration");
-    for (size_t i = 0; i < ARRAY_SIZE(daemons); i++) {
-        virAdmConnectPtr conn = virAdmConnectOpen(daemons[i].uri, 0);
+    for (size_t i = 0; i < ARRAY_SIZE(uris); i++) {
+        virAdmConnectPtr conn = virAdmConnectOpen(uris[i], 0);
         if (conn == NULL) {
             if (i == 0)
-                libvirt_error(err, "%s", daemons[i].uri);
+                libvirt_error(err, "%s", uris[i]);
             continue;
         }
-        int rc = reload(conn, daemons[i].server, revoked, err);
+        int rc = reload(conn, revoked, err);
         virAdmConnectClose(conn);
         return rc;
     }

@@ -2,6 +2,8 @@
  * people, before a VM is refused for it. */
 #include <stdio.h>
 
+#include "agent/io/config/host_security.h"
+#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/rbd.h"
 #include "tls/pki/file.h"
@@ -114,4 +116,5 @@ void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv
     examine_sensors(sensors, ret);
     examine_postcopy(conn, ret);
     rbd_examine(conn, ret);
+    host_security_check_firewalld(NULL, LIBVIRT_CONF_DIRECTORY, ret);
 }

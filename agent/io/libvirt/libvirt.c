@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "agent/io/base/clock.h"
+#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/definition.h"
 #include "proto/base/log.h"
@@ -68,10 +69,14 @@ int libvirt_error(struct err *err, const char *fmt, ...)
                          e->message != NULL ? e->message : "no message", e->code);
 }
 
-static void keep_quiet(void *arg, virErrorPtr error)
+/* virtqemud keeps one connection to each other modular daemon for each client, and does not
+ * reconnect after that daemon restarts. The client sees an RPC error on a live connection. */
+static _Thread_local bool rpc_failed;
+
+static void keep_quiet(void *arg, virErrorPtr error) /* each failing call reports its own */
 {
     (void)arg;
-    (void)error; /* each failing call reports its own */
+    rpc_failed = rpc_failed || error->domain == VIR_FROM_RPC;
 }
 
 /* ---- libvirt's event loop ---- */
@@ -479,7 +484,10 @@ void libvirt_end(struct libvirt_call *call)
     if (conn == NULL)
         return;
     bool good = virConnectIsAlive(conn) == 1;
+    bool stale = rpc_failed && libvirt_find_kind("") == LIBVIRT_MODULAR;
+    rpc_failed = false;
     pthread_mutex_lock(&lv->lock);
+    lv->generation += stale;
     good = good && call->generation == lv->generation;
     for (size_t i = 0; i < LIBVIRT_IDLE && good && conn != NULL; i++) {
         if (lv->idle[i] != NULL)

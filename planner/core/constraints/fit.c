@@ -331,6 +331,15 @@ static enum fit_code check_networks(const struct model_vm *vm, const struct mode
     return FIT_OK;
 }
 
+/* Red Hat's QEMU has only its own machine types, such as pc-q35-rhel9.4.0. */
+static bool is_other_qemu_build(const struct model_strings *machines, const char *wanted)
+{
+    bool red_hat = false;
+    for (int i = 0; i < machines->n; i++)
+        red_hat = red_hat || strstr(machines->items[i], "-rhel") != NULL;
+    return red_hat != (strstr(wanted, "-rhel") != NULL);
+}
+
 static enum fit_code check_machine(const struct model_vm *vm, const struct model_host *h,
                                    struct fit_refusal *ret)
 {
@@ -343,6 +352,10 @@ static enum fit_code check_machine(const struct model_vm *vm, const struct model
         return FIT_OK;
     enum fit_code c = fit_refuse(ret, FIT_MACHINE, "%s lacks machine type %s, which %s uses",
                                  h->name, vm->machine, vm_label(vm));
+    if (is_other_qemu_build(&h->machines, vm->machine))
+        return fit_relax(ret, c, "machine", QUANTITY_UNKNOWN, vm->machine,
+                         "change the VM's machine type while it is shut off, because Red Hat's "
+                         "machine types and those of other distributions are not interchangeable");
     return fit_relax(ret, c, "machine", QUANTITY_UNKNOWN, vm->machine, "upgrade QEMU on %s",
                      h->name);
 }

@@ -88,6 +88,7 @@ static const struct {
     {"STORAGE", "{'b':{'storage':[]}}"},
     {"NETWORK", "{'b':{'networks':['wan']}}"},
     {"MACHINE", "{'b':{'machines':['i440fx']}}"},
+    {"", "{'v':{'machine':'pc-q35-rhel9.4.0'},'b':{'machines':['pc-q35-rhel9.4.0']}}"},
     {"CPU_MODEL", "{'b':{'cpu':{'model':'Haswell'}}}"},
     {"CPU_FEATURE", "{'b':{'cpu':{'features':['avx']}}}"},
     {"NUMA", "{'v':{'numa':1},'b':{'numa':[{'cores':8,'free_mib':2047}]}}"},
@@ -342,6 +343,22 @@ static void a_file_of_another_size_is_not_called_missing(void **state _unused_)
                         "/boot/a, which v reads as kernel, has different contents on b");
 }
 
+static void red_hat_machine_types_need_red_hat_qemu(void **state _unused_)
+{
+    static const char *const advice[][2] = {
+        {"{'v':{'machine':'pc-q35-rhel9.4.0'}}", "not interchangeable"},
+        {"{'b':{'machines':['pc-q35-rhel9.4.0']}}", "not interchangeable"},
+        {"{'v':{'machine':'pc-q35-rhel9.6.0'},'b':{'machines':['pc-q35-rhel9.4.0']}}", "upgrade"}};
+    for (size_t i = 0; i < ARRAY_SIZE(advice); i++) {
+        struct fit_refusal why = {0};
+        _cleanup_(model_freep) struct model *m = model_with(advice[i][0]);
+        assert_int_equal(
+            fit_compatible(m, model_find_vm(m, "v"), model_find_host(m, "b"), false, &why),
+            FIT_MACHINE);
+        assert_non_null(strstr(why.relax, advice[i][1]));
+    }
+}
+
 static void a_shut_off_vm_must_be_started_for_a_disk_copy(void **state _unused_)
 {
     struct fit_refusal why = {0};
@@ -388,6 +405,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_is_shut_off_wants_no_network),
         cmocka_unit_test(saved_memory_needs_its_cpu_and_networks),
         cmocka_unit_test(a_file_of_another_size_is_not_called_missing),
+        cmocka_unit_test(red_hat_machine_types_need_red_hat_qemu),
         cmocka_unit_test(a_shut_off_vm_must_be_started_for_a_disk_copy),
         cmocka_unit_test(an_accepted_loss_lifts_only_its_own_refusal),
         cmocka_unit_test(accepted_losses_are_part_of_the_signed_parameters),

@@ -1,0 +1,134 @@
+# Build with deploy/package-rpm. The spec uses no distribution macros, so rpmbuild on Debian runs the same steps.
+
+# The agent loads these modules by path. They are not libraries for other packages.
+%global __provides_exclude_from ^%{_prefix}/lib/skein/
+%global units %{_prefix}/lib/systemd/system
+
+Name:           skein
+Version:        0.3.0
+Release:        1%{?dist}
+Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
+License:        Apache-2.0
+URL:            https://skein.invalid/
+Source0:        %{url}%{name}-%{version}.tar.gz
+
+BuildRequires:  cmake >= 3.25
+BuildRequires:  gcc
+BuildRequires:  lm_sensors-devel
+BuildRequires:  make
+BuildRequires:  protobuf-c-compiler
+BuildRequires:  pkgconfig(gnutls)
+BuildRequires:  pkgconfig(jansson)
+BuildRequires:  pkgconfig(libconfig)
+BuildRequires:  pkgconfig(libcurl)
+BuildRequires:  pkgconfig(libfreeipmi)
+BuildRequires:  pkgconfig(libipmimonitoring)
+BuildRequires:  pkgconfig(libmicrohttpd)
+BuildRequires:  pkgconfig(libprotobuf-c)
+BuildRequires:  pkgconfig(libseccomp)
+BuildRequires:  pkgconfig(libuv)
+BuildRequires:  pkgconfig(libvirt) >= 9.0
+BuildRequires:  pkgconfig(libxml-2.0)
+BuildRequires:  pkgconfig(libzmq)
+BuildRequires:  pkgconfig(libzstd)
+BuildRequires:  pkgconfig(lua) >= 5.4
+BuildRequires:  pkgconfig(raft) >= 0.22
+BuildRequires:  pkgconfig(smartcols)
+BuildRequires:  pkgconfig(sqlite3)
+BuildRequires:  pkgconfig(yajl)
+BuildRequires:  pkgconfig(yaml-0.1)
+Requires:       diffutils
+Requires:       tzdata
+Recommends:     openssh-clients
+Recommends:     tar
+
+%description
+Skein migrates virtual machines between KVM hosts. It relieves hot hosts,
+consolidates the fleet at night, and drains hosts for maintenance.
+
+This package contains the command line, the policies and the simulator.
+
+%package agent
+Summary:        Placement and rebalancing of VMs on KVM hosts (agent)
+Requires:       %{name}%{?_isa} = %{version}-%{release}
+Requires:       (libvirt-daemon-plugin-lockd if libvirt-daemon-driver-qemu)
+Requires:       (libvirt-daemon-proxy if libvirt-daemon-driver-qemu)
+Requires:       nftables
+Requires(post): systemd
+Requires(preun): systemd
+Requires(postun): systemd
+Suggests:       fence-agents-all
+Suggests:       ipmitool
+
+%description agent
+Skein migrates virtual machines between KVM hosts. It relieves hot hosts,
+consolidates the fleet at night, and drains hosts for maintenance.
+
+This package contains the agent, which runs on every host. Stopping, upgrading
+or removing the agent does not affect any VM or any running migration.
+
+%prep
+%setup -q
+
+%build
+%if %{undefined skein_built}
+%set_build_flags
+cmake -B build -DCMAKE_INSTALL_PREFIX=%{_prefix} -DSKEIN_TESTS=OFF -DSKEIN_WERROR=OFF
+cmake --build build %{?_smp_mflags}
+%endif
+
+%install
+DESTDIR=%{buildroot} cmake --install %{?skein_built}%{!?skein_built:build} --prefix %{_prefix}
+install -d %{buildroot}%{_sysconfdir}/skein/hooks
+mv %{buildroot}%{_datadir}/doc/skein/examples .
+gzip -9n %{buildroot}%{_mandir}/man?/*
+
+%check
+%{buildroot}%{_bindir}/skein version
+
+%post agent
+systemd-sysusers skein-agent.conf || :
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || :
+
+# Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.
+%preun agent
+if [ "$1" -eq 0 ]; then
+    systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
+    [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
+    unlink %{_sysconfdir}/libvirt/hooks/qemu.d/50-skein-start-gate 2>/dev/null || :
+    nft delete table inet skein 2>/dev/null || :
+fi
+
+%postun agent
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload || :
+    [ "$1" -eq 0 ] || systemctl try-restart skein-agent.service || :
+fi
+
+%files
+%license LICENSE
+%doc README.md
+%{_bindir}/skein
+%{_bindir}/skein-sim
+%dir %{_prefix}/lib/skein
+%{_prefix}/lib/skein/*.so
+%{_datadir}/bash-completion/completions/skein
+%{_datadir}/skein
+%{_mandir}/man1/skein*.1*
+
+%files agent
+%doc examples
+%dir %{_sysconfdir}/skein
+%dir %{_sysconfdir}/skein/hooks
+%{_prefix}/sbin/skein-agent
+%{_prefix}/lib/skein/fence-ipmitool
+%{_prefix}/lib/skein/libvirt-listen
+%{_prefix}/lib/skein/skein-bmc
+%{_prefix}/lib/sysusers.d/skein-agent.conf
+%{units}/skein-*
+%{_mandir}/man5/skein-agent.conf.5*
+%{_mandir}/man8/skein-agent.8*
+
+%changelog
+* Sat Dec 26 2026 Skein maintainers <maintainers@skein.invalid> - 0.3.0-1
+- First RPM packages
