@@ -10,6 +10,8 @@ int canon_parse(const char *text, size_t len, const char *what, json_t **ret, st
 {
     json_error_t where;
     json_t *doc = json_loadb(text, len, JSON_REJECT_DUPLICATES, &where);
+    if (doc == NULL && where.text[0] == '\0') /* jansson sets no text if an allocation fails */
+        return err_set(err, ERR_NO_MEMORY, "%s: out of memory", what);
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "%s:%d:%d: %s", what, where.line, where.column,
                        where.text);
@@ -17,14 +19,13 @@ int canon_parse(const char *text, size_t len, const char *what, json_t **ret, st
     return 0;
 }
 
-int canon_check_plan_size(const char *text, size_t len, struct err *err)
+int canon_check_size(const char *text, size_t len, const char *what, struct err *err)
 {
     size_t values = 0;
     for (size_t i = 0; i < len; i++)
         values += text[i] == ',' || text[i] == '[' || text[i] == '{';
-    if (values > CANON_PLAN_VALUES_MAX)
-        return err_set(err, ERR_LIMIT, "the plan has more than %d JSON values",
-                       CANON_PLAN_VALUES_MAX);
+    if (values > CANON_VALUES_MAX)
+        return err_set(err, ERR_LIMIT, "%s has more than %d JSON values", what, CANON_VALUES_MAX);
     return 0;
 }
 

@@ -21,10 +21,10 @@
 /* Parse text of a document called what (for the message: "WHAT:LINE:COLUMN: ..."). Duplicate keys,
  * NUL, invalid UTF-8 and trailing text are errors. A new reference in *ret. */
 int canon_parse(const char *text, size_t len, const char *what, json_t **ret, struct err *err);
-/* Call this before parsing a plan file, because each parsed value takes up to 250 bytes of memory.
- */
-#define CANON_PLAN_VALUES_MAX 4000000
-int canon_check_plan_size(const char *text, size_t len, struct err *err);
+/* Call this before parsing a large file that a user provides, because each parsed value takes up to
+ * 250 bytes of memory. what names the document in the message. */
+#define CANON_VALUES_MAX 4000000
+int canon_check_size(const char *text, size_t len, const char *what, struct err *err);
 
 /* The canonical bytes, to be freed; ERR_INVALID for a number too large or not finite. */
 int canon_dump(const json_t *doc, char **ret, size_t *ret_len, struct err *err);

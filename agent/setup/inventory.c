@@ -77,11 +77,24 @@ static bool is_same(const struct inventory_host *a, const struct inventory_host 
            (a->port == NULL || b->port == NULL || strcmp(a->port, b->port) == 0);
 }
 
-static int add(struct inventory *to, struct inventory_host *h, struct err *err)
+/* Adds the name to seen, and returns whether it was there, in any letter case. */
+static bool was_seen(json_t *seen, const char *name)
+{
+    _cleanup_(freep) char *key = xstrdup(name);
+    for (char *p = key; *p != '\0'; p++)
+        *p = (char)tolower((unsigned char)*p);
+    bool found = json_object_get(seen, key) != NULL;
+    json_object_set_new_nocheck(seen, key, json_true());
+    return found;
+}
+
+/* seen holds the names in to, which saves most searches for a duplicate. It may be NULL. */
+static int add(struct inventory *to, json_t *seen, struct inventory_host *h, struct err *err)
 {
     take_apart(h);
+    bool may_repeat = seen == NULL || was_seen(seen, h->name);
     const char *address = h->address != NULL ? h->address : h->name;
-    for (size_t i = 0; i < to->n; i++)
+    for (size_t i = 0; may_repeat && i < to->n; i++)
         if (is_same(&to->hosts[i], h)) { /* named twice */
             host_done(h);
             return 0;
@@ -101,7 +114,7 @@ static int add(struct inventory *to, struct inventory_host *h, struct err *err)
 
 int inventory_add(struct inventory *to, const char *word, struct err *err)
 {
-    return add(to, &(struct inventory_host){.name = xstrdup(word)}, err);
+    return add(to, NULL, &(struct inventory_host){.name = xstrdup(word)}, err);
 }
 
 /* ---- variables ---- */
@@ -133,7 +146,7 @@ static int variable(const struct choice *c, const char *const *names, char **ret
     return 0;
 }
 
-static int take_host(const char *name, const json_t *variables, struct inventory *to,
+static int take_host(const char *name, const json_t *variables, struct inventory *to, json_t *seen,
                      struct err *err)
 {
     /* In the order of precedence of Ansible's ssh connection plugin. */
@@ -155,7 +168,7 @@ static int take_host(const char *name, const json_t *variables, struct inventory
     }
     if (one != NULL || other != NULL)
         h.options = xasprintf("%s %s", one != NULL ? one : "", other != NULL ? other : "");
-    return add(to, &h, err);
+    return add(to, seen, &h, err);
 }
 
 static int nothing_chosen(const json_t *groups, const char *what, const char *only, struct err *err)
@@ -177,7 +190,7 @@ static int nothing_chosen(const json_t *groups, const char *what, const char *on
 
 static int take_all(json_t *groups, const char *only, struct inventory *to, struct err *err)
 {
-    _cleanup_json_ json_t *hosts = NULL;
+    _cleanup_json_ json_t *hosts = NULL, *seen = json_object();
     const char *name;
     json_t *host;
     _cleanup_(inventory_limit_freep) struct inventory_limit *limit = NULL;
@@ -189,7 +202,7 @@ static int take_all(json_t *groups, const char *only, struct inventory *to, stru
         take_apart(&bare);
         bool chosen = inventory_limit_admits(limit, bare.name, json_object_get(host, "groups"));
         host_done(&bare);
-        if (chosen && take_host(name, json_object_get(host, "vars"), to, err) < 0)
+        if (chosen && take_host(name, json_object_get(host, "vars"), to, seen, err) < 0)
             return -(int)err->code;
     }
     return inventory_limit_check(limit, groups, to->n > 0, err);

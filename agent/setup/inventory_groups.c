@@ -7,7 +7,8 @@
 #include "proto/canon.h"
 
 #define DEPTH_MAX 32
-#define NAMES_MAX 200000 /* in all groups: an inventory has many beside its hypervisors */
+#define MEMBERSHIPS_MAX 2000000 /* direct and indirect: 10,000 hosts in 200 groups each */
+#define NAMES_MAX 200000        /* in all groups: an inventory has many beside its hypervisors */
 
 /* ---- patterns of names ---- */
 
@@ -107,34 +108,38 @@ static int expand_all(json_t *groups, struct err *err)
 
 /* ---- groups in groups ---- */
 
-static json_int_t depth_of(const json_t *group)
-{
-    return json_integer_value(json_object_get(group, "depth"));
-}
-
-/* Each group gets deeper than those that hold it. The name of one that has; NULL: all were. */
-static const char *deepen(json_t *groups)
-{
-    const char *name, *child, *moved = NULL;
-    json_t *g, *unused;
-    json_object_foreach(groups, name, g)
-    {
-        json_object_foreach(json_object_get(g, "children"), child, unused)
-        {
-            json_t *below = json_object_get(groups, child);
-            if (below != NULL && depth_of(below) <= depth_of(g)) {
-                json_object_set_new(below, "depth", json_integer(depth_of(g) + 1));
-                moved = child;
-            }
-        }
-    }
-    return moved;
-}
-
-struct place {
+struct group {
     const char *name;
-    json_t *group;
+    json_t *members; /* borrowed: "hosts", "children" and "vars" */
+    long priority;
+    int depth;
+    size_t *parents, n_parents, cap_parents; /* indexes */
+    size_t waiting;                          /* the number of parents whose depth is unknown */
+    size_t visited;                          /* the number of the latest host that it holds */
 };
+
+struct tree {
+    struct group *groups; /* in the file's order */
+    size_t n;
+    json_t *index;             /* {NAME: position in groups} */
+    struct group **queue;      /* scratch space for n groups */
+    size_t hosts, memberships; /* described so far */
+};
+
+static void tree_done(struct tree *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        free(t->groups[i].parents);
+    free(t->groups);
+    free(t->queue);
+    json_decref(t->index);
+}
+
+static struct group *find_group(const struct tree *t, const char *name)
+{
+    const json_t *position = json_object_get(t->index, name);
+    return position != NULL ? &t->groups[json_integer_value(position)] : NULL;
+}
 
 static long priority_of(const json_t *group)
 {
@@ -143,80 +148,157 @@ static long priority_of(const json_t *group)
     return text != NULL ? strtol(text, NULL, 10) : 1;
 }
 
+static void tree_init(struct tree *t, json_t *groups)
+{
+    const char *name;
+    json_t *members;
+    *t = (struct tree){.groups = xcalloc(json_object_size(groups) + 1, sizeof *t->groups),
+                       .queue = xcalloc(json_object_size(groups) + 1, sizeof *t->queue),
+                       .index = json_object()};
+    json_object_foreach(groups, name, members)
+    {
+        json_object_set_new_nocheck(t->index, name, json_integer((json_int_t)t->n));
+        t->groups[t->n++] = (struct group){.name = name,
+                                           .members = members,
+                                           .priority = priority_of(members),
+                                           .depth = strcmp(name, "all") != 0};
+    }
+    for (size_t i = 0; i < t->n; i++)
+        json_object_foreach(json_object_get(t->groups[i].members, "children"), name, members)
+        {
+            struct group *child = find_group(t, name);
+            if (child == NULL)
+                continue;
+            ARRAY_RESERVE(child->parents, child->cap_parents, child->n_parents + 1);
+            child->parents[child->n_parents++] = i;
+            child->waiting++;
+        }
+}
+
+/* Every waiting group has a waiting parent, so a walk upwards ends in a cycle. */
+static const char *group_in_cycle(struct tree *t)
+{
+    struct group *g = t->groups;
+    while (g->waiting == 0)
+        g++;
+    while (g->visited == 0) {
+        const size_t *parent = g->parents;
+        while (t->groups[*parent].waiting == 0)
+            parent++;
+        g->visited = 1;
+        g = &t->groups[*parent];
+    }
+    return g->name;
+}
+
+/* Makes each group deeper than its parents, in topological order (Kahn, 1962). */
+static int set_depths(struct tree *t, struct err *err)
+{
+    const char *name;
+    json_t *unused;
+    size_t n = 0;
+    for (size_t i = 0; i < t->n; i++)
+        if (t->groups[i].waiting == 0)
+            t->queue[n++] = &t->groups[i];
+    for (size_t i = 0; i < n; i++) {
+        const struct group *g = t->queue[i];
+        if (g->depth > DEPTH_MAX)
+            return err_set(err, ERR_LIMIT, "groups are nested more than %d levels deep", DEPTH_MAX);
+        json_object_foreach(json_object_get(g->members, "children"), name, unused)
+        {
+            struct group *child = find_group(t, name);
+            if (child == NULL)
+                continue;
+            child->depth = MAX(child->depth, g->depth + 1);
+            if (--child->waiting == 0)
+                t->queue[n++] = child;
+        }
+    }
+    if (n < t->n)
+        return err_set(err, ERR_INVALID,
+                       "the inventory's groups contain each other in a cycle, which includes %.60s",
+                       group_in_cycle(t));
+    return 0;
+}
+
 /* Ansible's order of precedence: "all", then by depth, by ansible_group_priority, and by name. */
 static int by_depth(const void *a, const void *b)
 {
-    const struct place *x = a, *y = b;
+    const struct group *x = *(struct group *const *)a, *y = *(struct group *const *)b;
     int all_first = (strcmp(y->name, "all") == 0) - (strcmp(x->name, "all") == 0);
     if (all_first != 0)
         return all_first;
-    if (depth_of(x->group) != depth_of(y->group))
-        return depth_of(x->group) > depth_of(y->group) ? 1 : -1;
-    if (priority_of(x->group) != priority_of(y->group))
-        return priority_of(x->group) > priority_of(y->group) ? 1 : -1;
+    if (x->depth != y->depth)
+        return x->depth > y->depth ? 1 : -1;
+    if (x->priority != y->priority)
+        return x->priority > y->priority ? 1 : -1;
     return strcmp(x->name, y->name);
 }
 
-static bool holds(const json_t *group, const char *host, const json_t *holders)
+static void visit(struct tree *t, struct group *g, size_t *n)
 {
-    const char *child;
-    json_t *unused;
-    json_object_foreach(json_object_get(group, "children"), child, unused)
-    {
-        if (json_object_get(holders, child) != NULL)
-            return true;
+    if (g != NULL && g->visited != t->hosts) {
+        g->visited = t->hosts;
+        t->queue[(*n)++] = g;
     }
-    return json_object_get(json_object_get(group, "hosts"), host) != NULL;
 }
 
-static json_t *describe(json_t *groups, const struct place *places, size_t n, const char *host)
+/* listed is {GROUP: the host's variables in that group}, in the file's order. */
+static json_t *describe(struct tree *t, json_t *listed)
 {
-    json_t *holders = json_pack("{s:b}", "all", 1), *variables = json_object();
-    for (size_t i = n; i-- > 0;)
-        if (holds(places[i].group, host, holders))
-            json_object_set_new(holders, places[i].name, json_true());
-    for (size_t i = 0; i < n; i++)
-        if (json_object_get(holders, places[i].name) != NULL)
-            json_object_update(variables, json_object_get(places[i].group, "vars"));
+    json_t *holders = json_pack("{s:b}", "all", 1), *variables = json_object(), *own;
     const char *name;
-    json_t *group;
-    json_object_foreach(groups, name, group) /* a host's own variables apply in the file's order */
+    size_t n = 0;
+    t->hosts++;
+    visit(t, find_group(t, "all"), &n);
+    json_object_foreach(listed, name, own)
     {
-        json_object_update(variables, json_object_get(json_object_get(group, "hosts"), host));
+        visit(t, find_group(t, name), &n);
+    }
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < t->queue[i]->n_parents; k++)
+            visit(t, &t->groups[t->queue[i]->parents[k]], &n);
+    t->memberships += n;
+    qsort(t->queue, n, sizeof *t->queue, by_depth);
+    for (size_t i = 0; i < n; i++) {
+        json_object_set_new(holders, t->queue[i]->name, json_true());
+        json_object_update(variables, json_object_get(t->queue[i]->members, "vars"));
+    }
+    json_object_foreach(listed, name, own)
+    {
+        json_object_update(variables, own);
     }
     return json_pack("{s:o, s:o}", "groups", holders, "vars", variables);
 }
 
+/* Returns {HOST: {GROUP: the host's variables in that group}}. */
+static json_t *list_hosts(const struct tree *t)
+{
+    json_t *hosts = json_object(), *own;
+    const char *name;
+    for (size_t i = 0; i < t->n; i++)
+        json_object_foreach(json_object_get(t->groups[i].members, "hosts"), name, own)
+        {
+            if (json_object_get(hosts, name) == NULL)
+                json_object_set_new(hosts, name, json_object());
+            json_object_set_nocheck(json_object_get(hosts, name), t->groups[i].name, own);
+        }
+    return hosts;
+}
+
 int inventory_resolve(json_t *groups, json_t **ret, struct err *err)
 {
-    _cleanup_(freep) struct place *places = xcalloc(json_object_size(groups) + 1, sizeof *places);
-    const char *name, *host;
-    json_t *g, *unused;
-    size_t n = 0;
-    json_object_foreach(groups, name, g) /* every group is a child of "all" */
-    {
-        json_object_set_new(g, "depth", json_integer(strcmp(name, "all") != 0));
-    }
-    for (int round = 0; (name = deepen(groups)) != NULL; round++)
-        if (round > DEPTH_MAX)
-            return err_set(
-                err, ERR_INVALID,
-                "the inventory's groups contain each other in a cycle, which includes %.60s", name);
-    if (expand_all(groups, err) < 0)
+    _cleanup_(tree_done) struct tree t;
+    tree_init(&t, groups);
+    if (set_depths(&t, err) < 0 || expand_all(groups, err) < 0)
         return -(int)err->code;
-    json_object_foreach(groups, name, g)
-    {
-        places[n++] = (struct place){name, g};
+    _cleanup_json_ json_t *hosts = list_hosts(&t);
+    for (void *at = json_object_iter(hosts); at != NULL; at = json_object_iter_next(hosts, at)) {
+        json_object_iter_set_new(hosts, at, describe(&t, json_object_iter_value(at)));
+        if (t.memberships > MEMBERSHIPS_MAX)
+            return err_set(err, ERR_LIMIT, "the inventory has more than %d group memberships",
+                           MEMBERSHIPS_MAX);
     }
-    qsort(places, n, sizeof *places, by_depth);
-    *ret = json_object();
-    json_object_foreach(groups, name, g)
-    {
-        json_object_foreach(json_object_get(g, "hosts"), host, unused)
-        {
-            if (json_object_get(*ret, host) == NULL)
-                json_object_set_new(*ret, host, describe(groups, places, n, host));
-        }
-    }
+    *ret = TAKE_PTR(hosts);
     return 0;
 }

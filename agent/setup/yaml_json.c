@@ -95,7 +95,7 @@ static int check_depth(const char *text, const char *what, struct err *err)
         depth += type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT;
         depth -= type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT;
         if (depth > YAML_JSON_DEPTH_MAX)
-            return err_set(err, ERR_INVALID, "%s, line %zu: nested more than %d levels deep", what,
+            return err_set(err, ERR_LIMIT, "%s, line %zu: nested more than %d levels deep", what,
                            line, YAML_JSON_DEPTH_MAX);
     }
     return 0;

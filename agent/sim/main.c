@@ -7,10 +7,10 @@
 #include "agent/sim/ctl.h"
 #include "agent/sim/server.h"
 #include "agent/sim/trace.h"
+#include "proto/base/file_read.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 
-#define SNAPSHOT_MAX (1u << 30)
 #define GUESTS_A_HOST 10
 
 static const char help[] =
@@ -155,30 +155,16 @@ static msec wall_now(void)
     return (msec)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
-static int read_file(const char *path, struct buf *ret, struct err *err)
-{
-    char chunk[65536];
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
-        return err_set(err, ERR_IO, "%s: %m", path);
-    for (size_t n; (n = fread(chunk, 1, sizeof chunk, f)) > 0 && ret->len <= SNAPSHOT_MAX;)
-        buf_add(ret, chunk, n);
-    bool bad = ferror(f) != 0;
-    fclose(f);
-    if (bad)
-        return err_set(err, ERR_IO, "%s: cannot be read", path);
-    return ret->len <= SNAPSHOT_MAX ? 0 : err_set(err, ERR_LIMIT, "%s: too large", path);
-}
-
 static int from_snapshot(const struct options *o, struct world_conf *conf, struct world **ret,
                          struct err *err)
 {
-    struct buf text = {0};
+    char *text = NULL;
+    size_t len;
     _cleanup_(model_freep) struct model *model = NULL;
-    int rc = read_file(o->snapshot, &text, err);
+    int rc = file_read_text(o->snapshot, SNAPSHOT_MAX, &text, &len, err);
     if (rc == 0)
-        rc = model_parse(text.data != NULL ? text.data : "", text.len, &model, err);
-    buf_done(&text);
+        rc = model_parse(text, len, &model, err);
+    free(text);
     if (rc < 0)
         return rc;
     for (int i = 0; i < model->n_warnings; i++)

@@ -668,7 +668,7 @@ int plan_check(const char *snapshot, size_t snapshot_len, const char *plan, size
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(check_report_freep) struct check_report *report = xcalloc(1, sizeof *report);
     options = options == NULL ? &defaults : options;
-    int rc = canon_check_plan_size(plan, plan_len, err);
+    int rc = canon_check_size(plan, plan_len, "the plan", err);
     if (rc == 0)
         rc = canon_parse(plan, plan_len, "plan", &doc, err);
     if (rc == 0)

@@ -22,62 +22,6 @@ static void closep(int *fd)
         close(*fd);
 }
 
-static int read_all(int fd, const char *path, size_t max, char **ret, size_t *ret_len,
-                    struct err *err)
-{
-    _cleanup_(buf_done) struct buf out = {0};
-    char chunk[16384];
-    struct stat st;
-    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && (uint64_t)st.st_size > max)
-        return err_set(err, ERR_LIMIT, "%s: larger than %zu bytes", path, max);
-    for (;;) {
-        ssize_t n = read(fd, chunk, sizeof chunk);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return io_error(err, path);
-        if (n == 0)
-            break;
-        if (out.len + (size_t)n > max)
-            return err_set(err, ERR_LIMIT, "%s: larger than %zu bytes", path, max);
-        buf_add(&out, chunk, (size_t)n);
-    }
-    if (ret_len != NULL)
-        *ret_len = out.len;
-    *ret = buf_take(&out);
-    return 0;
-}
-
-int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err)
-{
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd < 0 ? io_error(err, path) : read_all(fd, path, max, ret, ret_len, err);
-}
-
-int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err)
-{
-    static const char mark[] = "\xEF\xBB\xBF";
-    _cleanup_(freep) char *text = NULL;
-    size_t len;
-    int rc = strcmp(path, "-") == 0
-                 ? read_all(STDIN_FILENO, "standard input", max, &text, &len, err)
-                 : file_read(path, max, &text, &len, err);
-    if (rc < 0)
-        return rc;
-    if (len >= 2 && (memcmp(text, "\xFF\xFE", 2) == 0 || memcmp(text, "\xFE\xFF", 2) == 0 ||
-                     text[0] == '\0' || text[1] == '\0'))
-        return err_set(err, ERR_INVALID, "%s: the file is UTF-16 or binary; save it as UTF-8 text",
-                       path);
-    if (len >= strlen(mark) && memcmp(text, mark, strlen(mark)) == 0) {
-        len -= strlen(mark);
-        memmove(text, text + strlen(mark), len + 1);
-    }
-    if (ret_len != NULL)
-        *ret_len = len;
-    *ret = TAKE_PTR(text);
-    return 0;
-}
-
 static int write_all(int fd, const char *data, size_t len)
 {
     while (len > 0) {

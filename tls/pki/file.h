@@ -7,19 +7,12 @@
 #include <sys/types.h>
 
 #include "proto/base/err.h"
+#include "proto/base/file_read.h"
 
 #define FILE_KEY_MODE 0600
 #define FILE_PUBLIC_MODE 0644
 #define FILE_SELINUX_LABEL "security.selinux" /* the extended attribute */
 #define FILE_ANY_GROUP ((gid_t)-1)            /* leave the group as it comes */
-
-/* The whole file as a NUL-terminated string, to be freed. ERR_NOT_FOUND, ERR_LIMIT (more than max
- * bytes), ERR_IO. ret_len may be NULL. */
-int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err);
-
-/* What people write, as editors save it: without a byte-order mark. ERR_INVALID: it is UTF-16.
- * The path "-" means the standard input. */
-int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err);
 
 /* Write beside it, sync, rename over: a reader sees the old file or the new one. The mode and the
  * group are set before the first byte is written. */

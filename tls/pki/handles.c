@@ -16,6 +16,17 @@ int tls_error(struct err *err, int gnutls_code, const char *fmt, ...)
     return err_set(err, ERR_TLS, "%s: %s", what, gnutls_strerror(gnutls_code));
 }
 
+int tls_wrong_passphrase(struct err *err, const char *path, const char *passphrase)
+{
+    size_t len = passphrase != NULL ? strlen(passphrase) : 0;
+    bool padded = len > 0 && (strchr(" \t", passphrase[0]) != NULL ||
+                              strchr(" \t", passphrase[len - 1]) != NULL);
+    return err_set(err, ERR_UNAUTHENTICATED, "%s: wrong passphrase%s", path,
+                   padded ? "; the passphrase begins or ends with a space or tab, which counts as "
+                            "part of it"
+                          : "");
+}
+
 void chain_done(struct chain *chain)
 {
     for (unsigned i = 0; i < chain->n; i++)

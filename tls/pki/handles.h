@@ -79,4 +79,7 @@ int crt_load(const char *path, gnutls_x509_crt_t *ret, struct err *err);
 int tls_error(struct err *err, int gnutls_code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Sets the error for a key that the passphrase does not decrypt. */
+int tls_wrong_passphrase(struct err *err, const char *path, const char *passphrase);
+
 #endif

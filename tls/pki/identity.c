@@ -178,7 +178,7 @@ static int load_key(struct identity *id, const char *path, identity_passphrase a
     }
     rc = gnutls_privkey_import_x509_raw(id->key, &in, GNUTLS_X509_FMT_PEM, passphrase, 0);
     if (rc == GNUTLS_E_DECRYPTION_FAILED)
-        return err_set(err, ERR_UNAUTHENTICATED, "%s: wrong passphrase", path);
+        return tls_wrong_passphrase(err, path, passphrase);
     return rc < 0 ? tls_error(err, rc, "%s", path) : 0;
 }
 

@@ -113,7 +113,8 @@ int cluster_parse(const char *text, size_t len, const char *what, struct cluster
                   struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = canon_parse(text, len, what, &doc, err);
+    size_t mark = file_bom_length(text, len);
+    int rc = canon_parse(text + mark, len - mark, what, &doc, err);
     if (rc < 0)
         return rc;
     const char *schema, *name, *uuid;
@@ -136,7 +137,7 @@ int cluster_load(const char *path, struct cluster *ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     size_t len;
-    int rc = file_read(path, CLUSTER_FILE_MAX, &text, &len, err);
+    int rc = file_read_text(path, CLUSTER_FILE_MAX, &text, &len, err);
     return rc < 0 ? rc : cluster_parse(text, len, path, ret, err);
 }
 

@@ -306,12 +306,13 @@ static int import_key(const char *path, const gnutls_datum_t *pem, const struct 
         return err_set(err, ERR_UNAUTHENTICATED, "%s: the key requires a passphrase%s", path,
                        keys->ask != NULL ? "; try: SKEIN_ROOT_PASSPHRASE_FILE=FILE" : "");
     int rc = gnutls_x509_privkey_import2(key, pem, GNUTLS_X509_FMT_PEM, passphrase, 0);
+    if (rc < 0)
+        rc = rc == GNUTLS_E_DECRYPTION_FAILED ? tls_wrong_passphrase(err, path, passphrase)
+                                              : tls_error(err, rc, "%s", path);
     if (passphrase != NULL)
         gnutls_memset(passphrase, 0, strlen(passphrase));
     free(passphrase);
-    if (rc == GNUTLS_E_DECRYPTION_FAILED)
-        return err_set(err, ERR_UNAUTHENTICATED, "%s: wrong passphrase", path);
-    return rc < 0 ? tls_error(err, rc, "%s", path) : 0;
+    return rc;
 }
 
 static int load_key(const char *path, const struct pki_keys *keys, gnutls_x509_privkey_t *ret,

@@ -11,9 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/units.h"
 
-/* Bytes of a policy's file that are read: one more than allowed, so that the worker says so. */
-#define POLICY_MAX (((size_t)1 << 20) + 1)
-#define SNAPSHOT_MAX ((size_t)1 << 30) /* and of a snapshot's */
+#define POLICY_MAX ((size_t)1 << 20) /* bytes of a policy file */
 
 #define POLICY_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -36,6 +34,7 @@ struct plan_args {
     int lua_ms, deadline_s, max_moves;       /* 0: not given */
     int64_t n_plus, vcpus, memory_mib, most; /* QUANTITY_UNKNOWN: not given */
     json_t *params;                          /* owned; NULL while there are none */
+    const char *typed_params[CLI_MANY_MAX + 1];
 };
 
 /* take: the long options that the command knows, NULL-terminated. CLI_GO, or the exit status. */

@@ -8,8 +8,10 @@
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/place.h"
+#include "proto/base/file_read.h"
 #include "proto/canon.h"
 
+#define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
 #define URI_DEFAULT "qemu+ssh://{host}/system"
 
 static const char help[] =
@@ -179,7 +181,10 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
                 {"tags", NULL, a->tags},          {"networks", NULL, a->networks},
                 {"pools", NULL, a->pools}};
 
-    _cleanup_json_ json_t *query = json_loadf(stdin, JSON_REJECT_DUPLICATES, NULL);
+    _cleanup_(freep) char *input = NULL;
+    if (file_read_text("-", QUERY_MAX, &input, NULL, err) < 0)
+        return err_wrap(err, "--terraform");
+    _cleanup_json_ json_t *query = json_loads(input, JSON_REJECT_DUPLICATES, NULL);
     const char *key;
     json_t *value;
     if (!json_is_object(query))

@@ -131,7 +131,7 @@ static int read_file(const char *path, json_t **ret, struct err *err)
     size_t len;
     int rc = file_read_text(path, PLAN_MAX, &text, &len, err);
     if (rc == 0)
-        rc = canon_check_plan_size(text, len, err);
+        rc = canon_check_size(text, len, "the plan", err);
     if (rc == 0)
         rc = plan_doc_parse(text, len, &plan, err);
     if (rc < 0)
@@ -142,10 +142,15 @@ static int read_file(const char *path, json_t **ret, struct err *err)
     return 0;
 }
 
+static bool is_file(const char *operand)
+{
+    return strcmp(operand, "-") == 0 || file_exists(operand);
+}
+
 static int get_plan(const struct cli *cli, json_t **ret, struct err *err)
 {
     const char *plan = cli->operands[0];
-    if (file_exists(plan)) {
+    if (is_file(plan)) {
         int rc = read_file(plan, ret, err);
         if (rc == 0 && cli->format != CLI_JSON)
             text_tidy_json(ret);
@@ -165,7 +170,7 @@ int cmd_plan_explain(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 1, 1);
     if (rc != CLI_GO)
         return rc;
-    if (!file_exists(cli.operands[0]) && (rc = cli_plan_id(&cli, cli.operands[0])) != 0)
+    if (!is_file(cli.operands[0]) && (rc = cli_plan_id(&cli, cli.operands[0])) != 0)
         return rc;
     if (get_plan(&cli, &doc, &err) < 0)
         return cli_failed(&err);

@@ -235,7 +235,7 @@ static int add_hosts(struct rewrite *x, const char *path, struct err *err)
     _cleanup_json_ json_t *added = NULL;
     size_t len, i;
     int rc = file_read_text(path, HOSTS_MAX, &text, &len, err);
-    if (rc == 0)
+    if (rc == 0 && (rc = canon_check_size(text, len, path, err)) == 0)
         rc = canon_parse(text, len, path, &added, err);
     if (rc < 0)
         return rc;

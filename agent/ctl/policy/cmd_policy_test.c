@@ -58,7 +58,7 @@ static int add_fixture(const char *dir, const char *file, json_t *all, struct er
     json_t *doc = NULL;
     name[n - 5] = '\0';
     int rc = file_read_text(path, FIXTURE_MAX, &text, &len, err);
-    if (rc == 0)
+    if (rc == 0 && (rc = canon_check_size(text, len, path, err)) == 0)
         rc = canon_parse(text, len, path, &doc, err);
     if (rc == 0 && json_object_set_new(all, name, doc) != 0)
         rc = err_set(err, ERR_INVALID, "%s: its name is not UTF-8", path);
@@ -105,6 +105,10 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
                                  .policy_name = policy,
                                  .test_name = path,
                                  .limits = {.lua_ms = TEST_MS, .run_ms = 3 * TEST_MS}};
+    if (strcmp(policy, "-") == 0)
+        return err_set(err, ERR_INVALID,
+                       "cannot test a policy from standard input, because the tests are in the "
+                       "policy's directory; give the policy's file");
     int rc = file_read_text(policy, POLICY_MAX, &text, &req.policy_len, err);
     if (rc == 0 && !file_exists(path))
         rc = err_set(err, ERR_NOT_FOUND, "%s has no tests; write them in %s", policy, path);

@@ -18,7 +18,6 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define SNAPSHOT_MAX ((size_t)1 << 30)
 #define HOSTS_MAX 1000
 #define TIMEOUT_MAX 600 /* seconds */
 #define EVERY_MAX 86400

@@ -9,13 +9,14 @@
 #define WORD DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define DEPTH_MAX 16
+#define KEYS_MAX 10000 /* libconfig compares each key with all earlier keys of its group */
 
 struct scanner {
     struct buf out;
     const char *key; /* the latest name; not terminated */
     char previous;   /* the first character of the latest token */
     size_t comma;    /* the position of the latest comma in out */
-    int depth;
+    int depth, keys;
 };
 
 static bool begins(const char *p, const char *prefix)
@@ -67,6 +68,8 @@ static const char *mistake_at(const struct scanner *s, const char *p, size_t len
         return "write decimals with a point, and no separators";
     if (*p == '"' && s->previous == '"' && begins(s->key, "voters")) /* libconfig would join them */
         return "a comma is missing between two voters";
+    if (s->keys > KEYS_MAX)
+        return "the file has more than 10000 keys";
     return s->depth > DEPTH_MAX ? "groups and lists are nested too deeply" : NULL;
 }
 
@@ -78,6 +81,7 @@ static void add_token(struct scanner *s, const char *p, size_t len)
         s->comma = s->out.len;
     if (isalpha((unsigned char)*p))
         s->key = p;
+    s->keys += *p == '=' || *p == ':';
     s->depth += (strchr("{[(", *p) != NULL) - (strchr("}])", *p) != NULL);
     if (isdigit((unsigned char)*p) && (s->previous == '=' || s->previous == ':'))
         add_number(&s->out, p, len);

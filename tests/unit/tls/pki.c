@@ -338,6 +338,10 @@ static void roots_are_kept_with_their_keys(void **state)
     assert_ok(pki_root_load(w->directory, ROOT_MACHINES, "key", &keys, &again, &err), &err);
     assert_err(pki_root_load(w->directory, ROOT_MACHINES, "key", &wrong_keys, &shown, &err), &err,
                ERR_UNAUTHENTICATED, "wrong passphrase");
+    assert_null(strstr(err.msg, "space"));
+    const struct pki_keys padded_keys = {give, (char[]){"secret "}};
+    assert_err(pki_root_load(w->directory, ROOT_MACHINES, "key", &padded_keys, &shown, &err), &err,
+               ERR_UNAUTHENTICATED, "begins or ends with a space");
     err = (struct err){0};
     assert_ok(pki_root_load(w->directory, ROOT_MACHINES, "key", NULL, &shown, &err), &err);
     assert_null(shown.key); /* who signs nothing is not asked */
@@ -470,6 +474,10 @@ static void cluster_file_is_strict(void **state)
     assert_err(cluster_parse(extra, strlen(extra), "f", &c, &err), &err, ERR_INVALID,
                "f: expected");
     const char *uuid = "{\"schema\":\"skein.cluster/1\",\"name\":\"a\",\"uuid\":\"X\"}";
+    const char *marked = "\xEF\xBB\xBF{\"schema\":\"skein.cluster/1\",\"name\":\"dc7\","
+                         "\"uuid\":\"0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01\"}\r\n";
+    assert_ok(cluster_parse(marked, strlen(marked), "f", &c, &err), &err);
+    assert_string_equal(c.name, "dc7");
     assert_err(cluster_parse(uuid, strlen(uuid), "f", &c, &err), &err, ERR_INVALID, "UUID");
 }
 

@@ -167,6 +167,24 @@ static void ansible_list(void **state _unused_)
           "!db", "hv1=192.0.2.1");
 }
 
+static void a_group_for_each_of_10000_hosts(void **state _unused_)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    for (int i = 0; i < 10000; i++)
+        buf_addf(&text, "[g%d]\nhv%d\n[rack%d:children]\ng%d\n", i, i, i / 2, i);
+    buf_adds(&text, "[rack4999:vars]\nansible_user=anna\n");
+    READS(text.data, "rack4999", "anna@hv9998 anna@hv9999");
+}
+
+static void oversized_inventories_are_refused(void **state _unused_)
+{
+    _cleanup_(buf_done) struct buf deep = {0};
+    for (int i = 100; i > 0; i--)
+        buf_addf(&deep, "[g%d:children]\ng%d\n", i, i + 1);
+    READS(deep.data, NULL, "LIMIT: hosts: groups are nested more than 32 levels deep");
+    READS("hv[0:20000]", NULL, "LIMIT: hosts: the inventory has more than 20000 hosts");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +195,8 @@ int main(void)
         cmocka_unit_test(the_nearest_variable_counts),
         cmocka_unit_test(ansible_yaml),
         cmocka_unit_test(ansible_list),
+        cmocka_unit_test(a_group_for_each_of_10000_hosts),
+        cmocka_unit_test(oversized_inventories_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -145,6 +145,12 @@ static void mistakes_are_named(void **state)
         assert_err(load(good, cases[i].extra, &c, &err), &err, ERR_INVALID, cases[i].part);
         assert_null(c);
     }
+    _cleanup_(buf_done) struct buf many = {0};
+    struct config *none = NULL;
+    struct err err = {0};
+    for (int i = 0; i < 10001; i++)
+        buf_addf(&many, "t%d = 1;", i);
+    assert_err(load(good, many.data, &none, &err), &err, ERR_INVALID, "more than 10000 keys");
 }
 
 /* Others could not dial it. */

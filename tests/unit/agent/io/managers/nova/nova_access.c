@@ -66,7 +66,10 @@ static void clouds_yaml_keeps_its_structure(void **state _unused_)
           "", "https://k i [s] - internal");
     char deep[50001] = "";
     memset(deep, '[', sizeof deep - 1);
-    refuses(deep, "", "nested more than 32 levels deep");
+    struct nova_credentials c = {0};
+    struct err err = {0};
+    assert_err(nova_credentials_read(deep, "", &c, &err), &err, ERR_LIMIT,
+               "nested more than 32 levels deep");
 }
 
 static void openrc(void **state _unused_)
