@@ -32,6 +32,7 @@ struct search {
     struct placing x;
     struct survive *survive; /* NULL: N+k is not required */
     int64_t n_plus;
+    int *new_vms;               /* [count] */
     int64_t *violations_before; /* [rule] */
     int *banned;                /* [host] 1 + the depth at which the host failed; 0: none */
     int *path, *best_path;      /* [n_vms] hosts */
@@ -137,6 +138,24 @@ static json_t *rejection_json(const struct placing *x, int host, const struct pl
     return o;
 }
 
+/* If the policies have judged only some hosts, one of these comes first, provided that only its
+ * cost is worse than that of the best host. */
+static void prefer_judged(const struct placing *x, struct candidate *list, int n)
+{
+    int i = 0;
+    while (i < n && x->term_index[list[i].host] < 0)
+        i++;
+    if (i == n)
+        return;
+    struct candidate judged = list[i], equal = list[i];
+    equal.cost = list[0].cost;
+    equal.host = list[0].host;
+    if (by_rank(&equal, &list[0]) != 0)
+        return;
+    memmove(list + 1, list, (size_t)i * sizeof *list);
+    list[0] = judged;
+}
+
 /* Fills ret with the hosts that pass, the best first. `rejected`, if given, gets the others. */
 static int rank(struct search *q, int vm, struct candidate *ret, json_t *rejected)
 {
@@ -156,6 +175,7 @@ static int rank(struct search *q, int vm, struct candidate *ret, json_t *rejecte
     }
     q->effort -= x->n_hosts;
     qsort(ret, (size_t)n, sizeof *ret, by_rank);
+    prefer_judged(x, ret, n);
     return n;
 }
 
@@ -342,7 +362,7 @@ static void require_n_plus(struct search *q)
                                            asked));
 }
 
-/* Puts the reserved VMs on their hosts, records the violations, and lifts the VMs to place. */
+/* Puts the reserved VMs on their hosts, and records the violations. */
 static void prepare(struct search *q)
 {
     struct placing *x = &q->x;
@@ -356,64 +376,83 @@ static void prepare(struct search *q)
         const struct inst_rule *r = &s->in->rules[i];
         q->violations_before[i] = MAX(s->violations[i] - spread_shortfall(s, r, 0), (int64_t)0);
     }
-    require_n_plus(q);
-    for (int i = 0; job->kind == PLACE_MIGRATE && i < x->n_vms; i++)
-        state_put(s, x->vms[i], MODEL_NONE);
+}
+
+/* The VMs of a migration are on no host during the search. */
+static void lift(struct placing *x)
+{
+    for (int i = 0; x->job->kind == PLACE_MIGRATE && i < x->n_vms; i++)
+        state_put(x->s, x->vms[i], MODEL_NONE);
+}
+
+static void search_init(struct search *q, struct place_job *job,
+                        const struct place_policies *policies)
+{
+    struct lower *l = place_job_lower(job);
+    size_t hosts = (size_t)job->model->n_hosts;
+    *q = (struct search){.x = {.job = job,
+                               .policies = policies,
+                               .m = job->model,
+                               .n_hosts = job->base->n_hosts,
+                               .l = l,
+                               .s = search_state_new(&l->in),
+                               .n_vms = job->count,
+                               .added_cores = xcalloc(hosts, sizeof(milli)),
+                               .added_mib = xcalloc(hosts, sizeof(int64_t)),
+                               .other_cores = xcalloc(hosts, sizeof(milli))},
+                         .new_vms = xcalloc((size_t)job->count, sizeof(int)),
+                         .violations_before = xcalloc((size_t)l->in.n_rules + 1, sizeof(int64_t)),
+                         .banned = xcalloc(hosts, sizeof(int))};
+    for (int i = 0; i < job->count; i++)
+        q->new_vms[i] = job->first + i;
+    /* VMs with a must affinity migrate together. */
+    q->x.vms = job->kind == PLACE_MIGRATE ? solve_block(l, job->existing, &q->x.n_vms) : q->new_vms;
+    q->path = xcalloc((size_t)q->x.n_vms, sizeof *q->path);
+    q->best_path = xcalloc((size_t)q->x.n_vms, sizeof *q->best_path);
+    q->effort = BACKTRACK_EFFORT + (int64_t)q->x.n_vms * job->model->n_hosts;
+    q->n_plus_failures = q->x.n_hosts <= SMALL_CLUSTER ? 20 * N_PLUS_FAILURES : N_PLUS_FAILURES;
+    prepare(q);
+}
+
+static void search_done(struct search *q)
+{
+    struct placing *x = &q->x;
+    void *const owned[] = {x->added_cores, x->added_mib,        x->other_cores,
+                           x->term_index,  x->first_objection,  x->next_objection,
+                           q->new_vms,     q->banned,           q->path,
+                           q->best_path,   q->violations_before};
+    survive_free(q->survive);
+    search_state_freep(&x->s);
+    for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
+        free(owned[i]);
+}
+
+json_t *place_candidates(struct place_job *job, int *ret_vms)
+{
+    static const struct place_policies none;
+    _cleanup_(search_done) struct search q = {0};
+    _cleanup_(freep) struct candidate *list = xcalloc((size_t)job->model->n_hosts, sizeof *list);
+    json_t *names = json_array();
+    search_init(&q, job, &none);
+    lift(&q.x);
+    int passed = rank(&q, q.x.vms[0], list, NULL);
+    for (int i = 0; i < passed; i++)
+        json_array_append_new(names, json_string(job->base->hosts[list[i].host].name));
+    *ret_vms = q.x.n_vms;
+    return names;
 }
 
 static void search(struct place_job *job, const struct place_policies *policies, json_t *answer)
 {
-    const struct model *m = job->model;
-    struct planner_problem p = {.model = m,
-                                .mode = PLANNER_MOVES,
-                                .now = m->taken_at,
-                                .override_holds = true,
-                                .copy_storage = job->kind != PLACE_MIGRATE || job->copy_storage,
-                                .should = PLANNER_SHOULD_WEIGH,
-                                .weights = {.soft_rule = 1000}};
-    struct verdicts none;
-    verdicts_init(&none, &p);
-    _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);
-    for (int v = job->base->n_vms; v < m->n_vms; v++)
-        l->in.initial[v] = MODEL_NONE;
-    _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
-    _cleanup_(freep) int *vms = xcalloc((size_t)job->count, sizeof *vms);
-    for (int i = 0; i < job->count; i++)
-        vms[i] = job->first + i;
-    size_t hosts = (size_t)m->n_hosts;
-    struct search q = {.x = {.job = job,
-                             .policies = policies,
-                             .m = m,
-                             .n_hosts = job->base->n_hosts,
-                             .l = l,
-                             .s = s,
-                             .vms = vms,
-                             .n_vms = job->count,
-                             .added_cores = xcalloc(hosts, sizeof(milli)),
-                             .added_mib = xcalloc(hosts, sizeof(int64_t)),
-                             .other_cores = xcalloc(hosts, sizeof(milli))},
-                       .violations_before = xcalloc((size_t)l->in.n_rules + 1, sizeof(int64_t)),
-                       .banned = xcalloc(hosts, sizeof(int))};
-    if (job->kind == PLACE_MIGRATE) /* VMs with a must affinity migrate together */
-        q.x.vms = solve_block(l, job->existing, &q.x.n_vms);
-    q.path = xcalloc((size_t)q.x.n_vms, sizeof *q.path);
-    q.best_path = xcalloc((size_t)q.x.n_vms, sizeof *q.best_path);
-    q.effort = BACKTRACK_EFFORT + (int64_t)q.x.n_vms * m->n_hosts;
-    q.n_plus_failures = q.x.n_hosts <= SMALL_CLUSTER ? 20 * N_PLUS_FAILURES : N_PLUS_FAILURES;
-    prepare(&q);
+    _cleanup_(search_done) struct search q = {0};
+    search_init(&q, job, policies);
+    require_n_plus(&q);
+    lift(&q.x);
     if (place_from(&q, 0))
         answer_placed(&q, answer);
     else
         answer_refused(&q, answer);
     json_object_set_new(answer, "n_plus", json_integer(MAX(q.n_plus, (int64_t)0)));
-    survive_free(q.survive);
-    void *const owned[] = {
-        q.x.added_cores,    q.x.added_mib,       q.x.other_cores, q.x.first_objection,
-        q.x.next_objection, q.violations_before, q.banned,        q.path,
-        q.best_path};
-    for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
-        free(owned[i]);
-    verdicts_done(&none);
 }
 
 json_t *place_run(struct place_job *job, const struct place_policies *policies)

@@ -14,6 +14,7 @@
 #define PLACE_COUNT_MAX 256 /* VMs in one request */
 #define PLACE_RESERVE_DEFAULT_S 60
 #define PLACE_RESERVE_MAX_S 1800
+#define PLACE_WARM_CELSIUS 65 /* from this CPU temperature on, a host ranks lower */
 
 enum place_kind {
     PLACE_NEW,     /* VMs that do not exist yet */
@@ -27,6 +28,7 @@ struct place_job {
     struct model *model; /* base, the staging host, the reserved VMs and the new VMs */
     enum place_kind kind;
     int existing;       /* the base's VM that the request is about, or MODEL_NONE */
+    int like;           /* the base's VM that the VMs to place resemble, or MODEL_NONE */
     int only_host;      /* no other host is considered; or MODEL_NONE */
     int first, count;   /* the model's VMs to place; with PLACE_MIGRATE only `existing` */
     int n_reserved;     /* the reserved VMs follow the base's VMs ... */
@@ -39,6 +41,7 @@ struct place_job {
     int64_t reserve_s;  /* 0: reserve nothing */
     bool copy_storage;  /* PLACE_MIGRATE: local disks may be copied */
     bool skip_policies;
+    struct place_lowering *lowering; /* owned; shared by place_candidates() and place_run() */
 };
 
 /* request: the body of POST /v1/placements. reserved: [{"host", "vm"}], or NULL. The request's own
@@ -56,7 +59,10 @@ bool place_same_vm(const json_t *a, const json_t *b);
  * terms: {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
  *         "objections": [{"host": index, "policy", "message"}],
  *         "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}]}
- * An objection or an exceeded limit makes a host the last resort. */
+ * An objection or an exceeded limit makes a host the last resort.
+ *
+ * Terms about only some of the hosts also have "hosts": [name], to which their indices refer, and
+ * "vetoes": [{"host": index, "code", "message"}], the hosts that a guard rejects. */
 struct place_policies {
     const json_t *terms; /* or NULL */
     /* The filters of guards, which reject hosts; both may be NULL. `moved` reports that
@@ -65,6 +71,11 @@ struct place_policies {
     void (*moved)(void *ctx, int vm, int host);
     void *ctx;
 };
+
+/* The names of the hosts that can take the first VM, the best first, without policies and N+k; a
+ * new reference. *ret_vms is the number of VMs that will be placed. Call this function before
+ * place_run(). */
+json_t *place_candidates(struct place_job *job, int *ret_vms);
 
 /* Returns the response of POST /v1/placements, a new reference. Its "host" is null if the VMs do
  * not fit. Call this function once for each job. */

@@ -28,13 +28,13 @@ static bool is_hot(const struct model_host *h, struct fit_refusal *why)
         return false;
     if (cpu)
         fit_refuse(why, FIT_LOAD,
-                   "the CPU temperature of %s is %.1f °C, and must be more than %d °C below its "
-                   "maximum of %.1f °C",
-                   h->name, (double)h->cpu_celsius / 1000, HOT_MARGIN_CELSIUS,
-                   (double)h->cpu_max_celsius / 1000);
+                   "%s is too hot: its CPU is at %.1f °C, and the limit for placements is %.1f °C "
+                   "(%d °C below the CPU's maximum)",
+                   h->name, (double)h->cpu_celsius / 1000,
+                   (double)h->cpu_max_celsius / 1000 - HOT_MARGIN_CELSIUS, HOT_MARGIN_CELSIUS);
     else
         fit_refuse(why, FIT_LOAD,
-                   "the inlet temperature of %s is %.1f °C, and its maximum is %.1f °C", h->name,
+                   "%s is too hot: its inlet air is at %.1f °C, and the limit is %.1f °C", h->name,
                    (double)h->inlet_celsius / 1000, (double)h->inlet_max_celsius / 1000);
     fit_relax(why, FIT_LOAD, NULL, QUANTITY_UNKNOWN, NULL, "cool %s", h->name);
     return true;
@@ -159,7 +159,7 @@ bool place_rejects(struct placing *x, int vm, int host, struct planner_verdict *
     if (is_hot(&x->m->hosts[host], why))
         return place_refuse(ret, "NO_HEADROOM", why);
     if (x->policies->judge == NULL)
-        return false;
+        return place_terms_veto(x, host, ret);
     struct planner_verdict verdict = {0};
     x->policies->judge(x->policies->ctx, vm, host, &verdict);
     if (verdict.reject && ret != NULL)

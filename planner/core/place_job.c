@@ -348,6 +348,7 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
     } else if (text_of(request, "like") != NULL) {
         rc = find_vm(ret->base, text_of(request, "like"), &like, err);
     }
+    ret->like = like;
     const struct model_vm *template = like != MODEL_NONE ? &ret->base->vms[like] : NULL;
     _cleanup_json_ json_t *vm = json_object(), *added = json_array();
     if (rc < 0 || (rc = describe(ret, request, template, vm, err)) < 0)
@@ -369,8 +370,38 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
     return 0;
 }
 
+struct lower *place_job_lower(struct place_job *job)
+{
+    if (job->lowering != NULL)
+        return job->lowering->l;
+    struct place_lowering *w = job->lowering = xcalloc(1, sizeof *w);
+    w->problem =
+        (struct planner_problem){.model = job->model,
+                                 .mode = PLANNER_MOVES,
+                                 .now = job->model->taken_at,
+                                 .override_holds = true,
+                                 .copy_storage = job->kind != PLACE_MIGRATE || job->copy_storage,
+                                 .should = PLANNER_SHOULD_WEIGH,
+                                 .weights = {.soft_rule = 1000}};
+    verdicts_init(&w->verdicts, &w->problem);
+    w->l = lower_new(&w->problem, &w->verdicts);
+    for (int v = job->base->n_vms; v < job->model->n_vms; v++)
+        w->l->in.initial[v] = MODEL_NONE;
+    return w->l;
+}
+
+void place_job_forget_lowering(struct place_job *job)
+{
+    if (job->lowering == NULL)
+        return;
+    lower_free(job->lowering->l);
+    verdicts_done(&job->lowering->verdicts);
+    free(TAKE_PTR(job->lowering));
+}
+
 void place_job_done(struct place_job *job)
 {
+    place_job_forget_lowering(job);
     model_free(job->model);
     free(job->reserved_host);
     free(job->previous_host);

@@ -13,6 +13,13 @@ struct place_size_class {
     double slot_cost; /* of losing the capacity for one more VM of this class */
 };
 
+/* The job's model as an instance of the search. */
+struct place_lowering {
+    struct planner_problem problem;
+    struct verdicts verdicts;
+    struct lower *l;
+};
+
 struct placing {
     struct place_job *job;
     const struct place_policies *policies;
@@ -26,6 +33,7 @@ struct placing {
     int64_t *added_mib; /* [host] likewise */
     milli *other_cores; /* [host] measured use that does not come from VMs */
 
+    int *term_index;                       /* [host] its index in the terms, or -1 */
     int *first_objection, *next_objection; /* [host], [objection]: lists that end with -1 */
 
     struct place_size_class classes[PLACE_SIZE_CLASSES];
@@ -33,6 +41,11 @@ struct placing {
     double packing; /* from 0, spread the load, to 1, pack the hosts */
     double mean_host_mib;
 };
+
+/* ---- place_job.c ---- */
+
+struct lower *place_job_lower(struct place_job *job); /* the job owns the result */
+void place_job_forget_lowering(struct place_job *job);
 
 /* ---- place_request.c ---- */
 
@@ -61,6 +74,8 @@ double place_memory_after(const struct placing *x, int vm, int host);
 /* Adds the policies' tag rules to the job's model. Call before the model is lowered. */
 void place_terms_add_rules(struct place_job *job, const json_t *terms);
 void place_terms_index(struct placing *x);
+/* Do the terms say that a guard rejects the host? ret may be NULL. */
+bool place_terms_veto(const struct placing *x, int host, struct planner_verdict *ret);
 /* Counts the policies' objections to the VM on the host. ret, if given, receives the first one. */
 int place_terms_object(const struct placing *x, int vm, int host, struct planner_verdict *ret);
 

@@ -38,6 +38,9 @@ void place_terms_add_rules(struct place_job *job, const json_t *terms)
     struct model *m = job->model;
     const json_t *list = json_object_get(terms, "rules");
     size_t n = MIN(json_array_size(list), (size_t)64);
+    if (n == 0)
+        return;
+    place_job_forget_lowering(job);
     struct model_rule *rules = arena_array(&m->arena, (size_t)m->n_rules + n, sizeof *rules);
     for (int i = 0; i < m->n_rules; i++)
         rules[i] = m->rules[i];
@@ -49,17 +52,41 @@ void place_terms_add_rules(struct place_job *job, const json_t *terms)
 void place_terms_index(struct placing *x)
 {
     const json_t *list = json_object_get(x->policies->terms, "objections");
+    const json_t *names = json_object_get(x->policies->terms, "hosts");
+    x->term_index = xcalloc((size_t)x->n_hosts + 1, sizeof *x->term_index);
     x->first_objection = xcalloc((size_t)x->n_hosts + 1, sizeof *x->first_objection);
     x->next_objection = xcalloc(json_array_size(list) + 1, sizeof *x->next_objection);
-    for (int h = 0; h < x->n_hosts; h++)
+    for (int h = 0; h < x->n_hosts; h++) {
+        x->term_index[h] = names != NULL ? -1 : h;
         x->first_objection[h] = -1;
-    for (size_t i = json_array_size(list); i-- > 0;) {
-        json_int_t host = json_integer_value(json_object_get(json_array_get(list, i), "host"));
-        if (host < 0 || host >= x->n_hosts)
-            continue;
-        x->next_objection[i] = x->first_objection[host];
-        x->first_objection[host] = (int)i;
     }
+    for (size_t i = 0; i < json_array_size(names) && i < (size_t)x->n_hosts; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        int host = name != NULL ? model_find_host(x->job->base, name) : MODEL_NONE;
+        if (host != MODEL_NONE)
+            x->term_index[host] = (int)i;
+    }
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        json_int_t index = json_integer_value(json_object_get(json_array_get(list, i), "host"));
+        if (index < 0 || index >= x->n_hosts)
+            continue;
+        x->next_objection[i] = x->first_objection[index];
+        x->first_objection[index] = (int)i;
+    }
+}
+
+bool place_terms_veto(const struct placing *x, int host, struct planner_verdict *ret)
+{
+    const json_t *list = json_object_get(x->policies->terms, "vetoes");
+    for (size_t i = 0; x->term_index[host] >= 0 && i < json_array_size(list); i++) {
+        const json_t *term = json_array_get(list, i);
+        if (json_integer_value(json_object_get(term, "host")) != x->term_index[host])
+            continue;
+        struct fit_refusal why = {0};
+        snprintf(why.message, sizeof why.message, "%s", text_of(term, "message"));
+        return place_refuse(ret, text_of(term, "code"), &why);
+    }
+    return false;
 }
 
 static void object(const json_t *term, const char *message, struct planner_verdict *ret)
@@ -72,7 +99,7 @@ static void object(const json_t *term, const char *message, struct planner_verdi
 static bool exceeds_limit(const struct placing *x, const json_t *term, int vm, int host,
                           struct planner_verdict *ret)
 {
-    const json_t *room = json_array_get(json_object_get(term, "room"), (size_t)host);
+    const json_t *room = json_array_get(json_object_get(term, "room"), (size_t)x->term_index[host]);
     bool cpu = strcmp(text_of(term, "of"), "cpu") == 0;
     int64_t added = cpu ? x->added_cores[host] : sat_mul(x->added_mib[host], 1000);
     int64_t load = cpu ? known_or_zero(x->m->vms[vm].cpu_used_cores)
@@ -98,7 +125,9 @@ int place_terms_object(const struct placing *x, int vm, int host, struct planner
     const json_t *objections = json_object_get(x->policies->terms, "objections");
     const json_t *limits = json_object_get(x->policies->terms, "limits");
     int n = 0;
-    for (int i = x->first_objection[host]; i >= 0; i = x->next_objection[i]) {
+    if (x->term_index[host] < 0)
+        return 0;
+    for (int i = x->first_objection[x->term_index[host]]; i >= 0; i = x->next_objection[i]) {
         const json_t *term = json_array_get(objections, (size_t)i);
         if (n++ == 0 && ret != NULL)
             object(term, text_of(term, "message"), ret);

@@ -1,74 +1,79 @@
-/* place_latency - the time that the leader spends on one placement while its cache is filled.
- *   place_latency [-n REQUESTS] SNAPSHOT [POLICY.lua...]
- * `scale -h 1000 -v 15000 -w SNAPSHOT` writes a snapshot. The requests have random sizes and
- * require N+1, and every answer becomes a reservation. The time to fill the cache is printed
- * separately. */
-#include <unistd.h>
+/* place_latency - the CPU time of one placement in the leader and its policy worker, from the API
+ * call to the encoded response.
+ *
+ * usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS]
+ *
+ * The cluster has an hour of history, and the shipped policies are active. Requests are 15 s apart.
+ * In between, the hosts report at their real rate. Before every tenth request, one VM starts or
+ * stops each second. The leader's work between the requests is printed separately. */
+#include <malloc.h>
+#include <sys/resource.h>
 
-#include "planner/core/place.h"
-#include "planner/worker/evaluate/placement.h"
-#include "proto/canon.h"
 #include "tests/bench/made.h"
+#include "tests/lib/placement_cluster.h"
 
-static _Noreturn void die(const char *message)
+#define TICK_MS 100
+#define REPORTS_PER_TICK 2
+#define TICKS_BETWEEN 150
+
+#define GUARD(filter)                                                                              \
+    "local P = policy { name = 'extra', api = 1, goal = 'balance', class = 'optimise', "           \
+    "guards = true }\nfunction P.trigger(c) return #c.hosts == 0 end\n"                            \
+    "function P.filter(c, vm, host) return " filter " end\nreturn P"
+
+enum request { NEW_VM, NEW_TAGS, SHUT_OFF_VM, RUNNING_VM };
+
+static const struct scenario {
+    const char *name, *policy;
+    enum request request;
+    int divisor; /* of the number of requests */
+} scenarios[] = {
+    {"new VM", NULL, NEW_VM, 1},
+    {"new VM with new tags", NULL, NEW_TAGS, 1},
+    {"shut-off VM", NULL, SHUT_OFF_VM, 1},
+    {"running VM", NULL, RUNNING_VM, 1},
+    {"guard rejects 1 host in 10", GUARD("host.name:sub(-1) ~= '0'"), NEW_VM, 1},
+    {"guard rejects 9 hosts in 10", GUARD("host.name:sub(-1) == '0'"), NEW_VM, 10},
+    {"guard reads all hosts", GUARD("#c.hosts > 1"), NEW_VM, 50},
+};
+
+static double all_cpu_ms(void)
 {
-    fprintf(stderr, "place_latency: %s\n", message);
-    exit(2);
+    struct rusage r;
+    getrusage(RUSAGE_CHILDREN, &r);
+    return 1000 * (cpu_seconds() + (double)(r.ru_utime.tv_sec + r.ru_stime.tv_sec)) +
+           (double)(r.ru_utime.tv_usec + r.ru_stime.tv_usec) / 1000;
 }
 
-static char *read_whole(const char *path)
+/* Returns the CPU time of the API's ticks, in ms for each second. */
+static double pass_time(struct cluster *c, bool vms_change)
 {
-    char *text = NULL;
-    size_t size = 0;
-    FILE *f = fopen(path, "r");
-    if (f == NULL || getdelim(&text, &size, '\0', f) < 0)
-        die("a file cannot be read");
-    fclose(f);
-    return text;
-}
-
-static json_t *request_of(int i)
-{
-    int vcpus = 1 << (i * 7 % 4);
-    return json_pack("{s:i, s:i, s:i}", "vcpus", vcpus, "memory_mib", vcpus * (1024 << (i % 3)),
-                     "n_plus", 1);
-}
-
-static json_t *consult(const char *snapshot, char **files, int n)
-{
-    json_t *policies = json_array();
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *source = read_whole(files[i]);
-        json_array_append_new(policies,
-                              json_pack("{s:s, s:s}", "name", "policy", "source", source));
+    double used = 0;
+    for (int tick = 0; tick < TICKS_BETWEEN; tick++) {
+        cluster_wait(c, TICK_MS);
+        for (int i = 0; i < REPORTS_PER_TICK; i++) {
+            size_t h = c->sequence % c->n_hosts;
+            if (vms_change && i == 0 && tick % (1000 / TICK_MS) == 0)
+                c->hosts[h].n_stopped = 3 - c->hosts[h].n_stopped;
+            cluster_report(c, h);
+        }
+        double start = cpu_seconds();
+        api_tick(c->api, &c->context);
+        used += cpu_seconds() - start;
     }
-    _cleanup_json_ json_t *task =
-        json_pack("{s:o, s:o}", "request", request_of(0), "policies", policies);
-    _cleanup_(freep) char *text = json_dumps(task, 0);
-    _cleanup_json_ json_t *reply = NULL;
-    const struct worker_request req = {.snapshot = snapshot,
-                                       .snapshot_len = strlen(snapshot),
-                                       .moves = text,
-                                       .limits = {.lua_ms = 30000, .lua_mib = 256}};
-    struct err err;
-    if (placement_run(&req, NULL, &reply, &err) < 0)
-        die(err.msg);
-    return json_incref(json_object_get(json_object_get(reply, "notes"), "terms"));
+    return used * 1e6 / (TICKS_BETWEEN * TICK_MS);
 }
 
-static void place(struct model_base *base, const json_t *terms, int i, json_t *reserved)
+static char *request_text(struct cluster *c, enum request kind, int i)
 {
-    _cleanup_(place_job_done) struct place_job job = {0};
-    _cleanup_json_ json_t *request = request_of(i);
-    struct err err;
-    if (place_job_init(base, request, reserved, &job, &err) < 0)
-        die(err.msg);
-    _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){.terms = terms});
-    if (!json_is_string(json_object_get(answer, "host")))
-        die("a VM found no host");
-    free(json_dumps(answer, JSON_COMPACT));
-    json_array_append_new(reserved, json_pack("{s:O, s:O}", "host", json_object_get(answer, "host"),
-                                              "vm", json_array_get(job.vms, 0)));
+    const struct cluster_host *h = &c->hosts[step_random(&c->step) % c->n_hosts];
+    int vcpus = 1 << i % 4, mib = vcpus * (1024 << i % 3);
+    if (kind == SHUT_OFF_VM || kind == RUNNING_VM)
+        return xasprintf("{\"vm\":\"vm%u\"}", h->vms[kind == SHUT_OFF_VM ? 0 : h->n_vms - 1]);
+    if (kind == NEW_TAGS)
+        return xasprintf("{\"vcpus\":%d,\"memory_mib\":%d,\"tags\":{\"ha\":\"s%d\"}}", vcpus, mib,
+                         i);
+    return xasprintf("{\"vcpus\":%d,\"memory_mib\":%d}", vcpus, mib);
 }
 
 static int ascending(const void *a, const void *b)
@@ -77,32 +82,57 @@ static int ascending(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-int main(int argc, char **argv)
+static bool measure(const struct made *size, const struct scenario *s, int n)
 {
-    int n = 500;
-    for (int c; (c = getopt(argc, argv, "n:")) != -1;)
-        n = c == 'n' ? (int)strtol(optarg, NULL, 10) : 0;
-    if (n < 1 || optind == argc)
-        die("usage: place_latency [-n REQUESTS] SNAPSHOT [POLICY.lua...]");
-    _cleanup_(freep) char *snapshot = read_whole(argv[optind]);
-    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    struct cluster *c =
+        cluster_new((size_t)size->n_hosts, (size_t)(size->n_vms / size->n_hosts), 60, s->policy);
     _cleanup_(freep) double *ms = xcalloc((size_t)n, sizeof *ms);
-    _cleanup_json_ json_t *reserved = json_array();
-    struct err err;
-    double start = cpu_seconds();
-    if (model_base_parse(snapshot, strlen(snapshot), &base, &err) < 0)
-        die(err.msg);
-    double parsed = cpu_seconds();
-    _cleanup_json_ json_t *terms = consult(snapshot, argv + optind + 1, argc - optind - 1);
-    printf("filling the cache: %.0f ms to parse the snapshot, %.0f ms in the policy worker\n",
-           1000 * (parsed - start), 1000 * (cpu_seconds() - parsed));
-    for (int i = 0; i < n; i++) {
-        start = cpu_seconds();
-        place(base, terms, i, reserved);
-        ms[i] = 1000 * (cpu_seconds() - start);
+    bool placed = true;
+    int busy_periods = (n + 9) / 10;
+    double start = all_cpu_ms();
+    api_tick(c->api, &c->context);
+    double build = all_cpu_ms() - start, idle = pass_time(c, false), busy = 0;
+    for (int i = 0; i < n && placed; i++) {
+        _cleanup_(freep) char *request = request_text(c, s->request, i);
+        busy += pass_time(c, i % 10 == 0) * (i % 10 == 0);
+        start = all_cpu_ms();
+        const struct effect *answer = cluster_place(c, request);
+        ms[i] = all_cpu_ms() - start;
+        placed = memmem(answer->data, answer->len, "\"hosts\":[\"hv", 12) != NULL;
+        if (!placed)
+            fprintf(stderr, "place_latency: %s: %.600s\n", request, (const char *)answer->data);
     }
     qsort(ms, (size_t)n, sizeof *ms, ascending);
-    printf("%d placements on %d hosts: median %.1f ms, p99 %.1f ms of CPU time\n", n,
-           model_base_model(base)->n_hosts, ms[n / 2], ms[n * 99 / 100]);
-    return 0;
+    printf("%-28s %8d %9.1f %9.1f %9.0f %10.2f %14.1f\n", s->name, n, ms[n / 2],
+           ms[(n * 99 + 99) / 100 - 1], build, idle, busy / busy_periods);
+    fflush(stdout);
+    cluster_free(c);
+    return placed;
+}
+
+int main(int argc, char **argv)
+{
+    struct made size = {.n_hosts = 1000, .n_vms = 15000};
+    long n = 200;
+    bool valid = true;
+    worker_main_if_asked(argc, argv);
+    mallopt(M_MMAP_THRESHOLD,
+            (128 << 10)); /* as in the agent, where large blocks cost page faults */
+    for (int c; (c = getopt(argc, argv, "h:v:n:")) != -1;)
+        if (c == 'n')
+            n = strtol(optarg, NULL, 10);
+        else
+            valid = made_option(&size, c) && valid;
+    if (!valid || n < 1 || n > 100000 || size.n_hosts < 2 || size.n_vms / size.n_hosts < 3 ||
+        size.n_vms / size.n_hosts > CLUSTER_VMS_MAX) {
+        fprintf(stderr,
+                "usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS], with 3 to %d VMs for each "
+                "host\n",
+                CLUSTER_VMS_MAX);
+        return 2;
+    }
+    printf("%-28s requests median ms    p99 ms  build ms  idle ms/s  changing ms/s\n", "request");
+    for (size_t i = 0; i < ARRAY_SIZE(scenarios) && valid; i++)
+        valid = measure(&size, &scenarios[i], MAX((int)n / scenarios[i].divisor, 1));
+    return valid ? 0 : 1;
 }

@@ -2,11 +2,14 @@
  *
  * The leader answers one request at a time, so every request sees the reservations of all earlier
  * requests. Taking and parsing a snapshot and consulting the policies cost far more than a
- * placement. The parsed snapshot and the policies' terms are therefore cached for a short time. */
+ * placement. In a large cluster, the leader therefore keeps a model (leader/placement_model.h), and
+ * consults the policies about a shortlist (placement_shortlist.h). In a small cluster, and if a
+ * shortlist does not suffice, a whole snapshot is taken and cached with the policies' terms. */
 #include <inttypes.h>
 
 #include "agent/core/api/api_priv.h"
-#include "agent/core/leader/placement.h"
+#include "agent/core/api/placement_shortlist.h"
+#include "agent/core/leader/placement_model.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/place.h"
 #include "proto/canon.h"
@@ -17,22 +20,30 @@
 #define CACHE_MS 200
 #define CACHE_MS_PER_HOST 10
 #define CACHE_MS_MAX 20000
-/* Up to this many hosts, the policies are consulted about every request. In a larger cluster, VMs
- * with the same tags and owner share the policies' terms. */
+/* Up to this many hosts, the policies judge every host for every request. In a larger cluster, VMs
+ * with the same tags and owner share the policies' terms for a whole snapshot. */
 #define EXACT_HOSTS 32
 #define TERMS_MAX 64
+#define MODEL_LAG_MS 1000 /* a queue of requests may delay the model's updates this long */
 
 struct waiting {
     struct caller caller;
     json_t *request;
     bool may_reserve;
     bool refreshed; /* the snapshot was taken after the request arrived */
+    struct shortlist shortlist;
+    bool updated;       /* the model gets all changes before the request is served */
+    bool needs_cluster; /* a shortlist does not suffice */
 };
 
 struct api_placements {
     struct waiting *queue;
     size_t n, cap;
     uint64_t token; /* of the worker's run for queue[0]; 0: none */
+
+    struct placement_model *model; /* NULL in a small cluster */
+    struct place_job job;          /* while the policies judge the shortlist of queue[0] */
+    msec model_tick;               /* mono */
 
     char *snapshot; /* NULL: the cache is empty */
     size_t snapshot_len;
@@ -42,6 +53,11 @@ struct api_placements {
     msec expires; /* mono */
 };
 
+static struct placement_source source_of(const struct api_context *c)
+{
+    return (struct placement_source){c->duty, c->step, c->view, c->state};
+}
+
 /* ---- the cache ---- */
 
 static void clear_cache(struct api_placements *p)
@@ -49,12 +65,6 @@ static void clear_cache(struct api_placements *p)
     free(TAKE_PTR(p->snapshot));
     model_base_free(TAKE_PTR(p->base));
     json_decref(TAKE_PTR(p->terms));
-}
-
-static void mix(uint64_t *hash, const void *data, size_t len)
-{
-    for (const uint8_t *byte = data; len-- > 0; byte++)
-        *hash = (*hash ^ *byte) * 1099511628211U; /* FNV-1a */
 }
 
 /* Covers the changes that must take effect at once: rules, policies, the states of hosts, and
@@ -66,17 +76,18 @@ static uint64_t fingerprint(const struct api_context *c)
     Skein__HostAdmin *const *hosts;
     struct plan *const *plans;
     for (size_t i = rulebook_rules(state_rulebook(c->state), &rules); i-- > 0;)
-        mix(&hash, rules[i]->rule.data, rules[i]->rule.len);
+        placement_hash(&hash, rules[i]->rule.data, rules[i]->rule.len);
     for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;) {
-        mix(&hash, hosts[i]->host, strlen(hosts[i]->host));
-        mix(&hash, &hosts[i]->state, sizeof hosts[i]->state);
+        placement_hash(&hash, hosts[i]->host, strlen(hosts[i]->host));
+        placement_hash(&hash, &hosts[i]->state, sizeof hosts[i]->state);
     }
     for (size_t i = state_plans(c->state, &plans); i-- > 0;)
         for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
             if (plan_item_live(&plans[i]->items[k]))
-                mix(&hash, plans[i]->items[k].move->uuid, strlen(plans[i]->items[k].move->uuid));
+                placement_hash(&hash, plans[i]->items[k].move->uuid,
+                               strlen(plans[i]->items[k].move->uuid));
     for (size_t i = 0; i < view_count(c->view); i++)
-        mix(&hash, &(bool){view_reachable(view_at(c->view, i))}, sizeof(bool));
+        placement_hash(&hash, &(bool){view_reachable(view_at(c->view, i))}, sizeof(bool));
     return hash;
 }
 
@@ -96,6 +107,12 @@ static int fill_cache(struct api_placements *p, struct api_context *c, struct er
                                        &p->snapshot_len, err);
     if (rc < 0 || (rc = model_base_parse(p->snapshot, p->snapshot_len, &p->base, err)) < 0)
         return rc;
+    const struct placement_source from = source_of(c);
+    struct model_base *model; /* must show the VMs whose reservations are dropped */
+    if (p->model != NULL && (rc = placement_model_get(p->model, &from, true, &model, err)) < 0) {
+        clear_cache(p);
+        return rc;
+    }
     reservations_prune(leader_reservations(c->duty), c->view, c->step->now.mono);
     p->terms = json_object();
     p->fingerprint = now;
@@ -137,6 +154,8 @@ static char *terms_key(const struct place_job *job)
 static void dequeue(struct api_placements *p)
 {
     json_decref(p->queue[0].request);
+    shortlist_done(&p->queue[0].shortlist);
+    place_job_done(&p->job);
     memmove(p->queue, p->queue + 1, --p->n * sizeof *p->queue);
     p->token = 0;
 }
@@ -147,23 +166,16 @@ static void fail(struct api_placements *p, struct api_context *c, const struct e
     dequeue(p);
 }
 
-/* Takes answer. The request stays in the queue if the answer rests on an outdated snapshot. */
-static void finish(struct api_placements *p, struct api_context *c, const struct place_job *job,
-                   json_t *answer)
+/* Takes answer. */
+static void reserve_and_answer(struct api_placements *p, struct api_context *c,
+                               const struct place_job *job, json_t *answer)
 {
     const struct waiting *w = &p->queue[0];
     const json_t *hosts = json_object_get(answer, "hosts");
     size_t n = MIN(json_array_size(hosts), json_array_size(job->vms));
-    for (size_t i = 0; i < n; i++) {
-        const char *host = json_string_value(json_array_get(hosts, i));
-        if (host == NULL) {
+    for (size_t i = 0; i < n; i++)
+        if (!json_is_string(json_array_get(hosts, i)))
             n = 0;
-        } else if (!w->refreshed && has_new_vms(p, c, host)) {
-            clear_cache(p);
-            json_decref(answer);
-            return;
-        }
-    }
     int64_t seconds = n > 0 && w->may_reserve ? job->reserve_s : 0;
     for (size_t i = 0; i < n && seconds > 0; i++)
         reservations_add(leader_reservations(c->duty), c->view,
@@ -174,10 +186,26 @@ static void finish(struct api_placements *p, struct api_context *c, const struct
     dequeue(p);
 }
 
-static int begin_job(struct api_placements *p, struct api_context *c, json_t *reserved,
-                     struct place_job *job, struct err *err)
+/* Takes answer. The request stays in the queue if the answer rests on an outdated snapshot. */
+static void finish(struct api_placements *p, struct api_context *c, const struct place_job *job,
+                   json_t *answer)
 {
-    int rc = place_job_init(p->base, p->queue[0].request, reserved, job, err);
+    const json_t *hosts = json_object_get(answer, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts) && !p->queue[0].refreshed; i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        if (host != NULL && has_new_vms(p, c, host)) {
+            clear_cache(p);
+            json_decref(answer);
+            return;
+        }
+    }
+    reserve_and_answer(p, c, job, answer);
+}
+
+static int begin_job(struct api_placements *p, struct api_context *c, struct model_base *base,
+                     json_t *reserved, struct place_job *job, struct err *err)
+{
+    int rc = place_job_init(base, p->queue[0].request, reserved, job, err);
     if (rc < 0 || job->reserve_s == 0)
         return rc;
     if (!p->queue[0].may_reserve)
@@ -191,24 +219,157 @@ static int begin_job(struct api_placements *p, struct api_context *c, json_t *re
     return 0;
 }
 
+/* Takes snapshot. */
 static void consult_policies(struct api_placements *p, struct api_context *c, json_t *reserved,
-                             json_t *policies)
+                             json_t *policies, char *snapshot, size_t len)
 {
-    _cleanup_json_ json_t *task = json_pack("{s:O, s:O, s:O}", "request", p->queue[0].request,
-                                            "reserved", reserved, "policies", policies);
+    _cleanup_json_ json_t *task =
+        json_pack("{s:O, s:O, s:O, s:b}", "request", p->queue[0].request, "reserved", reserved,
+                  "policies", policies, "partial", p->job.model != NULL);
     struct evaluation *e = xcalloc(1, sizeof *e);
     e->class = "placement";
     e->policy = xstrdup("placement");
     e->source = xstrdup("");
     e->validate = json_dumps(task, JSON_COMPACT);
-    e->snapshot = xmemdup(p->snapshot, p->snapshot_len);
-    e->snapshot_len = p->snapshot_len;
+    e->snapshot = snapshot;
+    e->snapshot_len = len;
     e->at = moment_world(&c->step->now);
     p->token = effect_evaluate(c->step, OWNER_API, e);
 }
 
+/* ---- with the model and a shortlist ---- */
+
+static bool lags(struct api_placements *p, struct api_context *c, const char *host)
+{
+    const struct placement_source from = source_of(c);
+    return !p->queue[0].updated && placement_model_lags(p->model, &from, host);
+}
+
+static void start_again(struct api_placements *p)
+{
+    place_job_done(&p->job);
+    shortlist_done(&p->queue[0].shortlist);
+    p->queue[0].updated = true;
+}
+
+/* Takes answer. The request stays in the queue if a change of a host could alter the answer. */
+static void finish_from_model(struct api_placements *p, struct api_context *c, json_t *answer)
+{
+    const json_t *hosts = json_object_get(answer, "hosts");
+    bool outdated = json_array_size(hosts) == 0 && lags(p, c, NULL);
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        outdated = outdated || lags(p, c, json_string_value(json_array_get(hosts, i)));
+    if (outdated) {
+        json_decref(answer);
+        start_again(p);
+    } else {
+        reserve_and_answer(p, c, &p->job, answer);
+    }
+}
+
+static int begin_model_job(struct api_placements *p, struct api_context *c, struct err *err)
+{
+    const struct placement_source from = source_of(c);
+    struct model_base *base;
+    bool overdue = c->step->now.mono - p->model_tick > MODEL_LAG_MS;
+    if (overdue) {
+        placement_model_tick(p->model, &from);
+        p->model_tick = c->step->now.mono;
+    }
+    int rc = placement_model_get(p->model, &from, p->queue[0].updated, &base, err);
+    if (rc < 0)
+        return rc;
+    if (p->base == NULL && !placement_model_lags(p->model, &from, NULL))
+        reservations_prune(leader_reservations(c->duty), c->view, c->step->now.mono);
+    _cleanup_json_ json_t *reserved = placement_model_reserved(p->model, &from);
+    return begin_job(p, c, base, reserved, &p->job, err);
+}
+
+static int consult_about_shortlist(struct api_placements *p, struct api_context *c,
+                                   json_t *policies, struct err *err)
+{
+    const struct placement_source from = source_of(c);
+    _cleanup_json_ json_t *names = shortlist_context(&p->queue[0].shortlist, &p->job);
+    _cleanup_json_ json_t *excerpt = placement_model_excerpt(p->model, &from, names);
+    _cleanup_json_ json_t *reserved =
+        reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
+    char *text;
+    size_t len;
+    int rc = canon_dump(excerpt, &text, &len, err);
+    if (rc == 0)
+        consult_policies(p, c, reserved, policies, text, len);
+    return rc;
+}
+
 /* Returns false if the first request has to wait. */
-static bool serve_first(struct api_placements *p, struct api_context *c)
+static bool serve_from_model(struct api_placements *p, struct api_context *c)
+{
+    struct waiting *w = &p->queue[0];
+    struct place_job *job = &p->job;
+    struct err err = {0};
+    int rc = begin_model_job(p, c, &err);
+    if (rc == -ERR_UNAVAILABLE && c->step->now.mono < w->caller.deadline - 1000)
+        return false;
+    int vm = MAX(job->existing, job->like);
+    if ((rc == -ERR_NOT_FOUND && lags(p, c, NULL)) ||
+        (rc == 0 && vm != MODEL_NONE &&
+         lags(p, c, job->base->hosts[job->base->vms[vm].host].name))) {
+        start_again(p);
+        return true;
+    }
+    if (rc < 0) {
+        fail(p, c, &err);
+        return true;
+    }
+    _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
+    bool consults =
+        !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
+    if (consults && !shortlist_begin(&w->shortlist, job)) {
+        place_job_done(job);
+        w->needs_cluster = true;
+    } else if (!consults || json_array_size(w->shortlist.hosts) == 0) {
+        finish_from_model(p, c, place_run(job, &(struct place_policies){0}));
+    } else if (consult_about_shortlist(p, c, policies, &err) < 0) {
+        fail(p, c, &err);
+    }
+    return true;
+}
+
+/* If the worker failed, notes is NULL, and the consultation about all hosts reports the error. */
+static void take_shortlist_result(struct api_placements *p, struct api_context *c,
+                                  const json_t *notes)
+{
+    json_t *answer = NULL;
+    enum shortlist_outcome outcome =
+        shortlist_decide(&p->queue[0].shortlist, &p->job, notes, &answer);
+    if (outcome == SHORTLIST_DECIDED) {
+        finish_from_model(p, c, answer);
+        return;
+    }
+    p->queue[0].needs_cluster = outcome == SHORTLIST_TOO_SHORT;
+    place_job_done(&p->job);
+}
+
+/* Only the leader of a large cluster has a model. A job in progress refers to the model. */
+static void tend_model(struct api_placements *p, struct api_context *c)
+{
+    const struct placement_source from = source_of(c);
+    if (p->job.model != NULL)
+        return;
+    if (!api_leads(c) || view_count(c->view) <= EXACT_HOSTS)
+        placement_model_free(TAKE_PTR(p->model));
+    else if (p->model == NULL)
+        p->model = placement_model_new();
+    if (p->model != NULL && p->n == 0) {
+        placement_model_tick(p->model, &from);
+        p->model_tick = c->step->now.mono;
+    }
+}
+
+/* ---- with a whole snapshot ---- */
+
+/* Returns false if the first request has to wait. */
+static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
 {
     _cleanup_(place_job_done) struct place_job job = {0};
     struct err err = {0};
@@ -217,7 +378,7 @@ static bool serve_first(struct api_placements *p, struct api_context *c)
         return false;
     _cleanup_json_ json_t *reserved = reservations_list(leader_reservations(c->duty));
     if (rc == 0)
-        rc = begin_job(p, c, reserved, &job, &err);
+        rc = begin_job(p, c, p->base, reserved, &job, &err);
     /* The state of an existing VM must be current. */
     bool about_existing = rc == -ERR_NOT_FOUND || (rc == 0 && job.kind != PLACE_NEW);
     if (about_existing && !p->queue[0].refreshed) {
@@ -234,7 +395,8 @@ static bool serve_first(struct api_placements *p, struct api_context *c)
         (key == NULL || (known.terms = json_object_get(p->terms, key)) == NULL)) {
         _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
         if (json_array_size(policies) > 0) {
-            consult_policies(p, c, reserved, policies);
+            consult_policies(p, c, reserved, policies, xmemdup(p->snapshot, p->snapshot_len),
+                             p->snapshot_len);
             return false;
         }
     }
@@ -242,10 +404,22 @@ static bool serve_first(struct api_placements *p, struct api_context *c)
     return true;
 }
 
+/* ---- the queue ---- */
+
+static bool serve_first(struct api_placements *p, struct api_context *c)
+{
+    return p->model != NULL && !p->queue[0].needs_cluster ? serve_from_model(p, c)
+                                                          : serve_from_snapshot(p, c);
+}
+
 void api_placements_tick(struct api *api, struct api_context *c)
 {
+    if (api->placements == NULL && api_leads(c) && view_count(c->view) > EXACT_HOSTS)
+        api->placements = xcalloc(1, sizeof *api->placements);
     struct api_placements *p = api->placements;
     struct err err;
+    if (p != NULL)
+        tend_model(p, c);
     while (p != NULL && p->n > 0) {
         if (!api_leads(c)) {
             err_set(&err, ERR_UNAVAILABLE, "the leader changed during the placement; try again");
@@ -263,18 +437,15 @@ void api_placements_tick(struct api *api, struct api_context *c)
         clear_cache(p);
 }
 
-static int take_result(struct api_placements *p, struct api_context *c,
-                       const struct evaluated *evaluated, struct err *err)
+static int take_result(struct api_placements *p, struct api_context *c, const json_t *result,
+                       struct err *err)
 {
     _cleanup_(place_job_done) struct place_job job = {0};
     _cleanup_json_ json_t *reserved = reservations_list(leader_reservations(c->duty));
-    _cleanup_json_ json_t *result = evaluated != NULL && evaluated->refusals != NULL
-                                        ? json_loads(evaluated->refusals, 0, NULL)
-                                        : NULL;
     json_t *answer = json_object_get(result, "answer");
     if (!json_is_object(answer))
         return err_set(err, ERR_POLICY, "the policy worker returned no placement");
-    int rc = begin_job(p, c, reserved, &job, err);
+    int rc = begin_job(p, c, p->base, reserved, &job, err);
     if (rc < 0)
         return rc;
     _cleanup_(freep) char *key = terms_key(&job);
@@ -297,7 +468,12 @@ void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
     if (p == NULL || token != p->token)
         return;
     p->token = 0;
-    if (err.code != ERR_OK || (api_leads(c) && take_result(p, c, evaluated, &err) < 0))
+    _cleanup_json_ json_t *result = evaluated != NULL && evaluated->refusals != NULL
+                                        ? json_loads(evaluated->refusals, 0, NULL)
+                                        : NULL;
+    if (p->job.model != NULL && api_leads(c))
+        take_shortlist_result(p, c, result);
+    else if (err.code != ERR_OK || (api_leads(c) && take_result(p, c, result, &err) < 0))
         fail(p, c, &err);
     api_placements_tick(api, c);
 }
@@ -325,6 +501,8 @@ void api_placement(struct api *api, struct api_context *c, const struct caller *
         api_answer_err(c, caller, &err);
         return;
     }
+    if (p->model != NULL)
+        placement_model_grew(p->model, r->body_len);
     ARRAY_RESERVE(p->queue, p->cap, p->n + 1);
     p->queue[p->n++] = w;
     api_placements_tick(api, c);
@@ -342,6 +520,7 @@ void api_placements_free(struct api_placements *p)
     while (p->n > 0)
         dequeue(p);
     clear_cache(p);
+    placement_model_free(p->model);
     free(p->queue);
     free(p);
 }

@@ -8,12 +8,11 @@ struct reservations *leader_reservations(const struct leader *d)
     return d->reservations;
 }
 
-static bool has_reported(const struct leader *d, const struct view_host *host)
+bool leader_has_report(const struct leader *d, const struct view_host *host)
 {
     return host != NULL && host->detail_mono != 0 && host->detail_mono >= d->trusted_since;
 }
 
-/* A host that has not reported its VMs to this leader would look empty. */
 static void hide_unreported(const struct leader *d, const struct view *view, json_t *snapshot)
 {
     size_t i;
@@ -22,14 +21,14 @@ static void hide_unreported(const struct leader *d, const struct view *view, jso
     {
         const char *state = json_string_value(json_object_get(host, "state"));
         if (state != NULL && strcmp(state, "up") == 0 &&
-            !has_reported(d, view_find(view, json_string_value(json_object_get(host, "name")))))
+            !leader_has_report(d,
+                               view_find(view, json_string_value(json_object_get(host, "name")))))
             json_object_del(host, "state");
     }
 }
 
-int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, char **ret, size_t *ret_len,
-                              struct err *err)
+int leader_placement_ready(const struct leader *d, const struct step *s, const struct view *view,
+                           const struct state *state, struct err *err)
 {
     size_t fresh, all;
     bool enough = leader_data_fresh(d, s, view, state, &fresh, &all);
@@ -38,11 +37,28 @@ int leader_placement_snapshot(const struct leader *d, struct step *s, const stru
         return err_set(err, ERR_UNAVAILABLE,
                        "only %zu of %zu hosts have reported their VMs to the leader; try again",
                        fresh, all);
-    _cleanup_json_ json_t *snapshot = snapshot_make(view, state, s, 0);
+    return 0;
+}
+
+json_t *leader_placement_document(const struct leader *d, const struct step *s,
+                                  const struct view *view, const struct state *state)
+{
+    json_t *snapshot = snapshot_make(view, state, s, 0);
     json_object_del(snapshot, "guards"); /* all active policies are consulted anyway */
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
+    return snapshot;
+}
+
+int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, char **ret, size_t *ret_len,
+                              struct err *err)
+{
+    int rc = leader_placement_ready(d, s, view, state, err);
+    if (rc < 0)
+        return rc;
+    _cleanup_json_ json_t *snapshot = leader_placement_document(d, s, view, state);
     return canon_dump(snapshot, ret, ret_len, err);
 }
 

@@ -28,6 +28,7 @@ static const char help[] =
     "  --vcpus N            the number of vCPUs\n"
     "  --memory-mib N       the memory in MiB\n"
     "  --tag KEY=VALUE      a tag that rules and policies see; may be repeated\n"
+    "  --owner NAME         the VM's owner, which rules and policies see\n"
     "  --like VM            copy the size, tags and requirements of this VM\n"
     "  --xml FILE           read the VM from libvirt domain XML (-: standard input)\n"
     "  --name NAME          the new VM's name. If that VM exists or is reserved, its host is\n"
@@ -59,7 +60,7 @@ static const char help[] =
 struct place_args {
     const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
     const char *tags[CLI_MANY_MAX + 1], *networks[CLI_MANY_MAX + 1], *pools[CLI_MANY_MAX + 1];
-    const char *policies[CLI_MANY_MAX + 1];
+    const char *policies[CLI_MANY_MAX + 1], *owner;
     bool dry_run, ignore_policies, terraform;
 };
 
@@ -136,8 +137,9 @@ static int put_options(const struct place_args *a, const char *vm, json_t *r, st
         put_number(r, "count", "--count", a->count, 1, PLACE_COUNT_MAX, err) < 0 ||
         put_number(r, "n_plus", "--n-plus", a->n_plus, 0, 4, err) < 0 ||
         put_text(r, "vm", vm, err) < 0 || put_text(r, "like", a->like, err) < 0 ||
-        put_text(r, "name", a->name, err) < 0 || put_tags(r, a->tags, err) < 0 ||
-        put_list(r, "networks", a->networks, err) < 0 || put_list(r, "storage", a->pools, err) < 0)
+        put_text(r, "name", a->name, err) < 0 || put_text(r, "owner", a->owner, err) < 0 ||
+        put_tags(r, a->tags, err) < 0 || put_list(r, "networks", a->networks, err) < 0 ||
+        put_list(r, "storage", a->pools, err) < 0)
         return -(int)err->code;
     return 0;
 }
@@ -146,8 +148,11 @@ static const char *find_conflict(const struct place_args *a, const char *vm)
 {
     if ((vm != NULL) + (a->like != NULL) + (a->xml != NULL) > 1)
         return "specify only one of --like, --xml and an existing VM";
-    if (vm == NULL && a->like == NULL && a->xml == NULL && (a->vcpus == NULL || a->memory == NULL))
+    bool by_size = vm == NULL && a->like == NULL && a->xml == NULL;
+    if (by_size && a->vcpus == NULL && a->memory == NULL)
         return "the VM is missing: specify --vcpus and --memory-mib, or --like, or --xml";
+    if (by_size && (a->vcpus == NULL || a->memory == NULL))
+        return a->vcpus == NULL ? "--vcpus is missing" : "--memory-mib is missing";
     if (a->policies[0] != NULL && a->snapshot == NULL)
         return "--policy requires --snapshot; a running cluster uses its active policies";
     if (strstr(a->uri, "{host}") == NULL)
@@ -179,7 +184,7 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
                 {"xml", &a->xml, NULL},           {"count", &a->count, NULL},
                 {"n_plus", &a->n_plus, NULL},     {"reserve", &a->reserve, NULL},
                 {"tags", NULL, a->tags},          {"networks", NULL, a->networks},
-                {"pools", NULL, a->pools}};
+                {"pools", NULL, a->pools},        {"owner", &a->owner, NULL}};
 
     _cleanup_(freep) char *input = NULL;
     if (file_read_text("-", QUERY_MAX, &input, NULL, err) < 0)
@@ -197,7 +202,7 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
         if (i == ARRAY_SIZE(keys))
             return err_set(err, ERR_INVALID,
                            "the query has an unknown key \"%.64s\"; use name, vcpus, memory_mib, "
-                           "like, xml, count, n_plus, reserve, tags, networks or pools",
+                           "like, xml, count, n_plus, reserve, owner, tags, networks or pools",
                            key);
         if (!json_is_string(value) && !json_is_null(value))
             return err_set(err, ERR_INVALID, "the query's \"%s\" must be a string", key);
@@ -230,7 +235,7 @@ static char *joined_hosts(const json_t *answer, const char *separator)
     return buf_take(&text);
 }
 
-static void print_summary(const json_t *answer)
+static void print_summary(const json_t *answer, const char *name)
 {
     _cleanup_json_ json_t *tidy = json_deep_copy(answer);
     text_tidy_json(&tidy);
@@ -243,6 +248,9 @@ static void print_summary(const json_t *answer)
         printf("Hosts for the %zu VMs: %s. The ranking is for the first VM.\n", n, hosts);
     else
         printf("Best host: %s\n", hosts);
+    for (size_t i = 0; name != NULL && n > 1 && i < n; i++)
+        printf("  %s-%zu: %s\n", name, i + 1,
+               json_string_value(json_array_get(json_at(tidy, "hosts"), i)));
     if (seconds > 0)
         printf("The capacity is reserved for %lld s. Use --dry-run to reserve nothing.\n",
                (long long)seconds);
@@ -280,7 +288,7 @@ static int show(const struct cli *cli, const struct place_args *a, json_t *answe
         cli_print_json(answer);
     } else if (!for_scripts) {
         if (rc == 0)
-            print_summary(answer);
+            print_summary(answer, a->name);
         placement_print_hosts(answer, cli->format == CLI_WIDE, stdout);
         fflush(stdout);
     }
@@ -294,6 +302,7 @@ int cmd_place(int argc, char **argv)
         {"vcpus", '\0', NULL, &a.vcpus},
         {"memory-mib", '\0', NULL, &a.memory},
         {"tag", CLI_MANY, NULL, a.tags},
+        {"owner", '\0', NULL, &a.owner},
         {"like", '\0', NULL, &a.like},
         {"xml", '\0', NULL, &a.xml},
         {"name", '\0', NULL, &a.name},

@@ -169,8 +169,13 @@ int placement_destination(const struct cli *cli, const char *uuid, bool copy_sto
     _cleanup_json_ json_t *request = json_pack("{s:s, s:b, s:i}", "vm", uuid, "copy_storage",
                                                copy_storage, "reserve_seconds", 0);
     int rc = placement_ask(cli, request, &answer, err);
-    if (rc < 0 || (rc = placement_check(answer, true, err)) < 0)
+    if (rc < 0)
         return rc;
+    if (placement_check(answer, true, err) < 0)
+        return err_set(err, ERR_CAPACITY,
+                       "%s; to override a policy or a temperature limit, name the destination: "
+                       "skein migrate VM HOST",
+                       text_or(answer, "message", "no host was found"));
     const json_t *ranking = json_at(answer, "ranking");
     for (size_t i = 0; i < json_array_size(ranking); i++) { /* a shut-off VM's host may be first */
         const char *host = text_or(json_array_get(ranking, i), "host", "");
@@ -197,5 +202,45 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
         return;
     _cleanup_(freep) char *text =
         xasprintf("do not start the VM on %s: %s", host, text_or(why, "message", ""));
+    warn(text);
+}
+
+static bool is_warm(const struct cli *cli, const char *name)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    struct err err;
+    if (cli_call(cli, "/v1/hosts?fields=name,temperature", NULL, &answer, &err) < 0)
+        return false;
+    const json_t *hosts = json_at(answer, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
+        if (strcmp(text_or(host, "name", ""), name) == 0)
+            return json_number_value(json_at(host, "temperature.cpu_celsius")) >=
+                       PLACE_WARM_CELSIUS ||
+                   (json_is_number(inlet_max) &&
+                    json_number_value(json_at(host, "temperature.inlet_celsius")) >=
+                        json_number_value(inlet_max));
+    }
+    return false;
+}
+
+void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char *host)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *request =
+        json_pack("{s:s, s:s, s:b, s:i, s:i}", "vm", uuid, "host", host, "copy_storage", true,
+                  "n_plus", 0, "reserve_seconds", 0);
+    struct err err;
+    if (request == NULL || !is_warm(cli, host) || placement_ask(cli, request, &answer, &err) < 0)
+        return;
+    const json_t *rejected = json_array_get(json_at(answer, "rejected"), 0);
+    const char *why = strcmp(text_or(rejected, "code", ""), "NO_HEADROOM") == 0
+                          ? text_at(rejected, "message")
+                          : text_at(json_array_get(json_at(answer, "ranking"), 0), "drawback");
+    if (why == NULL)
+        return;
+    _cleanup_(freep) char *text =
+        xasprintf("%s; omit the host to let Skein choose a destination", why);
     warn(text);
 }

@@ -21,6 +21,7 @@ options:
   memory_mib: {description: The memory in MiB., type: int}
   like: {description: A VM to use as a template., type: str}
   xml: {description: A libvirt domain XML file on the control node., type: path}
+  owner: {description: The owner that rules and policies see., type: str}
   tags: {description: The tags that rules and policies see., type: dict, default: {}}
   networks: {description: The required networks., type: list, elements: str, default: []}
   pools: {description: The required storage pools., type: list, elements: str, default: []}
@@ -36,7 +37,8 @@ _raw: {description: The host or libvirt URI of each VM., type: list, elements: s
 class LookupModule(LookupBase):
     def arguments(self, check_mode: bool) -> list[str]:
         args = [f"--{key.replace('_', '-')}={self.get_option(key)}"
-                for key in ("vcpus", "memory_mib", "like", "xml", "reserve") if self.get_option(key) is not None]
+                for key in ("vcpus", "memory_mib", "like", "xml", "owner", "reserve")
+                if self.get_option(key) is not None]
         args += [f"--tag={key}={value}" for key, value in self.get_option("tags").items()]
         args += [f"--network={name}" for name in self.get_option("networks")]
         args += [f"--pool={name}" for name in self.get_option("pools")]

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
+#include "planner/worker/api/placement_state.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/canon.h"
 
@@ -23,6 +25,7 @@ struct consultation {
     struct consulted *policies;
     size_t n_policies;
     json_t *terms;
+    bool is_partial;
 };
 
 static json_t *clean_json(const char *text)
@@ -105,9 +108,14 @@ static bool objects(struct consultation *c, struct consulted *p, int host,
             MAX(known_or_zero(l->load[vm]), (int64_t)1) <= l->room[host])
             continue;
         lower_refuse_limit(e->model, l, vm, host, l->room[host], &why);
-        if (l->room[host] <= 0)
-            snprintf(why.message, sizeof why.message, "%s has reached its limit (%s, %s)",
-                     e->model->hosts[host].name, l->code, l->unit);
+        const struct model_host *h = &e->model->hosts[host];
+        if (l->room[host] <= 0 && strcmp(l->unit, "°C") == 0 && h->cpu_celsius != QUANTITY_UNKNOWN)
+            snprintf(why.message, sizeof why.message,
+                     "%s is too warm for another VM: its CPU is at %.1f °C", h->name,
+                     (double)h->cpu_celsius / 1000);
+        else if (l->room[host] <= 0)
+            snprintf(why.message, sizeof why.message,
+                     "%s has reached the policy's limit %s (in %s)", h->name, l->code, l->unit);
         memcpy(ret->message, why.message, sizeof ret->message);
         return true;
     }
@@ -140,6 +148,8 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     int rc = evaluation_load(e, err);
     if (rc < 0)
         return rc;
+    if (c->is_partial)
+        api_set_partial(e->api);
     bool in_scope = policy_in_scope(&e->policy, &c->model.vms[c->job.first]);
     p->binding = e->policy.guards && e->policy.has[HOOK_FILTER] && in_scope;
     if ((rc = evaluation_prepare_may_move(e, err)) < 0 || (rc = take_rules(c, p, err)) < 0)
@@ -209,6 +219,52 @@ static void moved(void *ctx, int vm, int host)
             api_place(p->e.api, vm, host);
 }
 
+static void take_vetoes(struct consultation *c)
+{
+    json_t *vetoes = json_array();
+    int vm = c->job.first;
+    for (int i = 0; i < c->job.n_reserved; i++)
+        moved(c, c->job.base->n_vms + i, c->job.reserved_host[i]);
+    for (int h = 0; h < c->job.base->n_hosts; h++) {
+        struct planner_verdict v = {0};
+        if (c->model.hosts[h].state == HOST_UP && h != c->model.vms[vm].host)
+            judge(c, vm, h, &v);
+        if (v.reject)
+            json_array_append_new(vetoes,
+                                  json_pack("{s:i, s:o, s:o}", "host", h, "code",
+                                            clean_json(v.code), "message", clean_json(v.message)));
+    }
+    json_object_set_new(c->terms, "vetoes", vetoes);
+}
+
+/* Could the policy's terms differ if it saw all hosts? The shipped policies read all hosts to find
+ * the sources of migrations, which hardly affects how they judge a destination. */
+static bool needs_cluster(const struct consulted *p)
+{
+    size_t len;
+    if (p->e.api == NULL || (shipped_policy(p->name, &len) != NULL &&
+                             !shipped_differs(p->name, p->req.policy, p->req.policy_len)))
+        return false;
+    unsigned reads = api_cluster_reads(p->e.api);
+    return reads > p->e.trigger_reads || (reads > 0 && placement_hooks_keep_state(&p->e.policy));
+}
+
+static json_t *partial_notes(struct consultation *c)
+{
+    json_t *names = json_array();
+    bool guarded = false, incomplete = false;
+    for (int h = 0; h < c->job.base->n_hosts; h++)
+        json_array_append_new(names, json_string(c->job.base->hosts[h].name));
+    json_object_set_new(c->terms, "hosts", names);
+    take_vetoes(c);
+    for (size_t i = 0; i < c->n_policies; i++) {
+        guarded = guarded || c->policies[i].binding;
+        incomplete = incomplete || needs_cluster(&c->policies[i]);
+    }
+    return json_pack("{s:{s:O, s:b, s:b}}", "notes", "terms", c->terms, "guarded", guarded,
+                     "needs_cluster", incomplete);
+}
+
 static void consultation_done(struct consultation *c)
 {
     for (size_t i = 0; i < c->n_policies; i++) {
@@ -241,8 +297,13 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
     if (list != NULL)
         c.model = *c.job.model;
     c.model.guards_json = NULL;
+    c.is_partial = list != NULL && json_is_true(json_object_get(task, "partial"));
     if ((rc = consult_all(&c, list, false, err)) < 0 || (rc = consult_all(&c, list, true, err)) < 0)
         return rc;
+    if (c.is_partial) {
+        *ret = partial_notes(&c);
+        return 0;
+    }
     bool reusable = c.job.kind == PLACE_NEW;
     for (size_t i = 0; i < c.n_policies; i++)
         reusable = reusable && !c.policies[i].binding;

@@ -12,7 +12,11 @@
 
 /* req->moves is {"request", "reserved", "policies": [{"name", "source"}]}; see
  * planner/core/place.h. Returns {"notes": {"answer", "terms", "reusable"}}. If "reusable" is true,
- * the terms alone suffice to place further VMs with the same tags on this snapshot. */
+ * the terms alone suffice to place further VMs with the same tags on this snapshot.
+ *
+ * With "partial": true, the snapshot has only some of the cluster's hosts, and no VM is placed. The
+ * notes are then {"terms", "guarded", "needs_cluster"}. "guarded" means that a guard's filter
+ * applies. "needs_cluster" means that the terms are void, because they depend on other hosts. */
 int placement_run(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                   struct err *err);
 

@@ -51,6 +51,25 @@ struct reservations *leader_reservations(const struct leader *d _unused_)
     return NULL;
 }
 
+bool leader_has_report(const struct leader *d _unused_, const struct view_host *host _unused_)
+{
+    return false;
+}
+
+int leader_placement_ready(const struct leader *d _unused_, const struct step *s _unused_,
+                           const struct view *view _unused_, const struct state *state _unused_,
+                           struct err *err)
+{
+    return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
+}
+
+json_t *leader_placement_document(const struct leader *d _unused_, const struct step *s _unused_,
+                                  const struct view *view _unused_,
+                                  const struct state *state _unused_)
+{
+    return NULL;
+}
+
 int leader_placement_snapshot(const struct leader *d _unused_, struct step *s _unused_,
                               const struct view *view _unused_, const struct state *state _unused_,
                               char **ret _unused_, size_t *ret_len _unused_, struct err *err)

@@ -1,0 +1,127 @@
+#include "agent/core/api/placement_shortlist.h"
+
+#include "proto/canon.h"
+
+#define SPARE_HOSTS 1 /* of the best hosts, beyond one host for each VM */
+#define SAMPLES 4
+#define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
+#define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
+#define WARM_NEIGHBOUR_CELSIUS 70
+
+static bool contains(const json_t *names, const json_t *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_equal(json_array_get(names, i), name))
+            return true;
+    return false;
+}
+
+static void add_once(json_t *names, json_t *name)
+{
+    if (!contains(names, name))
+        json_array_append(names, name);
+}
+
+/* Adds n candidates. The steps between them grow, so most of them are good hosts. */
+static void add_samples(struct shortlist *s, size_t n)
+{
+    size_t all = json_array_size(s->candidates), cube = (n + 1) * (n + 1) * (n + 1);
+    for (size_t i = 1, at = 0; i <= n; i++) {
+        at = MAX(at, all * i * i * i / cube);
+        while (at < all && contains(s->hosts, json_array_get(s->candidates, at)))
+            at++;
+        if (at < all)
+            json_array_append(s->hosts, json_array_get(s->candidates, at));
+    }
+}
+
+void shortlist_done(struct shortlist *s)
+{
+    json_decref(TAKE_PTR(s->hosts));
+    json_decref(TAKE_PTR(s->candidates));
+}
+
+bool shortlist_begin(struct shortlist *s, struct place_job *job)
+{
+    if (s->hosts != NULL)
+        return true;
+    if (job->count + SPARE_HOSTS + SAMPLES > job->base->n_hosts / SHARE_MAX)
+        return false;
+    s->candidates = place_candidates(job, &s->n_vms);
+    s->hosts = json_array();
+    for (size_t i = 0; i < (size_t)job->count + SPARE_HOSTS; i++)
+        json_array_append(s->hosts, json_array_get(s->candidates, i));
+    add_samples(s, SAMPLES);
+    return true;
+}
+
+static const struct model_host *warmest_neighbour(const struct model *m, const struct model_host *h)
+{
+    const struct model_host *warmest = NULL;
+    milli least = (milli)WARM_NEIGHBOUR_CELSIUS * 1000;
+    for (const struct model_host *other = m->hosts; other < m->hosts + m->n_hosts; other++)
+        if (h->failure_domain != NULL && other->failure_domain == h->failure_domain && other != h &&
+            other->cpu_celsius != QUANTITY_UNKNOWN && other->cpu_celsius >= least) {
+            warmest = other;
+            least = other->cpu_celsius;
+        }
+    return warmest;
+}
+
+json_t *shortlist_context(const struct shortlist *s, const struct place_job *job)
+{
+    const struct model *m = job->base;
+    json_t *names = json_copy(s->hosts);
+    if (job->like != MODEL_NONE)
+        json_array_append_new(names, json_string(m->hosts[m->vms[job->like].host].name));
+    for (size_t i = 0; i < json_array_size(s->hosts); i++) {
+        int h = model_find_host(m, json_string_value(json_array_get(s->hosts, i)));
+        const struct model_host *warm = h != MODEL_NONE ? warmest_neighbour(m, &m->hosts[h]) : NULL;
+        if (warm != NULL)
+            json_array_append_new(names, json_string(warm->name));
+    }
+    return names;
+}
+
+/* A script may take any host of the ranking, so the ranking has no host that a guard might reject.
+ */
+static void keep_judged(json_t *ranking, const json_t *judged)
+{
+    for (size_t i = json_array_size(ranking); i-- > 0;)
+        if (!contains(judged, json_object_get(json_array_get(ranking, i), "host")))
+            json_array_remove(ranking, i);
+}
+
+static enum shortlist_outcome extend(struct shortlist *s, const struct place_job *job,
+                                     const json_t *answer)
+{
+    const json_t *chosen = json_object_get(answer, "hosts");
+    size_t before = json_array_size(s->hosts), size = before * GROWTH;
+    if (size > (size_t)job->base->n_hosts / SHARE_MAX)
+        return SHORTLIST_TOO_SHORT;
+    for (size_t i = 0; i < json_array_size(chosen); i++)
+        add_once(s->hosts, json_array_get(chosen, i));
+    add_samples(s, size - before);
+    return json_array_size(s->hosts) > before ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
+}
+
+enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *job,
+                                        const json_t *notes, json_t **ret)
+{
+    const json_t *terms = json_object_get(notes, "terms");
+    const json_t *judged = json_object_get(terms, "hosts");
+    bool guarded = json_is_true(json_object_get(notes, "guarded"));
+    /* A guard judges each VM of a group with the earlier ones in place. */
+    if (!json_is_array(judged) || !json_is_false(json_object_get(notes, "needs_cluster")) ||
+        (guarded && s->n_vms > 1))
+        return SHORTLIST_TOO_SHORT;
+    _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
+    const json_t *chosen = json_object_get(answer, "hosts");
+    for (size_t i = 0; i < json_array_size(chosen); i++)
+        if (!contains(judged, json_array_get(chosen, i)))
+            return extend(s, job, answer);
+    if (guarded)
+        keep_judged(json_object_get(answer, "ranking"), judged);
+    *ret = TAKE_PTR(answer);
+    return SHORTLIST_DECIDED;
+}

@@ -1,0 +1,320 @@
+#include "agent/core/leader/placement_model.h"
+
+#include "agent/core/fleet/snapshot_priv.h"
+#include "agent/core/orders/tags.h"
+#include "agent/core/plan/plan.h"
+#include "proto/canon.h"
+
+#define TICK_EVERY_MS 500
+/* The model is built again if hosts join or leave, but at most this often without a request. */
+#define REBUILD_EVERY_MS 60000
+/* For this long after a migration, its source may still report the VM. */
+#define MOVED_MS 30000
+/* Replaced hosts keep their memory. The model is built again when the text that it has read since
+ * exceeds the text of the whole cluster, and at least this size. */
+#define GARBAGE_MIN ((size_t)1 << 20)
+
+struct placement_model {
+    struct model_base *base;  /* NULL: there is no model */
+    struct host_watch *hosts; /* in the view's order */
+    size_t n_hosts;
+    uint64_t shared_hash; /* of the rules and the running migrations */
+    json_t *settings;     /* a copy of the cluster settings, which include the signed tags */
+    msec settings_at;
+    size_t size, garbage; /* bytes of JSON */
+    msec tick_at, rebuild_at;
+};
+
+struct placement_model *placement_model_new(void)
+{
+    return xcalloc(1, sizeof(struct placement_model));
+}
+
+static void clear(struct placement_model *pm)
+{
+    for (size_t i = 0; i < pm->n_hosts; i++)
+        host_watch_done(&pm->hosts[i]);
+    free(pm->hosts);
+    model_base_free(pm->base);
+    json_decref(pm->settings);
+    *pm = (struct placement_model){.tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at};
+}
+
+void placement_model_free(struct placement_model *pm)
+{
+    if (pm != NULL)
+        clear(pm);
+    free(pm);
+}
+
+static int watch_order(const void *name, const void *watch)
+{
+    return strcmp(name, ((const struct host_watch *)watch)->name);
+}
+
+static struct host_watch *find(const struct placement_model *pm, const char *name)
+{
+    if (name == NULL || pm->n_hosts == 0)
+        return NULL;
+    return bsearch(name, pm->hosts, pm->n_hosts, sizeof *pm->hosts, watch_order);
+}
+
+static void want(const struct placement_model *pm, const char *name, bool *wanted)
+{
+    const struct host_watch *w = find(pm, name);
+    if (w != NULL)
+        wanted[w - pm->hosts] = true;
+}
+
+/* ---- changes ---- */
+
+/* `wanted`, if given, receives the hosts of running and recent migrations. */
+static uint64_t shared_hash(const struct placement_model *pm, const struct placement_source *from,
+                            bool *wanted)
+{
+    uint64_t hash = PLACEMENT_HASH_START;
+    Skein__Rule *const *rules;
+    struct plan *const *plans;
+    for (size_t i = rulebook_rules(state_rulebook(from->state), &rules); i-- > 0;)
+        placement_hash(&hash, rules[i]->rule.data, rules[i]->rule.len);
+    for (size_t i = state_plans(from->state, &plans); i-- > 0;) {
+        bool running = plan_state_running(plans[i]->state);
+        if (!running && sat_sub(from->step->now.wall, plans[i]->changed_at) > MOVED_MS)
+            continue;
+        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
+            const struct plan_item *item = &plans[i]->items[k];
+            bool live = running && plan_item_live(item);
+            bool moved = plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                         sat_sub(from->step->now.wall, (msec)item->report->ended_at_ms) < MOVED_MS;
+            if (item->move->type != PLAN_MIGRATE || (!live && !moved))
+                continue;
+            placement_hash(&hash, item->move->uuid, strlen(item->move->uuid));
+            placement_hash(&hash, &live, sizeof live);
+            if (wanted != NULL) {
+                want(pm, item->move->from, wanted);
+                want(pm, item->move->to, wanted);
+            }
+        }
+    }
+    return hash;
+}
+
+/* Marks the hosts whose own tags or whose VMs' tags are in `settings`, but differ in `others`. */
+static void mark_tagged(struct placement_model *pm, json_t *settings, const json_t *others)
+{
+    const struct model *m = model_base_model(pm->base);
+    const char *key;
+    json_t *value;
+    json_object_foreach(settings, key, value)
+    {
+        struct tag_key tag;
+        if (json_equal(value, json_object_get(others, key)) || !tag_setting_parse(key, &tag))
+            continue;
+        int vm = tag.kind == TAG_VM ? model_find_vm(m, tag.id) : MODEL_NONE;
+        struct host_watch *w = find(pm, vm != MODEL_NONE ? m->hosts[m->vms[vm].host].name : tag.id);
+        if (w != NULL)
+            w->changed = true;
+    }
+}
+
+static void scan_settings(struct placement_model *pm, const struct settings *settings)
+{
+    if (settings_changed_at(settings) == pm->settings_at)
+        return;
+    if (pm->base != NULL) {
+        mark_tagged(pm, settings_values(settings), pm->settings);
+        mark_tagged(pm, pm->settings, settings_values(settings));
+    }
+    json_decref(pm->settings);
+    pm->settings = json_copy(settings_values(settings));
+    pm->settings_at = settings_changed_at(settings);
+}
+
+static bool has_same_hosts(const struct placement_model *pm, const struct view *view)
+{
+    bool same = pm->base != NULL && pm->n_hosts == view_count(view);
+    for (size_t i = 0; same && i < pm->n_hosts; i++)
+        same = strcmp(pm->hosts[i].name, view_at(view, i)->name) == 0;
+    return same;
+}
+
+static void scan(struct placement_model *pm, const struct placement_source *from)
+{
+    struct model *m = pm->base != NULL ? model_base_model(pm->base) : NULL;
+    for (size_t i = 0; i < pm->n_hosts; i++)
+        host_watch_scan(&pm->hosts[i], from, view_at(from->view, i), false, m);
+    scan_settings(pm, state_settings(from->state));
+    if (m != NULL)
+        m->taken_at = moment_world(&from->step->now);
+}
+
+/* ---- snapshots of some hosts ---- */
+
+static json_t *document(const struct placement_model *pm, const struct placement_source *from,
+                        bool *wanted, bool with_history)
+{
+    host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
+    struct view *subset = view_subset(from->view, wanted, with_history);
+    json_t *doc = leader_placement_document(from->leader, from->step, subset, from->state);
+    json_t *hosts = json_object_get(doc, "hosts");
+    view_free(subset);
+    for (size_t i = json_array_size(hosts); i-- > 0;) { /* a snapshot lists all hosts in standby */
+        const struct host_watch *w =
+            find(pm, json_string_value(json_object_get(json_array_get(hosts, i), "name")));
+        if (w != NULL ? !wanted[w - pm->hosts] : with_history)
+            json_array_remove(hosts, i);
+    }
+    return doc;
+}
+
+json_t *placement_model_excerpt(const struct placement_model *pm,
+                                const struct placement_source *from, const json_t *names)
+{
+    _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        want(pm, json_string_value(json_array_get(names, i)), wanted);
+    return document(pm, from, wanted, true);
+}
+
+/* Each host reports only its own part of a manager's rule, so these rules need all hosts. */
+static void complete_manager_rules(json_t *doc, const struct view *view)
+{
+    _cleanup_json_ json_t *vms = json_array(), *complete = json_array(), *by_name = json_object();
+    json_t *rule, *rules = json_array();
+    const char *name;
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *host = view_at(view, i);
+        bool managed = host->capability != NULL && host->capability->managed != NULL;
+        for (size_t k = 0; managed && k < host->n_vms; k++)
+            if (host->vms[k]->carried && host->vms[k]->uuid != NULL)
+                json_array_append_new(
+                    vms, json_pack("{s:s, s:b}", "uuid", host->vms[k]->uuid, "carrier", true));
+    }
+    json_array_extend(complete, json_object_get(doc, "rules"));
+    snapshot_add_manager_rules(complete, view, vms);
+    for (size_t i = 0; i < json_array_size(complete); i++) { /* later rules replace earlier ones */
+        rule = json_array_get(complete, i);
+        json_object_set(by_name, json_string_value(json_object_get(rule, "name")), rule);
+    }
+    json_object_foreach(by_name, name, rule) json_array_append(rules, rule);
+    json_object_set_new(doc, "rules", rules);
+}
+
+/* Reads the changed hosts into the model. */
+static int update(struct placement_model *pm, const struct placement_source *from, struct err *err)
+{
+    _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
+    _cleanup_(freep) char *text = NULL;
+    size_t len = 0;
+    for (size_t i = 0; i < pm->n_hosts; i++)
+        wanted[i] = pm->hosts[i].changed;
+    pm->shared_hash = shared_hash(pm, from, wanted);
+    _cleanup_json_ json_t *doc = document(pm, from, wanted, false);
+    complete_manager_rules(doc, from->view);
+    json_object_del(doc, "decision_state");
+    json_object_del(doc, "history");
+    int rc = canon_dump(doc, &text, &len, err);
+    if (rc == 0)
+        rc = pm->base != NULL ? model_base_update(pm->base, text, len, err)
+                              : model_base_parse(text, len, &pm->base, err);
+    if (rc < 0) {
+        clear(pm);
+        return rc;
+    }
+    *(pm->size == 0 ? &pm->size : &pm->garbage) += len;
+    for (size_t i = 0; i < pm->n_hosts; i++)
+        if (pm->hosts[i].changed)
+            host_watch_settle(&pm->hosts[i], from, view_at(from->view, i));
+    return 0;
+}
+
+static int rebuild(struct placement_model *pm, const struct placement_source *from, struct err *err)
+{
+    clear(pm);
+    pm->rebuild_at = from->step->now.mono + REBUILD_EVERY_MS;
+    pm->n_hosts = view_count(from->view);
+    pm->hosts = xcalloc(pm->n_hosts + 1, sizeof *pm->hosts);
+    for (size_t i = 0; i < pm->n_hosts; i++)
+        pm->hosts[i] =
+            (struct host_watch){.name = xstrdup(view_at(from->view, i)->name), .changed = true};
+    scan(pm, from);
+    return update(pm, from, err);
+}
+
+/* ---- the whole ---- */
+
+bool placement_model_lags(struct placement_model *pm, const struct placement_source *from,
+                          const char *host)
+{
+    if (!has_same_hosts(pm, from->view))
+        return true;
+    struct host_watch *w = find(pm, host);
+    if (w != NULL)
+        host_watch_scan(w, from, view_at(from->view, (size_t)(w - pm->hosts)), true,
+                        model_base_model(pm->base));
+    for (size_t i = 0; host == NULL && i < pm->n_hosts; i++)
+        if (pm->hosts[i].changed)
+            return true;
+    return w != NULL && w->changed;
+}
+
+int placement_model_get(struct placement_model *pm, const struct placement_source *from, bool all,
+                        struct model_base **ret, struct err *err)
+{
+    int rc = leader_placement_ready(from->leader, from->step, from->view, from->state, err);
+    if (rc < 0)
+        return rc;
+    if (has_same_hosts(pm, from->view)) {
+        struct err ignored; /* the model is then built again */
+        scan(pm, from);
+        if (pm->shared_hash != shared_hash(pm, from, NULL) ||
+            (all && placement_model_lags(pm, from, NULL)))
+            update(pm, from, &ignored);
+    } else {
+        clear(pm);
+    }
+    if (pm->base == NULL && (rc = rebuild(pm, from, err)) < 0)
+        return rc;
+    *ret = pm->base;
+    return 0;
+}
+
+void placement_model_tick(struct placement_model *pm, const struct placement_source *from)
+{
+    msec now = from->step->now.mono;
+    struct model_base *base;
+    struct err ignored; /* the next request reports the error */
+    if (now < pm->tick_at)
+        return;
+    pm->tick_at = now + TICK_EVERY_MS;
+    if (pm->garbage > MAX(pm->size, GARBAGE_MIN) && now >= pm->rebuild_at)
+        clear(pm);
+    if (now >= pm->rebuild_at || has_same_hosts(pm, from->view))
+        placement_model_get(pm, from, true, &base, &ignored);
+}
+
+void placement_model_grew(struct placement_model *pm, size_t bytes)
+{
+    pm->garbage += bytes;
+}
+
+static bool is_on_changed_host(const struct placement_model *pm, const json_t *reservation)
+{
+    const struct host_watch *w = find(pm, json_string_value(json_object_get(reservation, "host")));
+    return w != NULL && w->changed;
+}
+
+json_t *placement_model_reserved(struct placement_model *pm, const struct placement_source *from)
+{
+    struct reservations *r = leader_reservations(from->leader);
+    _cleanup_json_ json_t *all = reservations_list(r);
+    _cleanup_json_ json_t *current = reservations_current(r, from->view, from->step->now.mono);
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(current); i++)
+        if (!is_on_changed_host(pm, json_array_get(current, i)))
+            json_array_append(list, json_array_get(current, i));
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (is_on_changed_host(pm, json_array_get(all, i)))
+            json_array_append(list, json_array_get(all, i));
+    return list;
+}

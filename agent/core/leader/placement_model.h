@@ -1,0 +1,39 @@
+/* placement_model.h - the leader's model of a large cluster, which is kept current between
+ * placements. Pure.
+ *
+ * A snapshot of 1,000 hosts takes more than ten times as long as a placement. The model is
+ * therefore built once, and only the hosts that change are read again (placement_watch.h). */
+#ifndef SKEIN_AGENT_CORE_LEADER_PLACEMENT_MODEL_H
+#define SKEIN_AGENT_CORE_LEADER_PLACEMENT_MODEL_H
+
+#include "agent/core/leader/placement_watch.h"
+#include "planner/core/model/model_extend.h"
+
+struct placement_model; /* opaque */
+
+struct placement_model *placement_model_new(void);
+void placement_model_free(struct placement_model *pm); /* NULL is fine */
+
+/* Call often. Applies changes with a delay of at most half a second. */
+void placement_model_tick(struct placement_model *pm, const struct placement_source *from);
+
+/* Returns the model, which is valid until the next tick or call of this function. Measurements,
+ * rules and migrations are current. Changes of a host's state and VMs are applied only if `all`. */
+int placement_model_get(struct placement_model *pm, const struct placement_source *from, bool all,
+                        struct model_base **ret, struct err *err);
+
+/* Does the model lack a change of this host? NULL means any host. */
+bool placement_model_lags(struct placement_model *pm, const struct placement_source *from,
+                          const char *host);
+
+/* The reservations of the VMs that the model does not show as running; a new reference. */
+json_t *placement_model_reserved(struct placement_model *pm, const struct placement_source *from);
+
+/* Counts memory that a placement has added to the model's strings. */
+void placement_model_grew(struct placement_model *pm, size_t bytes);
+
+/* A snapshot with the named hosts and the hosts that affect them; a new reference. */
+json_t *placement_model_excerpt(const struct placement_model *pm,
+                                const struct placement_source *from, const json_t *names);
+
+#endif

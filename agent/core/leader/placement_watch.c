@@ -1,0 +1,248 @@
+#include "agent/core/leader/placement_watch.h"
+
+#include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/snapshot.h"
+#include "proto/codec.h"
+
+/* ---- hashes ---- */
+
+void placement_hash(uint64_t *hash, const void *data, size_t len)
+{
+    for (const uint8_t *byte = data; len-- > 0; byte++)
+        *hash = (*hash ^ *byte) * 1099511628211U; /* FNV-1a */
+}
+
+static uint64_t text_hash(const char *text)
+{
+    uint64_t hash = PLACEMENT_HASH_START;
+    placement_hash(&hash, text, text != NULL ? strlen(text) : 0);
+    return hash;
+}
+
+static uint64_t message_hash(const ProtobufCMessage *message)
+{
+    uint64_t hash = PLACEMENT_HASH_START;
+    size_t len;
+    _cleanup_(freep) uint8_t *packed = codec_pack(message, &len);
+    placement_hash(&hash, packed, len);
+    return hash;
+}
+
+static size_t remembered_vms(const struct placement_source *from, const struct view_host *host,
+                             Skein__VmRecord *const **ret)
+{
+    return remembered_is_away(host) ? ha_vms_of(state_ha(from->state), host->name, ret) : 0;
+}
+
+/* These facts can change without a report from the host. */
+static uint64_t state_hash(const struct placement_source *from, const struct view_host *host)
+{
+    static const Skein__HostSummary none = SKEIN__HOST_SUMMARY__INIT;
+    const Skein__HostSummary *s = host->summary != NULL ? host->summary : &none;
+    const Skein__HostAdmin *order = admin_host(state_admin(from->state), host->name);
+    const bool flags[] = {view_fresh(host, from->step->now, from->step->conf->stale_after),
+                          host->gone && !view_linked(host),
+                          host->cloned,
+                          remembered_is_away(host),
+                          snapshot_sleeps(host, from->state, from->step),
+                          leader_has_report(from->leader, host),
+                          s->closed,
+                          s->witness,
+                          s->used_millicores > (uint64_t)s->cores * 1000, /* implausible */
+                          s->memory_used_mib > s->memory_total_mib,
+                          s->memory_reserved_mib > s->memory_total_mib};
+    const uint64_t numbers[] = {s->has_state ? (uint64_t)s->state + 1 : 0,
+                                order != NULL ? (uint64_t)order->state + 1 : 0,
+                                s->cores,
+                                s->memory_total_mib,
+                                s->cpu_overcommit_milli,
+                                s->memory_overcommit_milli};
+    Skein__VmRecord *const *records = NULL;
+    uint64_t hash = PLACEMENT_HASH_START;
+    placement_hash(&hash, flags, sizeof flags);
+    placement_hash(&hash, numbers, sizeof numbers);
+    for (size_t i = remembered_vms(from, host, &records); i-- > 0;)
+        hash += (text_hash(records[i]->uuid) ^ text_hash(records[i]->host)) *
+                ((uint64_t)records[i]->state * 2 + 1);
+    return hash;
+}
+
+static uint64_t capability_hash(const Skein__HostCapability *c)
+{
+    Skein__HostCapability stable = *c;
+    stable.checks = NULL;
+    stable.n_disk_files = stable.n_leftovers = stable.n_numa = stable.n_storage = 0;
+    uint64_t hash = message_hash(&stable.base) + c->n_numa;
+    for (size_t i = 0; i < c->n_storage; i++) {
+        Skein__Pool pool = *c->storage[i];
+        pool.free_mib = pool.free_mib > pool.total_mib; /* implausible */
+        pool.total_mib = 0;
+        hash += message_hash(&pool.base);
+    }
+    return hash;
+}
+
+static uint64_t detail_hash(const struct placement_source *from, const struct view_host *host)
+{
+    uint64_t hash = host->capability != NULL ? capability_hash(host->capability) : 0;
+    for (size_t i = 0; i < host->n_vms; i++) {
+        Skein__VmDetail vm = *host->vms[i];
+#define X(member, wire, ...) vm.has_##wire = 0;
+        VM_METRICS(X)
+#undef X
+        vm.local_disk_mib = 0;
+        vm.n_disks = vm.n_block_disks = 0;
+        vm.unlocked = vm.unlocked && vm.uuid != NULL &&
+                      !admin_excepts(state_admin(from->state), vm.uuid, ADMIN_WITHOUT_DISK_LOCK,
+                                     from->step->now.wall);
+        hash += message_hash(&vm.base);
+    }
+    return hash;
+}
+
+/* ---- measurements ---- */
+
+static void copy_summary(struct model_host *h, const Skein__HostSummary *s)
+{
+#define X(member, wire, ...) h->member = METRIC_GET(s, wire);
+    HOST_METRICS(X)
+#undef X
+    h->reserved_mib = MAX(METRIC_GET(s, memory_reserved_mib), (int64_t)0);
+}
+
+static void copy_capability(struct model_host *h, const Skein__HostCapability *c)
+{
+    for (size_t i = 0; i < c->n_numa && i < (size_t)h->n_numa; i++)
+        h->numa[i].free_mib = METRIC_GET(c->numa[i], free_mib);
+    for (size_t i = 0, k = 0; i < c->n_storage && k < (size_t)h->n_storage; i++)
+        if (c->storage[i]->name != NULL && strcmp(c->storage[i]->name, h->storage[k].name) == 0) {
+            h->storage[k].total_mib = METRIC_GET(c->storage[i], total_mib);
+            h->storage[k++].free_mib = METRIC_GET(c->storage[i], free_mib);
+        }
+}
+
+static struct model_vm *find_vm_on(struct model *m, const struct model_host *h, const char *uuid)
+{
+    for (int low = 0, high = h->n_vms; uuid != NULL && low < high;) {
+        int middle = low + (high - low) / 2, order = strcmp(m->vms[h->vms[middle]].id, uuid);
+        if (order == 0)
+            return &m->vms[h->vms[middle]];
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return NULL;
+}
+
+static void copy_vms(struct model *m, const struct model_host *h, const struct view_host *host)
+{
+    for (size_t i = 0; i < host->n_vms; i++) {
+        struct model_vm *vm = find_vm_on(m, h, host->vms[i]->uuid);
+        if (vm == NULL || !view_counts(host->vms[i]))
+            continue;
+#define X(member, wire, ...) vm->member = METRIC_GET(host->vms[i], wire);
+        VM_METRICS(X)
+#undef X
+        vm->local_disk_mib = METRIC_GET(host->vms[i], local_disk_mib);
+    }
+}
+
+/* ---- the watch ---- */
+
+static void add_key(struct host_watch *w, const char *text)
+{
+    if (text == NULL)
+        return;
+    ARRAY_RESERVE(w->keys, w->cap_keys, w->n_keys + 1);
+    w->keys[w->n_keys++] = text_hash(text);
+}
+
+static void add_keys(struct host_watch *w, const struct placement_source *from,
+                     const struct view_host *host)
+{
+    Skein__VmRecord *const *records = NULL;
+    for (size_t i = remembered_vms(from, host, &records); i-- > 0;)
+        add_key(w, records[i]->uuid);
+    for (size_t i = 0; i < host->n_vms; i++) {
+        add_key(w, host->vms[i]->uuid);
+        add_key(w, host->vms[i]->nvram_path);
+    }
+}
+
+void host_watch_scan(struct host_watch *w, const struct placement_source *from,
+                     const struct view_host *host, bool again, struct model *m)
+{
+    msec now = from->step->now.mono;
+    bool new_detail =
+        again || host->detail_mono != w->detail_mono || host->capability_mono != w->capability_mono;
+    uint64_t state = state_hash(from, host);
+    uint64_t detail = new_detail ? detail_hash(from, host) : w->detail_hash;
+    if (state != w->state_hash || detail != w->detail_hash) {
+        w->changed = true;
+        add_keys(w, from, host);
+    }
+    bool measured = m != NULL && (new_detail || host->summary_mono != w->summary_mono);
+    int h = measured ? model_find_host(m, host->name) : MODEL_NONE;
+    if (h != MODEL_NONE && host->summary != NULL)
+        copy_summary(&m->hosts[h], host->summary);
+    if (h != MODEL_NONE && new_detail && host->capability != NULL)
+        copy_capability(&m->hosts[h], host->capability);
+    if (h != MODEL_NONE && new_detail)
+        copy_vms(m, &m->hosts[h], host);
+    w->state_hash = state;
+    w->detail_hash = detail;
+    /* Another report may arrive in this millisecond, and would have the same time. */
+    w->summary_mono = host->summary_mono < now ? host->summary_mono : -1;
+    w->detail_mono = host->detail_mono < now ? host->detail_mono : -1;
+    w->capability_mono = host->capability_mono < now ? host->capability_mono : -1;
+}
+
+void host_watch_settle(struct host_watch *w, const struct placement_source *from,
+                       const struct view_host *host)
+{
+    w->changed = false;
+    w->n_keys = 0;
+    add_keys(w, from, host);
+}
+
+void host_watch_done(struct host_watch *w)
+{
+    free(w->name);
+    free(w->keys);
+}
+
+/* A Bloom filter with two bits for each key. A false match only adds a host. */
+#define FILTER_BITS ((uint64_t)1 << 21)
+
+static bool filter_has(const uint8_t *filter, uint64_t key)
+{
+    uint64_t a = key % FILTER_BITS, b = (key >> 32) % FILTER_BITS;
+    return (filter[a / 8] >> a % 8 & 1) != 0 && (filter[b / 8] >> b % 8 & 1) != 0;
+}
+
+static void filter_add(uint8_t *filter, const struct host_watch *w)
+{
+    for (size_t k = 0; k < w->n_keys; k++) {
+        uint64_t a = w->keys[k] % FILTER_BITS, b = (w->keys[k] >> 32) % FILTER_BITS;
+        filter[a / 8] |= (uint8_t)(1U << a % 8);
+        filter[b / 8] |= (uint8_t)(1U << b % 8);
+    }
+}
+
+void host_watch_add_related(const struct host_watch *all, size_t n, bool *wanted)
+{
+    _cleanup_(freep) uint8_t *filter = xcalloc(FILTER_BITS / 8, 1);
+    for (size_t i = 0; i < n; i++)
+        if (wanted[i])
+            filter_add(filter, &all[i]);
+    for (bool grew = true; grew;) {
+        grew = false;
+        for (size_t i = 0; i < n; i++)
+            for (size_t k = 0; !wanted[i] && k < all[i].n_keys; k++)
+                if (filter_has(filter, all[i].keys[k])) {
+                    wanted[i] = grew = true;
+                    filter_add(filter, &all[i]);
+                }
+    }
+}

@@ -1,0 +1,180 @@
+/* Placements in a cluster that is large enough for the leader's model and for shortlists. */
+#include "tests/lib/test.h"
+
+#include "agent/core/leader/placement_model.h"
+#include "tests/lib/placement_cluster.h"
+
+#define HOSTS 120
+#define SMALL_VM "\"vcpus\":1,\"memory_mib\":1024"
+#define DRY_RUN "{" SMALL_VM ",\"reserve_seconds\":0}"
+
+#define GUARD(hooks)                                                                               \
+    "local P = policy { name = 'extra', api = 1, goal = 'balance', class = 'optimise', "           \
+    "guards = true }\n" hooks "\nreturn P"
+#define READING_TRIGGER "function P.trigger(c) return #c.hosts == 0 end\n"
+
+/* Returns the number of the chosen host, or -1. */
+static long host_for(struct cluster *c, const char *request)
+{
+    const struct effect *e = cluster_place(c, request);
+    _cleanup_json_ json_t *answer = json_loadb((const char *)e->data, e->len, 0, NULL);
+    const char *host = json_string_value(json_object_get(answer, "host"));
+    if (e->status != 200)
+        fail_msg("%s: %.*s", request, (int)e->len, (const char *)e->data);
+    return host != NULL ? strtol(host + strlen("hv"), NULL, 10) : -1;
+}
+
+static void set_vms(struct cluster *c, size_t host, size_t n)
+{
+    c->hosts[host].n_vms = n;
+    c->hosts[host].celsius = 50;
+    cluster_report(c, host);
+}
+
+static void a_change_counts_at_once(void **state _unused_)
+{
+    struct cluster *c = cluster_new(HOSTS, 6, 2, NULL);
+    set_vms(c, 7, 0);
+    set_vms(c, 9, 1);
+    assert_int_equal(host_for(c, DRY_RUN), 7);
+    c->hosts[7].closed = true;
+    cluster_report(c, 7);
+    assert_int_equal(host_for(c, DRY_RUN), 9);
+    c->hosts[9].celsius = 90;
+    cluster_report(c, 9);
+    assert_int_not_equal(host_for(c, DRY_RUN), 9);
+    c->hosts[3].vms[c->hosts[3].n_vms++] = 9999;
+    cluster_report(c, 3);
+    assert_true(host_for(c, "{\"vm\":\"vm9999\"}") >= 0);
+    assert_int_equal(host_for(c, "{" SMALL_VM ",\"name\":\"vm9999\"}"), 3);
+    assert_int_equal(c->whole_runs, 0);
+    cluster_free(c);
+}
+
+/* Three hosts have capacity for one large VM each, whether or not the reserved VM has started. */
+static void reservations_prevent_overbooking(void **state _unused_)
+{
+    static const char large[] = "{\"vcpus\":1,\"memory_mib\":262144,\"n_plus\":0}";
+    struct cluster *c = cluster_new(HOSTS, 3, 2, NULL);
+    for (size_t h = 1; h <= 3; h++)
+        set_vms(c, h, 0);
+    assert_int_equal(host_for(c, "{\"like\":\"vm150\",\"name\":\"vm3\",\"host\":\"hv0003\"}"), 3);
+    assert_int_equal(host_for(c, large), 1);
+    c->hosts[3].n_stopped = 0;
+    set_vms(c, 3, 1);
+    assert_int_equal(host_for(c, large), 2);
+    assert_int_equal(host_for(c, large), -1);
+    cluster_free(c);
+}
+
+static void guards_are_binding(void **state _unused_)
+{
+    static const struct {
+        const char *policy;
+        long host;
+        unsigned whole_runs;
+    } cases[] = {
+        {GUARD(READING_TRIGGER "function P.filter(_, _, h) return h.name ~= 'hv0007' end"), 9, 0},
+        {GUARD(READING_TRIGGER "function P.filter() return false end"), -1, 1},
+        {GUARD(READING_TRIGGER "function P.filter(c) return #c.hosts < 100 end"), -1, 1},
+        {GUARD(READING_TRIGGER "function P.filter(_, _, h) return #h.neighbours < 19 end"), -1, 1},
+        {GUARD("local n\nfunction P.trigger(c) n = #c.hosts return false end\n"
+               "local function few() return n < 100 end\nfunction P.filter() return few() end"),
+         -1, 1},
+        {GUARD("function P.trigger(c) N = #c.hosts return false end\n"
+               "function P.filter() return N < 100 end"),
+         -1, 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct cluster *c = cluster_new(HOSTS, 3, 1, cases[i].policy);
+        set_vms(c, 7, 0);
+        set_vms(c, 9, 0);
+        assert_int_equal(host_for(c, DRY_RUN), cases[i].host);
+        assert_int_equal(c->whole_runs, cases[i].whole_runs);
+        cluster_free(c);
+    }
+}
+
+static void assert_same_model(const struct model *a, const struct model *b)
+{
+    assert_int_equal(a->n_hosts, b->n_hosts);
+    assert_int_equal(a->n_vms, b->n_vms);
+    for (int h = 0; h < a->n_hosts; h++) {
+        assert_int_equal(a->hosts[h].state, b->hosts[h].state);
+        assert_int_equal(a->hosts[h].cpu_class, b->hosts[h].cpu_class);
+        assert_int_equal(a->hosts[h].storage[0].free_mib, b->hosts[h].storage[0].free_mib);
+#define X(member, ...) assert_int_equal(a->hosts[h].member, b->hosts[h].member);
+        HOST_METRICS(X)
+#undef X
+    }
+    for (int v = 0; v < a->n_vms; v++) {
+        assert_string_equal(a->vms[v].id, b->vms[v].id);
+        assert_int_equal(a->vms[v].state, b->vms[v].state);
+        assert_int_equal(a->vms[v].tags.n, b->vms[v].tags.n);
+        if (a->vms[v].state != VM_RUNNING) /* of two shut-off copies, either may count */
+            continue;
+        assert_int_equal(a->vms[v].host, b->vms[v].host);
+        assert_int_equal(a->vms[v].cpu_used_cores, b->vms[v].cpu_used_cores);
+    }
+}
+
+/* VMs appear, vanish, stop, and are defined on two hosts. */
+static void change_a_host(struct cluster *c)
+{
+    size_t index = step_random(&c->step) % c->n_hosts;
+    struct cluster_host *h = &c->hosts[index];
+    uint64_t choice = step_random(&c->step) % 5;
+    unsigned number = (unsigned)(step_random(&c->step) % (4 * c->n_hosts));
+    bool is_new = true;
+    for (size_t i = 0; i < h->n_vms; i++)
+        is_new = is_new && h->vms[i] != number;
+    if (choice == 0 && h->n_vms > 0) {
+        h->n_vms--;
+    } else if (choice == 1 && is_new) { /* as a shut-off copy */
+        h->vms[h->n_vms++] = number;
+        h->n_stopped = h->n_vms;
+    } else if (choice == 2) {
+        h->closed = !h->closed;
+    } else if (choice == 3) {
+        h->n_stopped++;
+    }
+    cluster_report(c, index);
+}
+
+static void the_model_equals_a_snapshot(void **state _unused_)
+{
+    struct cluster *c = cluster_new(40, 3, 1, NULL);
+    struct placement_model *pm = placement_model_new();
+    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    for (int round = 0; round < 40; round++) {
+        _cleanup_(model_freep) struct model *whole = NULL;
+        _cleanup_(freep) char *text = NULL;
+        struct model_base *base = NULL;
+        struct err err = {0};
+        size_t len = 0;
+        for (int i = 0; i < 3; i++)
+            change_a_host(c);
+        assert_ok(placement_model_get(pm, &from, true, &base, &err), &err);
+        assert_ok(
+            leader_placement_snapshot(c->leader, &c->step, c->view, c->state, &text, &len, &err),
+            &err);
+        assert_ok(model_parse(text, len, &whole, &err), &err);
+        assert_same_model(model_base_model(base), whole);
+        cluster_wait(c, 1000);
+    }
+    placement_model_free(pm);
+    cluster_free(c);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_change_counts_at_once),
+        cmocka_unit_test(reservations_prevent_overbooking),
+        cmocka_unit_test(guards_are_binding),
+        cmocka_unit_test(the_model_equals_a_snapshot),
+    };
+    worker_main_if_asked(argc, argv);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
