@@ -3,29 +3,34 @@
  * While the cluster has plenty of capacity, the least loaded host wins. As the cluster fills,
  * packing takes over: a placement that destroys a slot for a scarce VM size costs more, so that
  * small VMs fill the small gaps and large gaps stay open. The cluster's own VMs stand for future
- * requests, as in fragmentation gradient descent (Weng et al., USENIX ATC 2023). The weights were
- * chosen with tests/bench/admission.c. */
+ * requests, as in fragmentation gradient descent (Weng et al., USENIX ATC 2023). In a nearly full
+ * cluster, a large gap would serve more VMs if small ones took it, so its protection fades.
+ * The weights were fitted to the workloads of tests/bench/admission.c with seeds from 1000 to 1599.
+ */
 #include "planner/core/place_priv.h"
 
 #include <math.h>
 
 /* Spreading gives way to packing while the cluster's fuller resource rises between these shares. */
-#define SPREAD_BELOW 0.58
-#define PACK_ABOVE 0.75
+#define SPREAD_BELOW 0.68
+#define PACK_ABOVE 0.86
+/* From this share on, a slot loses worth with its size: in a full cluster, by FULL_DISCOUNT for
+ * each average VM that would fit into the slot. */
+#define NEARLY_FULL 0.935
+#define FULL_DISCOUNT 0.37
 /* The unit of all weights is the cost of a fully used CPU while the cluster is spread. */
-#define SPREAD_MEMORY_WEIGHT 0.5
-#define PACK_CPU_WEIGHT 0.1
-#define BUSY_CPU 0.58 /* from this share on, CPU use costs more with its square */
-#define BUSY_WEIGHT 23.0
-#define SLOT_WEIGHT 12.0
-#define VMS_PER_SLOT 3.0 /* a class with one slot for this many VMs is half scarce */
-#define SHARE_EXPONENT 0.5
-#define GAP_WEIGHT 1.5
-#define SMALL_GAP_WEIGHT 0.3
-#define VCPU_WEIGHT 0.7
-#define SKEW_WEIGHT 7.0
-/* A host counts as warm from this temperature, and ten more degrees cost one unit. */
-#define WARM_CELSIUS 65
+#define SPREAD_MEMORY_WEIGHT 0.3
+#define SPREAD_VCPU_WEIGHT 0.25
+#define BURST_SHARE 0.5 /* of its idle vCPUs, which a VM may start to use */
+#define BUSY_CPU 0.53   /* from this share on, CPU use during a burst costs more with its square */
+#define SPREAD_BUSY_WEIGHT 8.0
+#define PACK_BUSY_WEIGHT 23.5
+#define SLOT_WEIGHT 6.5
+#define VMS_PER_SLOT 15.0 /* a class with one slot for this many VMs is half scarce */
+#define SHARE_EXPONENT 0.6
+#define GAP_WEIGHT 2.1
+#define SMALL_GAP_WEIGHT 1.2
+#define SKEW_WEIGHT 11.5
 #define PRESSURE_WEIGHT 0.1 /* for each percent of time in which tasks wait */
 
 static size_t cell(const struct placing *x, int row, enum lower_resource r)
@@ -108,8 +113,12 @@ void place_costs_update(struct placing *x)
     x->mean_host_mib = total[LOWER_MEMORY] / fmax(hosts, 1);
     for (int k = 0; k < x->n_classes; k++)
         vms += (double)x->classes[k].vms;
-    for (int k = 0; k < x->n_classes; k++)
-        weigh_class(x, &x->classes[k], vms);
+    double mean_vm_mib = fmax(total[LOWER_MEMORY] - unused[LOWER_MEMORY], 1) / fmax(vms, 1);
+    double fullness = fmin(fmax((fill - NEARLY_FULL) / (1 - NEARLY_FULL), 0), 1);
+    for (struct place_size_class *c = x->classes; c < x->classes + x->n_classes; c++) {
+        weigh_class(x, c, vms);
+        c->slot_cost *= 1 - FULL_DISCOUNT * fullness * (double)c->memory_mib / mean_vm_mib;
+    }
 }
 
 double place_cpu_after(const struct placing *x, int vm, int host)
@@ -145,22 +154,32 @@ static double packing_cost(const struct placing *x, int vm, int host)
     double gap =
         (double)(left(x, host, LOWER_MEMORY) - demand(x, vm, LOWER_MEMORY)) / x->mean_host_mib;
     return SLOT_WEIGHT * lost_slots_cost(x, vm, host) + GAP_WEIGHT * gap +
-           SMALL_GAP_WEIGHT * sqrt(fmax(gap, 0)) - VCPU_WEIGHT * vcpus +
+           SMALL_GAP_WEIGHT * sqrt(fmax(gap, 0)) +
            SKEW_WEIGHT * (skew * skew - skew_before * skew_before);
 }
 
+/* Ten degrees above the warm temperature cost one unit. */
 static double strain_cost(const struct model_host *h)
 {
-    milli warm = MAX(known_or_zero(h->cpu_celsius) - (milli)WARM_CELSIUS * 1000, (milli)0);
+    milli warm = MAX(known_or_zero(h->cpu_celsius) - (milli)PLACE_WARM_CELSIUS * 1000, (milli)0);
     milli waits = MAX(known_or_zero(h->pressure_cpu), known_or_zero(h->pressure_memory));
     return (double)warm / 10000 + PRESSURE_WEIGHT * (double)waits / 1000;
 }
 
+/* The host's CPU use if the VM becomes busy; 1 is full. */
+static double cpu_in_burst(const struct placing *x, int vm, int host)
+{
+    milli idle = MAX(1000 * demand(x, vm, LOWER_VCPUS) - demand(x, vm, LOWER_CPU), (milli)0);
+    return place_cpu_after(x, vm, host) +
+           BURST_SHARE * (double)idle / (double)MAX(x->m->hosts[host].cores, (milli)1);
+}
+
 double place_cost(const struct placing *x, int vm, int host)
 {
-    double cpu = place_cpu_after(x, vm, host), busy = fmax(cpu - BUSY_CPU, 0);
-    double spread = cpu + SPREAD_MEMORY_WEIGHT * place_memory_after(x, vm, host);
-    double packed = PACK_CPU_WEIGHT * cpu + packing_cost(x, vm, host);
-    return (1 - x->packing) * spread + x->packing * packed + BUSY_WEIGHT * busy * busy +
-           strain_cost(&x->m->hosts[host]);
+    double busy = fmax(cpu_in_burst(x, vm, host) - BUSY_CPU, 0);
+    double spread = place_cpu_after(x, vm, host) + SPREAD_BUSY_WEIGHT * busy * busy +
+                    SPREAD_MEMORY_WEIGHT * place_memory_after(x, vm, host) +
+                    SPREAD_VCPU_WEIGHT * share(x, host, LOWER_VCPUS, demand(x, vm, LOWER_VCPUS));
+    double packed = x->packing > 0 ? packing_cost(x, vm, host) + PACK_BUSY_WEIGHT * busy * busy : 0;
+    return (1 - x->packing) * spread + x->packing * packed + strain_cost(&x->m->hosts[host]);
 }

@@ -192,6 +192,36 @@ void history_vm(struct history *h, const char *uuid, int64_t used_millicores, ms
     add(&h->vms, track, 0, true, used_millicores, wall);
 }
 
+static int track_order(const void *key, const void *track)
+{
+    return strcmp(key, ((const struct track *)track)->key);
+}
+
+static void copy_track(struct table *to, const struct table *from, const char *key)
+{
+    const struct track *source =
+        from->n > 0 ? bsearch(key, from->tracks, from->n, sizeof *source, track_order) : NULL;
+    if (source == NULL)
+        return;
+    struct track *copy = track_get(to, key, 0);
+    copy->heard = source->heard;
+    memcpy(copy->ring, source->ring, to->n_series * (size_t)to->size * sizeof *copy->ring);
+    for (size_t i = 0; i < to->n_series; i++) {
+        copy->series[i] = source->series[i];
+        copy->series[i].means = copy->ring + i * (size_t)to->size;
+    }
+}
+
+void history_copy_host(struct history *to, const struct history *from, const char *name)
+{
+    copy_track(&to->hosts, &from->hosts, name);
+}
+
+void history_copy_vm(struct history *to, const struct history *from, const char *uuid)
+{
+    copy_track(&to->vms, &from->vms, uuid);
+}
+
 /* ---- telling */
 
 static void table_forget(struct table *t, msec wall)

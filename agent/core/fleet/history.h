@@ -22,6 +22,10 @@ void history_free(struct history *h);
 void history_host(struct history *h, const Skein__HostSummary *summary, msec wall);
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
 
+/* Copies the series of one host or VM, if there are any. */
+void history_copy_host(struct history *to, const struct history *from, const char *name);
+void history_copy_vm(struct history *to, const struct history *from, const char *uuid);
+
 /* The snapshot's part: {every_s, until, hosts: {NAME: {"temp.inlet": [...]}}, vms: {UUID: ...}},
  * the oldest first, null where unknown; leading unknown ones are left out. A new reference. */
 json_t *history_json(struct history *h, msec wall);

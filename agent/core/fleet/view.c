@@ -69,6 +69,7 @@ struct entry {
 struct view {
     struct entry **entries; /* sorted by name */
     size_t n, cap;
+    bool is_subset; /* the entries are borrowed */
     struct history *history;
     struct profile profile; /* of the whole fleet's load */
     msec first_mono;        /* when something was first heard; 0: nothing yet */
@@ -82,6 +83,25 @@ struct view *view_new(void)
     view->history = history_new();
     profile_init(&view->profile);
     return view;
+}
+
+struct view *view_subset(const struct view *view, const bool *wanted, bool with_history)
+{
+    struct view *subset = view_new();
+    subset->is_subset = true;
+    subset->profile = view->profile;
+    subset->entries = xcalloc(view->n + 1, sizeof(struct entry *));
+    for (size_t i = 0; i < view->n; i++)
+        if (wanted[i])
+            subset->entries[subset->n++] = view->entries[i];
+    for (size_t i = 0; with_history && i < subset->n; i++) {
+        const struct view_host *host = &subset->entries[i]->host;
+        history_copy_host(subset->history, view->history, host->name);
+        for (size_t k = 0; k < host->n_vms; k++)
+            if (host->vms[k]->uuid != NULL)
+                history_copy_vm(subset->history, view->history, host->vms[k]->uuid);
+    }
+    return subset;
 }
 
 static void entry_free(struct entry *e)
@@ -102,7 +122,7 @@ void view_free(struct view *view)
 {
     if (view == NULL)
         return;
-    for (size_t i = 0; i < view->n; i++)
+    for (size_t i = 0; i < view->n && !view->is_subset; i++)
         entry_free(view->entries[i]);
     history_free(view->history);
     json_decref(view->recalled);

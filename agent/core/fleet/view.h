@@ -15,6 +15,10 @@ struct view; /* opaque */
 struct view *view_new(void);
 void view_free(struct view *view);
 
+/* A read-only view of the hosts i for which wanted[i] is true. It borrows the hosts, and must be
+ * freed before `view` changes. */
+struct view *view_subset(const struct view *view, const bool *wanted, bool with_history);
+
 /* Messages are copied. The caller has checked that the sender speaks for itself. own: this host's
  * own observation, which is always the newest. A detail carries a summary and perhaps a capability;
  * without VMs it says that there are none. */

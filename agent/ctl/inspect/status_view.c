@@ -157,8 +157,9 @@ static void print_moves(FILE *to, const json_t *status)
         char eta[TEXT_SIZE];
         if (i >= MOVES_LINES)
             continue;
-        fprintf(to, "  %s  %s -> %s  %s", text_or(move, "vm", "?"), text_or(move, "from", "?"),
-                text_or(move, "to", "?"), text_or(move, "state", "?"));
+        _cleanup_(freep) char *route =
+            text_route(text_or(move, "from", "?"), text_or(move, "to", "?"));
+        fprintf(to, "  %s  %s  %s", text_or(move, "vm", "?"), route, text_or(move, "state", "?"));
         if (number_at(move, "percent") != QUANTITY_UNKNOWN)
             fprintf(to, "  %lld %%", (long long)number_at(move, "percent"));
         if (number_at(move, "eta_ms") != QUANTITY_UNKNOWN)

@@ -186,6 +186,8 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
     _cleanup_(freep) char *chosen = NULL;
     if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)
         placement_warn_of_rules(cli, text_or(vm, "uuid", ""), to);
+    else if (cli->n_operands > 1)
+        placement_warn_of_heat(cli, text_or(vm, "uuid", ""), to);
     if (cli->n_operands == 1 && choice->mode != MIGRATE_STORAGE) {
         if ((rc = placement_destination(cli, text_or(vm, "uuid", ""),
                                         choice->storage != MIGRATE_STORAGE_NONE, &chosen, err)) < 0)

@@ -81,7 +81,9 @@ static void explain_action(const json_t *action, size_t step)
     const char *to = text_to(action, NULL);
     int64_t fit = number_at(action, "hosts_fit");
     printf("step %zu  %s", step, subject(action));
-    if (to != NULL)
+    if (to != NULL && strcmp(text_or(action, "type", ""), "start") == 0)
+        printf("  start on %s", to);
+    else if (to != NULL)
         printf("  %s -> %s", text_or(action, "from", "?"), to);
     else
         printf("  %s", text_or(action, "type", "?"));

@@ -42,10 +42,11 @@ static void print_action(FILE *to, const json_t *body, const struct plan_action 
         put_line(to, &line);
         return;
     }
-    buf_addf(&line, "    %s %s  %s -> %s  (about %lld s, downtime %lld ms, %lld MiB",
-             plan_action_type_name(a->type), a->vm, a->from != NULL ? a->from : "-",
-             destination_of(a), (long long)((a->estimate.ms + 999) / 1000),
-             (long long)a->estimate.downtime_ms, (long long)a->estimate.mib);
+    _cleanup_(freep) char *route = text_route(a->from != NULL ? a->from : "-", destination_of(a));
+    buf_addf(&line, "    %s %s  %s  (about %lld s, downtime %lld ms, %lld MiB",
+             plan_action_type_name(a->type), a->vm, route,
+             (long long)((a->estimate.ms + 999) / 1000), (long long)a->estimate.downtime_ms,
+             (long long)a->estimate.mib);
     if (a->how.deadline_s > 0)
         buf_addf(&line, "; at most %u s", a->how.deadline_s);
     buf_adds(&line, ")");

@@ -172,8 +172,7 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     bool migrate = strcmp(type, "migrate") == 0;
     _cleanup_(freep) char *vm = xasprintf("  %s%s%s", migrate ? "" : type, migrate ? "" : " ",
                                           text_or(action, "vm", text_or(action, "host", "?")));
-    _cleanup_(freep) char *way =
-        xasprintf("%s -> %s", text_or(action, "from", "?"), text_to(action, "?"));
+    _cleanup_(freep) char *way = text_route(text_or(action, "from", "?"), text_to(action, "?"));
     const char *why = text_or(action, "reason", "");
     bool plain = json_is_false(json_at(action, "parameters.tls"));
     _cleanup_(freep) char *asks =

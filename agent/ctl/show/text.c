@@ -59,12 +59,17 @@ const char *text_to(const json_t *action, const char *fallback)
     return text_or(action, "to", fallback);
 }
 
+char *text_route(const char *from, const char *to)
+{
+    return strcmp(from, to) == 0 ? xasprintf("on %s", to) : xasprintf("%s -> %s", from, to);
+}
+
 char *text_action(const json_t *action, int width)
 {
     if (is_power(action))
         return xasprintf("%s %s", text_or(action, "type", "?"), text_or(action, "host", "?"));
-    return xasprintf("%-*s  %s -> %s", width, text_or(action, "vm", "?"),
-                     text_or(action, "from", "?"), text_to(action, "?"));
+    _cleanup_(freep) char *route = text_route(text_or(action, "from", "?"), text_to(action, "?"));
+    return xasprintf("%-*s  %s", width, text_or(action, "vm", "?"), route);
 }
 
 char *text_state_of(const json_t *plan)

@@ -19,6 +19,9 @@ const char *text_or(const json_t *doc, const char *path, const char *fallback);
 /* Where an action leads: a host, or "(shutdown)", "(suspend)", "(standby)", "(wake)"; fallback
  * where it says nothing. */
 const char *text_to(const json_t *action, const char *fallback);
+/* "hv1 -> hv2", or "on hv1" for a VM that starts on its host; to be freed. */
+char *text_route(const char *from, const char *to);
+
 /* "web1  hv1 -> hv2", "standby hv4"; to be freed. width: of the VM's name, at least. */
 char *text_action(const json_t *action, int width);
 bool text_is_move(const json_t *action);

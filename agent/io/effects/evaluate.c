@@ -19,9 +19,9 @@ struct pending {
     bool introduced; /* its class is known: it stands in the right lane */
 };
 
-/* Two runs at a time at most, one of each lane. An optimiser's run takes up to half a minute on a
+/* One run at a time in each lane. An optimiser's run takes up to half a minute on a
  * large fleet: what protects machines, and what people wait for, must not stand behind it. */
-enum { URGENT, PATIENT, LANES };
+enum { URGENT, PATIENT, PLACEMENT /* only while URGENT is busy */, LANES };
 
 struct lane {
     struct evaluator *ev;
@@ -358,6 +358,8 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
 {
     char digest[HASH_HEX_SIZE];
     *ret_introduced = true;
+    if (e->validate != NULL && strcmp(e->class, "placement") == 0 && ev->lanes[URGENT].n > 0)
+        return &ev->lanes[PLACEMENT];
     if (e->policy == NULL || e->validate != NULL)
         return &ev->lanes[URGENT];
     if (e->shadow || e->source == NULL)
@@ -557,7 +559,8 @@ int evaluator_open(const struct evaluator_conf *conf, struct evaluator **ret, st
     struct evaluator *ev = xcalloc(1, sizeof *ev);
     ev->conf = *conf;
     if (uv_timer_init(conf->loop, &ev->lanes[URGENT].timer) != 0 ||
-        uv_timer_init(conf->loop, &ev->lanes[PATIENT].timer) != 0) {
+        uv_timer_init(conf->loop, &ev->lanes[PATIENT].timer) != 0 ||
+        uv_timer_init(conf->loop, &ev->lanes[PLACEMENT].timer) != 0) {
         free(ev);
         return err_set(err, ERR_INTERNAL, "cannot create the timer for policy evaluations");
     }

@@ -9,9 +9,40 @@ struct model_base {
     struct arena strings;
 };
 
+/* Adds the previous model's hosts that the document lacks, as if the parser had just read them. */
+static void keep_previous(struct parser *p, const struct model *m)
+{
+    _cleanup_(freep) bool *replaced = xcalloc((size_t)m->n_hosts + 1, sizeof *replaced);
+    for (size_t i = 0; i < p->n_hosts; i++) {
+        int h = model_find_host(m, p->hosts[i].host.name);
+        if (h != MODEL_NONE)
+            replaced[h] = true;
+    }
+    ARRAY_RESERVE(p->hosts, p->cap_hosts, p->n_hosts + (size_t)m->n_hosts);
+    ARRAY_RESERVE(p->vms, p->cap_vms, p->n_vms + (size_t)m->n_vms);
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (replaced[h])
+            continue;
+        p->hosts[p->n_hosts] = (struct raw_host){.host = m->hosts[h]};
+        p->hosts[p->n_hosts++].host.n_vms = 0;
+    }
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
+        if (vm->host == MODEL_NONE || replaced[vm->host])
+            continue;
+        struct raw_vm *raw = &p->vms[p->n_vms++];
+        *raw = (struct raw_vm){.vm = *vm, .host_name = m->hosts[vm->host].name};
+        raw->vm.namesakes = NULL;
+        raw->vm.n_namesakes = 0;
+        raw->vm.keep_rule = raw->vm.in_flight_to = MODEL_NONE;
+        raw->vm.in_flight = false;
+    }
+}
+
 void model_share(struct parser *p)
 {
     struct model_shared *shared = p->shared;
+    if (shared->previous != NULL)
+        keep_previous(p, shared->previous);
     shared->strings = p->c.strings;
     p->c.strings = (struct intern){0};
     if (shared->rules == NULL) {
@@ -25,11 +56,24 @@ void model_share(struct parser *p)
         p->rules[p->n_rules++] = shared->rules[i];
 }
 
+int model_base_update(struct model_base *b, const char *text, size_t len, struct err *err)
+{
+    _cleanup_(model_freep) struct model *previous = TAKE_PTR(b->model);
+    free(TAKE_PTR(b->shared.rules));
+    b->shared.n_rules = 0;
+    b->shared.is_base = true;
+    b->shared.previous = previous;
+    int rc = model_parse_shared(text, len, &b->shared, &b->model, err);
+    b->shared.is_base = false;
+    b->shared.previous = NULL;
+    return rc;
+}
+
 int model_base_parse(const char *text, size_t len, struct model_base **ret, struct err *err)
 {
     struct model_base *b = xcalloc(1, sizeof *b);
     b->shared.strings.arena = &b->strings;
-    int rc = model_parse_shared(text, len, &b->shared, &b->model, err);
+    int rc = model_base_update(b, text, len, err);
     if (rc < 0)
         model_base_free(b);
     else
@@ -48,7 +92,7 @@ void model_base_free(struct model_base *b)
     free(b);
 }
 
-const struct model *model_base_model(const struct model_base *b)
+struct model *model_base_model(const struct model_base *b)
 {
     return b->model;
 }
@@ -150,7 +194,8 @@ static void join_rules(struct model *m, const struct model *added, const int *po
 static void append_vms(struct model *m, const struct model *added, const json_t *vms, int *position)
 {
     int first = m->n_vms, staging = m->n_hosts - 1;
-    m->vms = grown(&m->arena, m->vms, m->n_vms, added->n_vms, sizeof *m->vms);
+    if (added->n_vms > MODEL_SPARE_VMS)
+        m->vms = grown(&m->arena, m->vms, m->n_vms, added->n_vms, sizeof *m->vms);
     m->n_vms += added->n_vms;
     for (int v = 0; v < added->n_vms; v++) {
         int i = (int)added->vms[v].priority;

@@ -19,12 +19,18 @@ int model_base_parse(const char *text, size_t len, struct model_base **ret, stru
 void model_base_free(struct model_base *b);
 DEFINE_CLEANUP(struct model_base, model_base_free)
 
-/* The snapshot's model, which has no digest. */
-const struct model *model_base_model(const struct model_base *b);
+/* Replaces the hosts that the snapshot lists, and their VMs. The other hosts and their VMs remain,
+ * and everything else comes from the snapshot. The memory of the replaced hosts is kept until b is
+ * freed. After an error, b can only be freed. */
+int model_base_update(struct model_base *b, const char *text, size_t len, struct err *err);
+
+/* The snapshot's model, which has no digest. Only its measurements may be changed. */
+struct model *model_base_model(const struct model_base *b);
 
 /* Returns the snapshot with one more host and with `vms`, a list of VMs in the snapshot's format,
- * appended in order. The added VMs are running. The result has its own arrays of hosts, VMs and
- * rules, borrows everything else from b, and is freed with model_free(). */
+ * appended in order. The added VMs are running. The result has its own arrays of hosts and rules,
+ * borrows everything else from b, and is freed with model_free(). The next call with the same b
+ * overwrites the added VMs. */
 int model_extend(struct model_base *b, const json_t *vms, struct model **ret, struct err *err);
 
 #endif

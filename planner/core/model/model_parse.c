@@ -449,9 +449,12 @@ static int parse_into(struct model *m, const char *text, size_t len, struct mode
     p.shared = shared;
     if (shared != NULL)
         p.c.strings = shared->strings;
+    if (shared != NULL && shared->is_base)
+        p.c.arena = shared->strings.arena;
     int rc = jread_run(&conf, "snapshot", text, len, err);
     if (shared != NULL)
         model_share(&p);
+    p.c.arena = arena;
     if (rc == 0)
         rc = check_members(&p);
     if (rc == 0)

@@ -15,11 +15,16 @@ struct member {
     char *key, *text; /* owned; text is the canonical value, NULL for the streamed ones */
 };
 
+/* A base's array of VMs has space for this many more, so that model_extend() need not copy it. */
+#define MODEL_SPARE_VMS 256
+
 /* The strings and rules that several documents have in common; see model_extend.h. */
 struct model_shared {
     struct intern strings;
     struct raw_rule *rules; /* those of the first document; owned */
     size_t n_rules;
+    bool is_base; /* the document's elements outlive its model, in the arena of the strings */
+    const struct model *previous; /* supplies the hosts that the document lacks; or NULL */
 };
 
 struct parser {
@@ -46,7 +51,9 @@ int model_resolve(struct parser *p);
 /* Like model_parse(). With `shared`, the model has no digest. */
 int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
                        struct model **ret, struct err *err);
-/* Returns the string table to p->shared, and stores or supplies the rules. */
+/* Returns the string table to p->shared, and stores or supplies the rules. Adds the hosts
+ * of p->shared->previous.
+ */
 void model_share(struct parser *p);
 
 #endif

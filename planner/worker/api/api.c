@@ -93,6 +93,16 @@ void api_place(struct api *a, int vm, int host)
     recount(a, host);
 }
 
+void api_set_partial(struct api *a)
+{
+    a->is_partial = true;
+}
+
+unsigned api_cluster_reads(const struct api *a)
+{
+    return a->cluster_reads;
+}
+
 const struct figures *api_figures(const struct api *a, int host)
 {
     return &a->views[API_SNAPSHOT].figures[host];

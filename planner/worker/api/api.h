@@ -36,6 +36,11 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
  * than filter and score is called. Never raises. */
 void api_place(struct api *a, int vm, int host);
 
+/* The snapshot contains only some of the cluster's hosts. api_cluster_reads() counts how often the
+ * policy has read something that depends on the missing hosts, such as c.hosts. */
+void api_set_partial(struct api *a);
+unsigned api_cluster_reads(const struct api *a);
+
 /* The host as view API_SNAPSHOT shows it. */
 const struct figures *api_figures(const struct api *a, int host);
 

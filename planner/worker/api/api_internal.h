@@ -78,6 +78,8 @@ struct api {
     struct profile *week;     /* likewise; owned */
     struct places *places[2]; /* likewise; without and with the N+k reserve */
     int8_t survives[8];       /* [hosts lost] as the snapshot has it: 0 not asked, 1 no, 2 yes */
+    bool is_partial;          /* see api_set_partial() */
+    unsigned cluster_reads;   /* likewise */
     struct api_refusal *refusals;
     size_t n_refusals, cap_refusals;
 };

@@ -22,6 +22,7 @@ static int l_find(lua_State *L)
         return luaL_error(L, "called on c: c:%s(name)", host ? "host" : "vm");
     const char *name = luaL_checkstring(L, 2);
     int i = host ? model_find_host(a->model, name) : model_find_vm(a->model, name);
+    a->cluster_reads += i == MODEL_NONE;
     if (i == MODEL_NONE)
         lua_pushnil(L);
     else if (host)
@@ -112,6 +113,7 @@ static int l_survives(lua_State *L)
     if (n < 0 || n >= (lua_Integer)ARRAY_SIZE(a->survives))
         return luaL_error(L, "c:survives requires a number of hosts from 0 to %d",
                           (int)ARRAY_SIZE(a->survives) - 1);
+    a->cluster_reads++;
     int8_t otherwise = 0, *known = o.view == API_SNAPSHOT ? &a->survives[n] : &otherwise;
     if (*known == 0)
         *known = survives(a, o.view, n) ? 2 : 1;
@@ -130,6 +132,7 @@ int l_destinations(lua_State *L)
         return luaL_error(L, "destinations must be called on a VM, as in vm:destinations()");
     bool reserve =
         !lua_istable(L, 2) || lua_getfield(L, 2, "n_plus") != LUA_TBOOLEAN || lua_toboolean(L, -1);
+    a->cluster_reads++;
     struct places **places = &a->places[reserve];
     if (*places == NULL)
         *places = places_new(

@@ -19,6 +19,7 @@ void l_push_vms(struct api *a, int view, int host)
     const struct view *v = &a->views[view];
     lua_newtable(a->L);
     lua_Integer n = 0;
+    a->cluster_reads += host == MODEL_NONE;
     if (view == 0 && host != MODEL_NONE) {
         const struct model_host *h = &m->hosts[host];
         for (int i = 0, came = a->first_arrival[host]; i < h->n_vms || came != MODEL_NONE;) {
@@ -42,6 +43,7 @@ void l_push_vms(struct api *a, int view, int host)
 
 void l_push_hosts(struct api *a, int view)
 {
+    a->cluster_reads++;
     lua_createtable(a->L, a->model->n_hosts, 0);
     for (int i = 0; i < a->model->n_hosts; i++) {
         l_push_host(a, view, i);
@@ -54,6 +56,7 @@ void l_push_hosts(struct api *a, int view)
 static void l_push_neighbours(struct api *a, int view, int host)
 {
     const char *domain = a->model->hosts[host].failure_domain;
+    a->cluster_reads += domain != NULL;
     lua_newtable(a->L);
     lua_Integer n = 0;
     for (int i = 0; domain != NULL && i < a->model->n_hosts; i++) {
@@ -375,7 +378,10 @@ int l_missing_field(lua_State *L)
     const char *key = lua_tostring(L, 2);
     static int (*const make[])(struct api *, struct object,
                                const char *) = {NULL, l_host_part, l_vm_part, l_context_part};
+    unsigned reads = a->cluster_reads;
     if (make[o.kind](a, o, key) == 1) {
+        if (a->is_partial && a->cluster_reads != reads) /* not stored, so that every read counts */
+            return 1;
         lua_pushvalue(L, 2);
         lua_pushvalue(L, -2);
         lua_rawset(L, 1);

@@ -35,6 +35,7 @@ struct evaluation {
     json_t *settings;             /* [{name, params}] */
     msec now;
     uint64_t seed;
+    unsigned trigger_reads; /* api_cluster_reads() after trigger and sources */
     bool triggered;
     char reason[FIT_TEXT_MAX];
 

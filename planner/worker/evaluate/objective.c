@@ -204,6 +204,7 @@ int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
     if (e->triggered && e->policy.has[HOOK_SOURCES] &&
         (rc = hook_sources(&e->hooks, e->is_source, err)) < 0)
         return rc;
+    e->trigger_reads = api_cluster_reads(e->api);
     /* The objective of a policy that is not triggered may fail. It then sets no limits. */
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
