@@ -15,7 +15,7 @@
  *                         people and ticket is given)
  *    "ticket": PATTERN    of the change ticket that every approval names: a POSIX extended regular
  *                         expression for the whole of it
- *    "windows": ["mon-fri 22:00-06:00"...]  moves begin within these alone, UTC, ...
+ *    "windows": ["mon-fri 22:00-06:00"...]  moves begin within these alone (window.h), ...
  *    "overrun_minutes": N                   ... or so long after one, of a plan begun in it
  *    "canary": N, "soak_seconds": N         the first N moves, then a rest, then the others
  *    "notice_seconds": N  moves begin no sooner than so long after the plan was approved: the time

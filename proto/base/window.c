@@ -1,7 +1,6 @@
 #include "proto/base/window.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -9,6 +8,7 @@
 #include "proto/base/util.h"
 
 #define DAY_MINUTES 1440
+#define ZONE_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-"
 
 static const char *const day_names[] = {"mon", "tue", "wed", "thu", "fri", "sat", "sun"};
 
@@ -48,12 +48,49 @@ static int parse_days(const char **text, uint8_t *ret, struct err *err)
     return 0;
 }
 
+static bool parse_zone(const char *text, struct window *w)
+{
+    if (*text == '\0')
+        return true;
+    w->has_zone = true;
+    if (*text++ != ' ')
+        return false;
+    if (zone_rule_parse_offset(text, &w->zone))
+        return true;
+    size_t name = strspn(text, ZONE_NAME_CHARACTERS);
+    if (name == 0 || strncmp(text + name, " (", 2) != 0)
+        return false;
+    const char *end = zone_rule_parse(text + name + 2, &w->zone);
+    return end != NULL && strcmp(end, ")") == 0;
+}
+
+/* Reads two characters as scanf's %2u does, which released versions use for signed windows. */
+static bool parse_number(const char **text, unsigned max, unsigned *ret)
+{
+    const char *p = *text + strspn(*text, " \t\n\v\f\r");
+    char digits[3] = "", *end;
+    memcpy(digits, p, strnlen(p, 2));
+    unsigned long value = strtoul(digits, &end, 10);
+    *text = p + (end - digits);
+    *ret = (unsigned)value;
+    return end > digits && value <= max;
+}
+
+static bool parse_clock(const char **text, unsigned max_hours, unsigned *ret_minutes)
+{
+    unsigned hours, minutes;
+    if (!parse_number(text, max_hours, &hours) || *(*text)++ != ':' ||
+        !parse_number(text, 59, &minutes))
+        return false;
+    *ret_minutes = 60 * hours + minutes;
+    return *ret_minutes <= DAY_MINUTES;
+}
+
 int window_parse(const char *text, struct window *ret, struct err *err)
 {
     struct window w = {.days = 0x7f};
     const char *p = text;
-    unsigned h1, m1, h2, m2;
-    int n = 0;
+    unsigned from, to;
     if (*p < '0' || *p > '9') {
         if (parse_days(&p, &w.days, err) < 0)
             return -(int)err->code;
@@ -61,13 +98,13 @@ int window_parse(const char *text, struct window *ret, struct err *err)
             return err_set(err, ERR_INVALID,
                            "window \"%.40s\": a time range such as 22:00-06:00 is missing", text);
     }
-    if (sscanf(p, "%2u:%2u-%2u:%2u%n", &h1, &m1, &h2, &m2, &n) != 4 || p[n] != '\0' || h1 > 23 ||
-        m1 > 59 || h2 > 24 || m2 > 59 || (h2 == 24 && m2 > 0))
-        return err_set(
-            err, ERR_INVALID,
-            "window \"%.40s\": expected days and times such as mon-fri 22:00-06:00, in UTC", text);
-    w.from = (uint16_t)(60 * h1 + m1);
-    w.to = (uint16_t)((60 * h2 + m2) % DAY_MINUTES);
+    if (!parse_clock(&p, 23, &from) || *p++ != '-' || !parse_clock(&p, 24, &to) ||
+        !parse_zone(p, &w))
+        return err_set(err, ERR_INVALID,
+                       "window \"%.40s\": expected days and times such as mon-fri 22:00-06:00",
+                       text);
+    w.from = (uint16_t)from;
+    w.to = (uint16_t)(to % DAY_MINUTES);
     *ret = w;
     return 0;
 }
@@ -121,10 +158,19 @@ static bool is_open(const struct window *w, unsigned day, unsigned minute)
 
 bool window_open(const struct window *windows, size_t n, msec wall)
 {
-    int64_t minutes = wall / 60000;
-    unsigned day = (unsigned)((minutes / DAY_MINUTES + 3) % 7); /* 1970 began on a Thursday */
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
+        int64_t minutes = (wall / 1000 + zone_rule_offset(&windows[i].zone, wall / 1000)) / 60;
+        unsigned day = (unsigned)((minutes / DAY_MINUTES + 3) % 7); /* 1970 began on a Thursday */
         if (is_open(&windows[i], day, (unsigned)(minutes % DAY_MINUTES)))
             return true;
+    }
     return n == 0;
+}
+
+bool window_has_zone(const struct window *windows, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (windows[i].has_zone)
+            return true;
+    return false;
 }

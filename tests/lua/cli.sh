@@ -20,6 +20,27 @@ truncate -s 3G "$tmp/huge.json"
 says 1 "larger than" plan make --mode balance --snapshot "$tmp/huge.json"
 head -c 5000000 /dev/zero | tr '\0' , >"$tmp/huge.json"
 says 1 "more than 4000000 JSON values" plan verify --snapshot "$hot" "$tmp/huge.json"
+says 1 "more than 4000000 JSON values" plan make --snapshot "$hot" --mode balance --add-host "$tmp/huge.json"
+says 2 "standard input: larger than 1 MiB" place --terraform <"$tmp/huge.json"
+says 1 "only one argument" plan verify --snapshot - - <"$hot"
+says 1 "give the policy's file" policy test - <"$thermal"
+"$skein" plan make --snapshot "$hot" --policy "$thermal" -o json >"$tmp/piped.json"
+says 0 "hv1" plan explain - <"$tmp/piped.json"
+# Ansible must not get an inventory that is beyond a limit.
+mkdir "$tmp/mock"
+printf '#!/bin/sh\ntouch "%s"\n' "$tmp/asked" >"$tmp/mock/ansible-inventory"
+chmod +x "$tmp/mock/ansible-inventory"
+printf 'a: %100s' '' | sed 's/ /[/2g' >"$tmp/deep.yml"
+PATH=$tmp/mock:$PATH says 1 "nested more than 32 levels" survey --inventory "$tmp/deep.yml"
+[ ! -e "$tmp/asked" ] || fail "ansible-inventory was started for an oversized inventory"
+cat >"$tmp/typed.lua" <<'END'
+local P = policy { name = "typed", api = 1, params = { s = { type = "string", default = "" },
+    n = { type = "number", default = 0 }, b = { type = "boolean", default = false } } }
+function P.trigger(c) return true, ("<%s %s %s>"):format(c.params.s, c.params.n + 1, c.params.b) end
+END
+says 0 "<1.10 2.5 true>" policy eval --snapshot "$hot" "$tmp/typed.lua" --param s=1.10 --param n=1.50 --param b=Yes
+says 0 "<true 1 false>" plan make --snapshot "$hot" --policy "$tmp/typed.lua" --param s=7 --param s=true
+says 0 "<1.10 1 false>" policy eval --snapshot "$hot" "$tmp/typed.lua" --param 's="1.10"'
 says 0 "Examples:" policy --help
 ldd "$skein" | grep -q libasan || (ulimit -v 2000000 && says 0 ": ok:" policy check "$thermal") || exit 1
 says 2 "--snapshot is missing" plan make --policy "$thermal"

@@ -231,6 +231,8 @@ void api_mark_orders(const struct api_context *c, json_t *orders);
 void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy);
 /* Can all agents verify a standing order with "until_revoked"? */
 int api_check_until_revoked(const struct api_context *c, struct err *err);
+int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
+                      struct err *err);
 
 /* api/status_guards.c: adds findings about rules and VM metadata that do not work as written. */
 void api_check_guards(const struct api_context *c, json_t *health);

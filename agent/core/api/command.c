@@ -218,6 +218,8 @@ static int check_copy(const struct gate_vote *vote, const struct migration_choic
 /* One that names nobody would approve nothing, and nobody would know why. */
 static int check_standing(const struct api_context *c, const struct order *order, struct err *err)
 {
+    if (api_check_windows(c, order->windows, order->n_windows, err) < 0)
+        return -(int)err->code;
     if (order->to_hosts[0] != '\0')
         return api_check_site_drain(c, order, err);
     if (order->until_revoked && api_check_until_revoked(c, err) < 0)

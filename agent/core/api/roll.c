@@ -70,5 +70,5 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
                            "the agent of %s does not support rolling updates yet: upgrade it",
                            h->name);
     }
-    return 0;
+    return api_check_windows(c, roll->terms.windows, roll->terms.n_windows, err);
 }

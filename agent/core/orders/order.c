@@ -25,7 +25,7 @@ static int list_text(const json_t *command, const char *key, size_t i, size_t ma
 
 static int read_lists(const json_t *command, struct order *o, struct err *err)
 {
-    char window[64];
+    char window[WINDOW_TEXT_SIZE];
     int rc;
     while (
         (rc = list_text(command, "classes", o->n_classes, ORDER_CLASSES_MAX, sizeof o->classes[0],

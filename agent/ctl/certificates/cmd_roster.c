@@ -6,7 +6,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
-#include "proto/base/window.h"
+#include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
 #include "tls/pki/file.h"
@@ -150,21 +150,11 @@ static int read_json(const char *path, json_t **ret, struct err *err)
     return rc < 0 ? rc : canon_parse(text, len, path, ret, err);
 }
 
-static void normalise_windows(json_t *windows)
-{
-    for (size_t i = 0; i < json_array_size(windows); i++) {
-        const char *text = json_string_value(json_array_get(windows, i));
-        _cleanup_(freep) char *window = text != NULL ? window_normalise(text) : NULL;
-        if (window != NULL)
-            json_array_set_new(windows, i, json_string(window));
-    }
-}
-
 static int read_gates(const char *path, json_t **ret, struct err *err)
 {
     int rc = read_json(path, ret, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(*ret); i++)
-        normalise_windows(json_object_get(json_array_get(*ret, i), "windows"));
+        rc = windows_resolve(json_object_get(json_array_get(*ret, i), "windows"), err);
     for (size_t i = 0; rc == 0 && i < json_array_size(*ret); i++)
         rc = args_classes(json_object_get(json_array_get(*ret, i), "classes"), path, err);
     _cleanup_(gate_rules_freep) struct gate_rules *rules = NULL;

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "proto/base/util.h"
-#include "proto/base/window.h"
 #include "tls/pki/file.h"
 #include "tls/pki/identity.h"
 
@@ -190,24 +189,5 @@ json_t *args_list(const char *text)
     for (char *word; (word = strsep(&rest, ",")) != NULL;)
         if (word[0] != '\0')
             json_array_append_new(list, json_string(word));
-    return list;
-}
-
-json_t *args_windows(const char *text)
-{
-    json_t *list = json_array();
-    _cleanup_(freep) char *copy = xstrdup(text);
-    _cleanup_(buf_done) struct buf whole = {0};
-    char *rest = copy;
-    for (char *word; (word = strsep(&rest, ",")) != NULL;) {
-        buf_addf(&whole, "%s%s", whole.len > 0 ? "," : "", word);
-        if (strchr(word, ':') == NULL)
-            continue;
-        _cleanup_(freep) char *window = window_normalise(whole.data);
-        json_array_append_new(list, json_string(window));
-        whole.len = 0;
-    }
-    if (whole.len > 0) /* the agent says what is wrong with it */
-        json_array_append_new(list, json_string(whole.data));
     return list;
 }

@@ -36,7 +36,6 @@ int args_classes(const json_t *classes, const char *where, struct err *err);
 
 /* "a,b,c" as a list of texts; empty parts are left out. */
 json_t *args_list(const char *text);
-json_t *args_windows(const char *text);
 
 msec args_now(void); /* the wall clock */
 

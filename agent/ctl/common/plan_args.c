@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -41,6 +42,7 @@ static int take_names(const struct plan_args *a, struct plan_names *list, const 
 static int take_lists(struct plan_args *a, const struct texts *t)
 {
     int rc = 0;
+    memcpy(a->typed_params, t->params, sizeof a->typed_params);
     for (size_t i = 0; rc == 0 && t->params[i] != NULL; i++)
         rc = cli_param(&a->cli, t->params[i], &a->params);
     for (size_t i = 0; rc == 0 && t->add[i] != NULL; i++)
@@ -158,8 +160,11 @@ int plan_args_policy(const struct plan_args *a, struct worker_request *ret, char
                                    .at = a->at,
                                    .limits = {.lua_ms = a->lua_ms}};
     int rc = policy_source_read(a->policy, ret_policy, &ret->policy_len, err);
-    if (rc == 0 && a->params != NULL)
-        rc = canon_dump(a->params, ret_params, NULL, err);
+    if (rc == 0 && a->params != NULL) {
+        _cleanup_json_ json_t *params =
+            params_for_policy(a->params, a->typed_params, *ret_policy, ret->policy_len);
+        rc = canon_dump(params, ret_params, NULL, err);
+    }
     ret->policy = *ret_policy;
     ret->params = *ret_params;
     return rc;

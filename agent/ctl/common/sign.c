@@ -50,10 +50,19 @@ void sign_defaults(const struct cli *cli, struct sign_args *args)
         args->passphrase_file = cli_passphrase_file(cli, args->key);
 }
 
-int sign_check(const struct cli *cli, struct sign_args *args)
+int sign_check_values(const struct cli *cli, const struct sign_args *args)
 {
     struct err err;
     int64_t seconds;
+    if (args->lifetime != NULL &&
+        duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
+        return cli_usage(cli, "%s", err.msg);
+    return 0;
+}
+
+int sign_check(const struct cli *cli, struct sign_args *args)
+{
+    struct err err;
     sign_defaults(cli, args);
     if (args->key == NULL && cli_context_check(&err) < 0)
         return cli_usage(cli, "%s", err.msg);
@@ -62,10 +71,7 @@ int sign_check(const struct cli *cli, struct sign_args *args)
                          "--key (or SKEIN_KEY) is missing: this command must be signed with your "
                          "private key, and no context provides one (with --socket or SKEIN_SOCKET, "
                          "a context applies only if you name it with --context)");
-    if (args->lifetime != NULL &&
-        duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
-        return cli_usage(cli, "%s", err.msg);
-    return 0;
+    return sign_check_values(cli, args);
 }
 
 /* ---- the key ---- */

@@ -36,6 +36,8 @@ void sign_defaults(const struct cli *cli, struct sign_args *args);
 
 /* 0 when the options name a key and make sense; else the exit status 2, said. Call it first. */
 int sign_check(const struct cli *cli, struct sign_args *args);
+/* The same for a dry run, which needs no key. */
+int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
 struct signer; /* opaque: an opened key, and the cluster it signs for */
 

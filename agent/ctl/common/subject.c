@@ -1,5 +1,7 @@
 #include "agent/ctl/common/subject.h"
 
+#include <stdio.h>
+
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -57,5 +59,38 @@ int subject_find(const struct cli *cli, const char *word, struct subject_ref *re
     ret->doc = json_deep_copy(host != NULL ? host : vm);
     ret->name = text_or(ret->doc, "name", word);
     ret->id = host != NULL ? ret->name : text_or(ret->doc, "uuid", word);
+    return 0;
+}
+
+/* A host that has left the cluster can still be cordoned or in maintenance. */
+static bool has_order(const struct cli *cli, const char *name)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored;
+    if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
+        return false;
+    const json_t *hosts = json_object_get(doc, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (strcmp(text_or(json_array_get(hosts, i), "host", ""), name) == 0)
+            return true;
+    return false;
+}
+
+int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct err why;
+    if (json_array_size(names) == 0)
+        return 0;
+    if (cli_call(cli, "/v1/hosts?fields=name,tags", NULL, &doc, &why) < 0) {
+        fprintf(stderr, "warning: the host names were not checked: %s\n", why.msg);
+        return 0;
+    }
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (find_host(json_object_get(doc, "hosts"), name) == NULL && !has_order(cli, name))
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+                           name);
+    }
     return 0;
 }

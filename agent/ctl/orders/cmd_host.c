@@ -3,6 +3,7 @@
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
@@ -171,13 +172,14 @@ static int give(const struct order *order, int argc, char **argv)
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 1, HOST_ORDER_MAX);
     if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 ||
-        (!dry_run && (rc = sign_check(&cli, &sign)) != 0))
+        (rc = dry_run ? sign_check_values(&cli, &sign) : sign_check(&cli, &sign)) != 0)
         return rc;
     json_t *command = host_order(order->type, cli.operands, (size_t)cli.n_operands);
     if (no_return && command != NULL)
         json_object_set_new(command, "no_return", json_true());
     _cleanup_json_ json_t *shut_off = NULL;
-    if (maintenance && check_empty(&cli, force || dry_run, &shut_off, &err) < 0) {
+    if ((dry_run && subject_check_hosts(&cli, json_object_get(command, "hosts"), &err) < 0) ||
+        (maintenance && check_empty(&cli, force || dry_run, &shut_off, &err) < 0)) {
         json_decref(command);
         return cli_failed(&err);
     }

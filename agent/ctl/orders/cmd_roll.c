@@ -2,6 +2,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/wait.h"
@@ -32,8 +33,8 @@ static const char start_help[] =
     "  --parallel N            update up to N hosts of one failure domain at a time, if capacity\n"
     "                          allows (default: 1)\n"
     "  --n-plus N              keep enough capacity for N more hosts to fail (default: 0)\n"
-    "  --windows LIST          start drains and programs only within these time windows (UTC),\n"
-    "                          for example \"sun 01:00-05:00\"\n"
+    "  --windows LIST          start drains and programs only within these time windows,\n"
+    "                          such as \"sun 01:00-05:00 Europe/Berlin\" (default: UTC)\n"
     "  --timeout TIME          the time limit for a drain, and separately for the program and the\n"
     "                          health check (default: 1h)\n"
     "  --away TIME             how long a host may be unreachable (default: 15m)\n"
@@ -78,8 +79,8 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
         return -(int)err->code;
     json_object_set_new(command, "parallel", json_integer(parallel));
     json_object_set_new(command, "n_plus", json_integer(n_plus));
-    if (a->windows != NULL)
-        json_object_set_new(command, "windows", args_windows(a->windows));
+    if (windows_from_option(a->windows, command, err) < 0)
+        return -(int)err->code;
     if (a->program != NULL && json_object_set_new(command, "program", json_string(a->program)) < 0)
         return err_set(err, ERR_INVALID, "--program is not UTF-8");
     return 0;

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
@@ -287,14 +288,17 @@ static int cmd_rule_add(int argc, char **argv)
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 1, 1);
     if (rc != CLI_GO || (rc = check_args(&cli, &args)) != 0 ||
-        (!args.dry_run && (rc = sign_check(&cli, &args.sign)) != 0))
+        (rc = args.dry_run ? sign_check_values(&cli, &args.sign) : sign_check(&cli, &args.sign)) !=
+            0)
         return rc;
     if (rule_of(&cli, &args, &command, &err) < 0)
         return cli_failed(&err);
     if (args.dry_run) {
-        host_order_dry_run(command);
+        rc = subject_check_hosts(&cli, json_at(command, "rule.hosts"), &err);
+        if (rc == 0)
+            host_order_dry_run(command);
         json_decref(command);
-        return 0;
+        return rc < 0 ? cli_failed(&err) : 0;
     }
     if (sign_command(&cli, &args.sign, command, "/v1/rules", &answer, &err) < 0)
         return cli_failed(&err);

@@ -2,6 +2,7 @@
 #ifndef SKEIN_AGENT_CTL_POLICY_BACKTEST_H
 #define SKEIN_AGENT_CTL_POLICY_BACKTEST_H
 
+#include "agent/ctl/common/cli.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/trace/replay.h"
 
@@ -12,6 +13,7 @@ struct backtest_options {
     bool planetlab, cloudsim, memory_counts, json, list_moves, has_seed;
     uint64_t seed;
     json_t *params; /* {NAME or POLICY.NAME: value}; owned */
+    const char *typed_params[CLI_MANY_MAX + 1];
 };
 
 struct backtest_policy {

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/show/text.h"
@@ -64,7 +65,8 @@ static int give_param(struct backtest *b, const char *key, json_t *value, struct
         if (!named && (dot != NULL || (!declares && b->n_policies > 1)))
             continue;
         if (named || json_object_get(p->params, name) == NULL)
-            json_object_set(p->params, name, value);
+            json_object_set_new(p->params, name,
+                                params_typed_value(key, value, b->o->typed_params, p->manifest));
         taken = true;
     }
     if (taken)

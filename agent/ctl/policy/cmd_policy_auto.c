@@ -90,6 +90,7 @@ static int choose_version(const json_t *record, const char *name, const struct a
         return err_set(err, ERR_NOT_FOUND, "--upgrade: %s is not a shipped policy", name);
     _cleanup_(policy_params_done) struct policy_params params = {
         .all = json_deep_copy(json_at(record, "active.params"))};
+    memcpy(params.texts, args->params->texts, sizeof params.texts);
     if (params.all == NULL)
         params.all = json_incref(args->params->all);
     else if (args->params->all != NULL)
@@ -166,7 +167,7 @@ static void print_level(const json_t *command, const json_t *orders)
     if (number_at(command, "max_actions") > 0)
         printf("; %lld actions per plan", (long long)number_at(command, "max_actions"));
     print_list("; hosts ", json_object_get(command, "hosts"));
-    print_list("; windows (UTC) ", json_object_get(command, "windows"));
+    print_list("; windows (in UTC by default) ", json_object_get(command, "windows"));
     if (text_at(command, "alerts_from") != NULL)
         printf("; alerts from %s", text_at(command, "alerts_from"));
     printf("\n");

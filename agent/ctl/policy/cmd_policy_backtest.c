@@ -185,7 +185,7 @@ static int one_of(const struct cli *cli, const char *option, const char *text, c
 
 static int parse(int argc, char **argv, struct backtest_options *o)
 {
-    const char *format = NULL, *memory = NULL, *seed = NULL, *params[CLI_MANY_MAX + 1] = {0};
+    const char *format = NULL, *memory = NULL, *seed = NULL, **params = o->typed_params;
     const struct cli_option options[] = {{"trace", '\0', NULL, &o->trace},
                                          {"format", '\0', NULL, &format},
                                          {"memory", '\0', NULL, &memory},

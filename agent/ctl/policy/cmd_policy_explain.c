@@ -2,6 +2,7 @@
  * cluster with its active policies, or of a snapshot with one. */
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/explain_vm.h"
@@ -54,7 +55,6 @@ static void words_done(struct words *w)
 /* The options of a run; 0, or 2: said. */
 static int take_run(const struct cli *cli, struct words *w, struct worker_request *run)
 {
-    struct err err;
     int lua_ms = 0, rc;
     *run = (struct worker_request){.task = WORKER_PLAN, .power = true};
     if ((rc = cli_seed(cli, w->seed, &run->has_seed, &run->seed)) != 0 ||
@@ -62,11 +62,7 @@ static int take_run(const struct cli *cli, struct words *w, struct worker_reques
         (rc = cli_quantity(cli, "--lua-ms", w->lua_ms, UNIT_MILLISECONDS, 600000, &lua_ms)) != 0)
         return rc;
     run->limits.lua_ms = lua_ms;
-    rc = policy_params_take(cli, &w->params);
-    if (rc == 0 && w->params.all != NULL && canon_dump(w->params.all, &w->params_text, NULL, &err))
-        return cli_usage(cli, "--param: %s", err.msg);
-    run->params = w->params_text;
-    return rc;
+    return policy_params_take(cli, &w->params);
 }
 
 static int add_file(struct explain_vm *x, const char *path, struct err *err)
@@ -270,6 +266,12 @@ static int explain(const struct cli *cli, struct words *w, struct explain_vm *x,
     _cleanup_json_ json_t *doc = NULL;
     int rc = w->snapshot != NULL ? ask_file(w, x, err) : ask_cluster(cli, w, x, err);
     x->run.snapshot = w->text;
+    if (rc == 0 && w->params.all != NULL && x->n > 0) {
+        _cleanup_json_ json_t *params = params_for_policy(
+            w->params.all, w->params.texts, x->policies[0].source, x->policies[0].len);
+        rc = canon_dump(params, &w->params_text, NULL, err);
+        x->run.params = w->params_text;
+    }
     if (rc == 0)
         rc = explain_vm_run(x, &doc, err);
     if (rc < 0)

@@ -1,6 +1,7 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -232,7 +233,8 @@ int policy_params_write(const struct policy_params *p, char **source, size_t *le
     char *text;
     if (p->all == NULL)
         return 0;
-    int rc = settings_write(*source, *len, p->all, &text, len, err);
+    _cleanup_json_ json_t *params = params_for_policy(p->all, p->texts, *source, *len);
+    int rc = settings_write(*source, *len, params, &text, len, err);
     if (rc < 0)
         return rc;
     free(*source);

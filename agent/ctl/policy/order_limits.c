@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/windows.h"
 #include "agent/ctl/policy/policy_held.h"
 #include "agent/ctl/show/text.h"
 
@@ -35,9 +36,7 @@ int order_limits_apply(const struct order_limits *l, json_t *command, struct err
         json_object_set_new(command, "alerts_from", json_string(l->alerts_from));
     if (l->hosts != NULL)
         json_object_set_new(command, "hosts", args_list(l->hosts));
-    if (l->windows != NULL)
-        json_object_set_new(command, "windows", args_windows(l->windows));
-    return 0;
+    return windows_from_option(l->windows, command, err);
 }
 
 int order_limits_record(const struct cli *cli, const char *name, json_t **ret, struct err *err)

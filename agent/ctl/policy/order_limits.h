@@ -24,8 +24,9 @@ struct order_limits {
     "                          enforce this limit\n"                                               \
     "  --hosts LIST            approve only migrations between these hosts\n"                      \
     "  --max-actions N         approve only plans with at most N actions\n"                        \
-    "  --windows LIST          approve only within these time windows (UTC), for example\n"        \
-    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\"\n"                          \
+    "  --windows LIST          approve only within these time windows, for example\n"              \
+    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\" in UTC, or\n"               \
+    "                          \"22:00-06:00 Europe/Berlin\"\n"                                    \
     "  --alerts-from PERSON    pass the policy the alerts that Alertmanager sends with this\n"     \
     "                          user's certificate\n"                                               \
     "  --rollback              also approve rollbacks of the plans\n"

@@ -145,6 +145,10 @@ static int court_new(const struct cluster *cluster, const struct trust_roots *ro
     };
     if (c->roster->recovered)
         c->roots.speaks = VIEW_SPEAKS_AUTO; /* the same release */
+    for (size_t i = 0; i < c->roster->gates->n; i++)
+        if (window_has_zone(c->roster->gates->rules[i].windows,
+                            c->roster->gates->rules[i].n_windows))
+            c->roots.speaks = WINDOW_ZONES_SINCE;
     *ret = TAKE_PTR(c);
     return 0;
 }
