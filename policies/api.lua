@@ -119,6 +119,7 @@ function print(...) end
 ---@field utc skein.Date
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
 ---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
+---@field recent_failures skein.RecentMoves the migrations and starts that failed in the last hour; for a start, `from` equals `to`
 ---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer }
 local Context = {}
 
@@ -339,6 +340,8 @@ function settled(host, what, high, low, time) end
 ---@field last_move seconds?
 ---@field moves_24h integer?
 ---@field hold_until seconds?
+---@field starting boolean true if the VM is new, shut off or on a failed host, so that `filter` is asked about a start and not about a live migration
+---@field stopped_by string? for a VM that is shut off: the policy that shut it down
 ---@field postcopy_allowed boolean?
 
 local Vm = {}
@@ -492,6 +495,8 @@ function List:all(spec) end
 ---@field effort? integer the maximum number of evaluations in the search
 ---@field wake? skein.Host|skein.Host[]|skein.Hosts hosts in standby to wake in the first step, even if no VM moves to them
 ---@field awake? skein.Host|skein.Host[]|skein.Hosts hosts that are neither emptied nor put on standby
+---@field stop? skein.Vm|skein.Vm[]|skein.Vms VMs to shut down; requires the class "safety" and the VM tag `power_policy`
+---@field start? skein.Vm|skein.Vm[]|skein.Vms VMs to start on their current hosts, with the same requirements as `stop`
 ---@field among? skein.Host|skein.Host[]|skein.Hosts restricts the moves and the imbalance to these hosts
 ---@field even? "cpu"|"mem" balances CPU usage or allocated memory (default: both equally)
 ---@field move_cost? fun(vm: skein.Vm): number? an extra cost for moving this VM; cheaper VMs are preferred
@@ -599,6 +604,12 @@ function expect.waits(vm, approvers) end
 function expect.permitted(vm) end
 ---Assert that `unplaceable` suggests "shutdown" or "suspend" for the VM.
 function expect.offered(vm, what) end
+---Assert that the plan shuts the VM down.
+function expect.shutdown(vm) end
+---Assert that the plan starts the VM.
+function expect.start(vm) end
+---Assert that the plan has this number of actions of all types.
+function expect.actions(n) end
 function expect.note(key, value) end
 function expect.healthy() end
 function expect.failed(part) end

@@ -298,3 +298,20 @@ test("the only VM of a critical host leaves, although all of that host's heat is
         :unchecked():run() -- the checks would add the source's estimate to h2
     expect.move("vm1"):to("h2")
 end)
+
+local function held(after_move)
+    local vm = { cpu_used_cores = 6, hold_until = "2026-11-22T02:00:00Z", hold_after_move = after_move }
+    return given("three-hosts"):with{
+        hosts = { h1 = { cpu = { used_cores = 12 }, temperature = { cpu_celsius = 80 } } }, vms = { vm1 = vm, vm2 = vm },
+    }
+end
+
+test("the hold after a manual migration does not keep a VM on a hot host", function()
+    held(true):run()
+    expect.moves(1)
+end)
+
+test("any other hold does", function()
+    held(false):run()
+    expect.no_moves()
+end)

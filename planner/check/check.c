@@ -86,6 +86,9 @@ static bool held(const struct checker *c, const json_t *vm)
 {
     msec until;
     const char *s = text(vm, "hold_until");
+    if (json_is_true(json_object_get(vm, "hold_after_move")) &&
+        strcmp(text(c->body, "class"), "thermal") == 0)
+        return false;
     return s[0] != '\0' && !c->override && time_parse(s, &until, NULL) == 0 && until > c->now;
 }
 
@@ -245,6 +248,14 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     c->to[v] = to;
 }
 
+/* Does the VM's tag allow the plan's policy to shut the VM down? */
+static bool policy_may_stop(const struct checker *c, const json_t *vm)
+{
+    const char *policy = text(json_object_get(c->body, "policy"), "name");
+    return strcmp(text(c->body, "class"), "safety") == 0 && policy[0] != '\0' &&
+           strcmp(text(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
+}
+
 /* A VM that cannot leave is stopped where it is: only a drain's own order says so. It goes on
  * taking its room: nothing may rest on its being gone. */
 static void check_in_place(struct checker *c, const char *id, const json_t *a, const char *type)
@@ -267,6 +278,8 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
         find(c, id, FIT_MOVABLE, "%s belongs to another manager", name);
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
+    if (strcmp(type, "shutdown") == 0 && policy_may_stop(c, c->w.vms[v].json))
+        return;
     if (strcmp(text(c->body, "class"), "drain") != 0 || state == NULL ||
         strcmp(state, "draining") != 0 || strcmp(ordered, type) != 0)
         find(c, id, FIT_ORDER, "no drain of %s allows this VM to be stopped",

@@ -202,7 +202,7 @@ tested() {
 tested " 0 failed" 'expect.move("vm1"):with{ bandwidth_mib_s = 100, mode = "precopy" }'
 tested "bandwidth_mib_s = 100" 'expect.move("vm1"):with{ bandwidth_mib_s = 200 }'
 tested "no refusal was recorded for vm3" 'expect.rejected("vm3", "h3")'
-tested "there are: allowed, awake" 'expect.bandwidth("vm1")'
+tested "there are: actions, allowed, awake" 'expect.bandwidth("vm1")'
 tested "no nobody.lua beside" 'given("one-host"):guarded_by("nobody")'
 write dongle 'goal = "drain"' <<END
 $from_h1

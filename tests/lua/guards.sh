@@ -83,6 +83,24 @@ is fails "$moves" ""
     fail "a guard that fails"
 mv "$tmp/keeper.good" "$tmp/keeper.lua"
 
+# A guard says nothing about a VM outside its scope.
+cat >"$tmp/scoped.lua" <<'END'
+local P = policy { name = "scoped", api = 1, guards = true, scope = { tier = "gold" } }
+function P.trigger(c) return false, "only guards" end
+function P.filter(c, vm, host) if not vm.starting then return reject("PINNED", "gold VMs stay") end end
+return P
+END
+explain() { "$skein" policy explain --snapshot "$snapshots/hot-host.json" "$tmp/scoped.lua" "$1" hv2; }
+[[ $(explain web1) == *PINNED* ]] || fail "a VM in the guard's scope: $(explain web1)"
+[[ $(explain web2) != *PINNED* && $(explain web2) == *"leaves web2 out"* ]] || fail "a VM outside the scope: $(explain web2)"
+
+# A guard can tell a start from a migration.
+place() { "$skein" place --policy "$tmp/scoped.lua" -o name "$@" >/dev/null 2>&1; }
+edit hot-host off '(.vms[] | select(.name == "web1") | .state) = "stopped"'
+place --snapshot "$snapshots/hot-host.json" --like web1 || fail "the guard blocks a new VM"
+place --snapshot "$tmp/off.snapshot" web1 || fail "the guard blocks a start"
+! place --snapshot "$snapshots/hot-host.json" web1 || fail "the guard allows a migration"
+
 # It guards only where it says so, and not what is urgent.
 sed -i 's/guards = true, //' "$tmp/keeper.lua"
 guarded silent .

@@ -96,6 +96,9 @@ static void hold(struct manual_moves *h, struct step *s, const Skein__HostDetail
             skein__journal_record__free_unpacked(r, NULL);
             continue;
         }
+        if (!vm->has_own_hold_until_ms)
+            vm->own_hold_until_ms = vm->has_hold_until_ms ? vm->hold_until_ms : 0;
+        vm->has_own_hold_until_ms = 1;
         vm->hold_until_ms =
             MAX(vm->has_hold_until_ms ? vm->hold_until_ms : 0, r->reserved_until_ms);
         vm->has_hold_until_ms = 1;

@@ -97,7 +97,7 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
 #define X(member, wire, ...) d.has_##wire = 0;
     VM_METRICS(X)
 #undef X
-    d.has_last_move_ms = d.has_hold_until_ms = 0;
+    d.has_last_move_ms = d.has_hold_until_ms = d.has_own_hold_until_ms = 0;
     d.local_disk_mib = MIN(d.local_disk_mib, (uint64_t)1);
     d.n_disks = 0;
     return d;

@@ -402,6 +402,32 @@ static json_t *moves_list(const struct state *state, const struct moment *now)
     return list;
 }
 
+/* The migrations and starts that failed in the last hour, after all of their attempts. */
+static json_t *failures_list(const struct state *state, const struct moment *now)
+{
+    json_t *list = json_array();
+    struct plan *const *plans;
+    size_t n = state != NULL ? state_plans(state, &plans) : 0;
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
+            const struct plan_item *item = &plans[i]->items[k];
+            if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_FAILED ||
+                (item->move->type != PLAN_MIGRATE && item->move->type != PLAN_START))
+                continue;
+            uint64_t ended = in_world(now, item->report->ended_at_ms);
+            if (sat_sub(moment_world(now), (msec)ended) >= HOUR)
+                continue;
+            json_t *o = json_object();
+            put_text(o, "policy", plans[i]->body->policy);
+            put_text(o, "class", plans[i]->body->class);
+            put_text(o, "from", item->move->from);
+            put_text(o, "to", item->move->to);
+            put_time(o, "at", true, ended);
+            json_array_append_new(list, o);
+        }
+    return list;
+}
+
 /* The active policies whose filters are asked about others' plans, with their texts: everything
  * that a plan depends on is in its snapshot. Which of them do, only Lua can tell: those that say
  * the word.
@@ -490,6 +516,7 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
     json_object_set_new(o, "decision_state",
                         json_pack("{s:o, s:o}", "waiting", waiting_list(state), "moves",
                                   moves_list(state, &s->now)));
+    put_list(json_object_get(o, "decision_state"), "failures", failures_list(state, &s->now));
     if (json_array_size(conf->policy_params) > 0)
         json_object_set_new(o, "policies", json_deep_copy(conf->policy_params));
     _cleanup_json_ json_t *guards = guards_list(state);

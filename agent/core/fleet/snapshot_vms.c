@@ -2,6 +2,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
+#include "agent/core/fleet/stopped_by.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
@@ -175,11 +176,14 @@ static void put_hold(json_t *o, const Skein__VmDetail *vm, const struct moved *m
                                   ? admin_hold(state_admin(state), vm->uuid, now->wall)
                                   : NULL;
     uint64_t until = vm->has_hold_until_ms ? vm->hold_until_ms : 0;
+    uint64_t own = vm->has_own_hold_until_ms ? vm->own_hold_until_ms : until;
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
     if (moved != NULL && moved->human_ms != 0)
         until = MAX(until, moved->human_ms + SNAPSHOT_HUMAN_MS);
     put_time(o, "hold_until", true, MIN(until, (uint64_t)TIME_MAX));
+    uint64_t world = (uint64_t)moment_world(now);
+    put_bool(o, "hold_after_move", hold == NULL && own <= world && until > world, true);
 }
 
 /* A migration outside Skein counts as the last one if no plan has moved the VM since. */
@@ -433,6 +437,8 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
     }
     if (state != NULL)
         tags_add_to_list(state_settings(state), TAG_VM, list);
+    if (state != NULL)
+        stopped_by_add_to_list(state, list);
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);

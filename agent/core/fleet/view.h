@@ -99,6 +99,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_HA 13        /* the VM inventory and high availability */
 #define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
 #define VIEW_SPEAKS_GROUPS 13    /* rules with "each", "apart_from" or missing tags */
+#define VIEW_SPEAKS_VM_POWER 13  /* permits for shutdowns and starts by a policy */
 #define VIEW_SPEAKS_TIMELINE 13  /* Entry.manual_move */
 #define VIEW_SPEAKS_SITES 13     /* the standing order "site-drain" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);

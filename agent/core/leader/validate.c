@@ -436,7 +436,14 @@ bool leader_validate(const struct drive *v)
         hold_back(v, RECHECK_WAIT, misspelt.msg);
         return false;
     }
-    if (m->type == PLAN_START && strcmp(v->p->body->class, "user") == 0) {
+    bool by_policy = plan_move_is_policy_power(v->p->body, m);
+    if (by_policy && !view_voters_speak(v->view, v->d->conf, VIEW_SPEAKS_VM_POWER)) {
+        hold_back(
+            v, RECHECK_REFUSED,
+            "a policy can stop and start VMs only after all voters run version 0.3.0 or later");
+        return false;
+    }
+    if (m->type == PLAN_START && (by_policy || strcmp(v->p->body->class, "user") == 0)) {
         struct err why;
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;

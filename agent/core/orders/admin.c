@@ -197,7 +197,7 @@ const char *admin_fallback_of(const Skein__HostAdmin *r, const char *uuid)
     return NULL;
 }
 
-/* Nothing but the drain's own order lets a VM be stopped. */
+/* Apart from a VM's power policy, only the drain's own order lets a VM be stopped. */
 static int check_stop(const struct admin *a, const struct plan_move *m, struct err *err)
 {
     const Skein__HostAdmin *r = admin_find_host(a, m->from);
@@ -221,7 +221,7 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
     if (f != NULL)
         return err_set(err, ERR_CANCELLED, "frozen by %s%s%s", f->vote->person,
                        f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
-    if (plan_move_stops(m) && check_stop(a, m, err) < 0)
+    if (plan_move_stops(m) && !plan_move_is_policy_power(body, m) && check_stop(a, m, err) < 0)
         return -(int)err->code;
     if (to != NULL && to->state == SKEIN__HOST_STATE__HOST_CORDONED &&
         plan_move_restarts_in_place(m))

@@ -134,6 +134,10 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
             return err_set(err, ERR_DENIED,
                            "standing order %s cannot approve a migration that uses --accept-loss",
                            o->name);
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (body->moves[i].definition != NULL) /* it could give its guest any file of the host */
+            return err_set(err, ERR_DENIED, "standing order %s cannot approve defining a new VM",
+                           o->name);
     if (o->rolled[0] != '\0')
         return roll_covers(o, body, err);
     if (strcmp(o->policy_digest, body->policy_digest) != 0)

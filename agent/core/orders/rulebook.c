@@ -112,6 +112,9 @@ int rulebook_check(const struct rulebook_command *c, struct err *err)
                   (int)c->rule_len, c->rule);
     int rc = model_parse(text, strlen(text), &model, err);
     model_free(model);
+    static const char place[] = "snapshot: rules[0]: "; /* the user has supplied no snapshot */
+    if (rc < 0 && strncmp(err->msg, place, strlen(place)) == 0)
+        memmove(err->msg, err->msg + strlen(place), strlen(err->msg) - strlen(place) + 1);
     return rc < 0 ? err_wrap(err, "rule %s", c->name) : 0;
 }
 

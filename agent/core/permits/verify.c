@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/tags.h"
+#include "agent/core/permits/power_policy.h"
 
 static int check_permit_form(const Skein__Permit *p, struct err *err)
 {
@@ -97,10 +98,14 @@ static int check_hold(const struct step *s, const struct plan_body *body, const 
                       struct err *err)
 {
     char until[TIME_TEXT_SIZE];
-    if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class) ||
-        (msec)MIN(vm->hold_until_ms, (uint64_t)INT64_MAX) <= moment_world(&s->now))
+    if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
         return 0;
-    time_format((msec)MIN(vm->hold_until_ms, (uint64_t)TIME_MAX), until);
+    /* A manual migration does not keep a VM on a hot host. */
+    bool only_own = vm->has_own_hold_until_ms && strcmp(body->class, "thermal") == 0;
+    uint64_t ends = only_own ? vm->own_hold_until_ms : vm->hold_until_ms;
+    if ((msec)MIN(ends, (uint64_t)INT64_MAX) <= moment_world(&s->now))
+        return 0;
+    time_format((msec)MIN(ends, (uint64_t)TIME_MAX), until);
     return err_set(err, ERR_DENIED, "plan %s: VM %s is held until %s", body->id,
                    vm->name != NULL ? vm->name : vm->uuid, until);
 }
@@ -159,7 +164,8 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
         return rc;
     /* That it began within a window is what the voters' majority says with the permit. */
     rc = gate_when(trust_gates(s->conf->trust), &facts, parsed, true, s->now.wall, err);
-    if (rc < 0 || (rc = check_hold(s, parsed, facts.vm, err)) < 0)
+    if (rc < 0 || (rc = check_hold(s, parsed, facts.vm, err)) < 0 ||
+        (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0)
         return rc;
     *ret_move = move;
     *ret_body = TAKE_PTR(parsed);

@@ -325,6 +325,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->n_plus_asked =
         MIN(MAX(json_integer_value(json_object_get(reserve, "asked")), 0), N_PLUS_MAX);
     b->urgent = json_is_true(json_object_get(json, "urgent"));
+    b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */
         b->moves = xrealloc(b->moves, b->n_moves, sizeof *b->moves);
     return 0;
@@ -384,6 +385,12 @@ const struct plan_move *plan_body_move(const struct plan_body *b, const char *ac
 bool plan_move_is_power(const struct plan_move *m)
 {
     return m->type == PLAN_STANDBY || m->type == PLAN_WAKE;
+}
+
+bool plan_move_is_policy_power(const struct plan_body *b, const struct plan_move *m)
+{
+    return b->vm_power && (m->type == PLAN_SHUTDOWN || m->type == PLAN_START) &&
+           b->policy[0] != '\0' && strcmp(b->class, "safety") == 0;
 }
 
 bool plan_move_stops(const struct plan_move *m)

@@ -69,6 +69,7 @@ struct plan_body {
     int64_t n_plus;       /* host failures that the fleet survives after each step, as planned */
     int64_t n_plus_asked; /* and those that the policy asked for */
     bool urgent;          /* it relieves a host that its policy calls urgent */
+    bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
 };
 
@@ -81,6 +82,8 @@ const struct plan_move *plan_body_move(const struct plan_body *b, const char *ac
 bool plan_move_is_power(const struct plan_move *m);    /* standby or wake: of a host, not of a VM */
 bool plan_move_is_in_place(const struct plan_move *m); /* on one host: starts, stops, storage */
 bool plan_move_stops(const struct plan_move *m);       /* shutdown or suspend, of a VM */
+/* Does a policy shut the VM down or start it? The VM's host then checks TAG_POWER_POLICY. */
+bool plan_move_is_policy_power(const struct plan_body *b, const struct plan_move *m);
 const char *plan_move_what(const struct plan_move *m); /* "VM" or "host", before its name */
 /* Are both about one VM, or both about one host's power? */
 bool plan_move_same_subject(const struct plan_move *a, const struct plan_move *b);

@@ -17,6 +17,7 @@ static const char help[] =
     "       skein policy test [-o json] FILE...\n"
     "       skein policy eval --snapshot FILE [OPTION]... FILE\n"
     "       skein policy explain [OPTION]... VM [HOST]\n"
+    "       skein policy external [-o json]\n"
     "       skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
     "       skein policy backtest POLICY... --trace DIR [OPTION]...\n"
     "       skein policy record export --to DIR [OPTION]... [DIRECTORY]...\n"
@@ -27,6 +28,7 @@ static const char help[] =
     "  test      Run a policy's tests (NAME_test.lua) and the built-in property checks\n"
     "  eval      Evaluate a policy once, and show its trigger, hook calls and notes\n"
     "  explain   Explain why a VM is on its host, and why it does not move\n"
+    "  external  List the values from Prometheus that policies currently see\n"
     "  diff      Compare the moves of two policies on one snapshot\n"
     "  backtest  Replay recorded load with one or more policies in control\n"
     "  record    Export the snapshots that the agents recorded, for a backtest\n"
@@ -207,13 +209,21 @@ static int cmd_check(int argc, char **argv)
 int cmd_policy(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"check", NULL, cmd_check},          {"test", NULL, cmd_policy_test},
-        {"eval", NULL, cmd_policy_eval},     {"explain", NULL, cmd_policy_explain},
-        {"diff", NULL, cmd_policy_diff},     {"backtest", NULL, cmd_policy_backtest},
-        {"record", NULL, cmd_policy_record}, {"list", NULL, cmd_policy_list},
-        {"shadow", NULL, cmd_policy_shadow}, {"promote", NULL, cmd_policy_promote},
-        {"revert", NULL, cmd_policy_revert}, {"auto", NULL, cmd_policy_auto},
-        {"manual", NULL, cmd_policy_manual}, {"new", NULL, cmd_policy_new},
+        {"check", NULL, cmd_check},
+        {"test", NULL, cmd_policy_test},
+        {"eval", NULL, cmd_policy_eval},
+        {"explain", NULL, cmd_policy_explain},
+        {"diff", NULL, cmd_policy_diff},
+        {"backtest", NULL, cmd_policy_backtest},
+        {"record", NULL, cmd_policy_record},
+        {"list", NULL, cmd_policy_list},
+        {"shadow", NULL, cmd_policy_shadow},
+        {"promote", NULL, cmd_policy_promote},
+        {"revert", NULL, cmd_policy_revert},
+        {"auto", NULL, cmd_policy_auto},
+        {"manual", NULL, cmd_policy_manual},
+        {"new", NULL, cmd_policy_new},
+        {"external", NULL, cmd_policy_external},
     };
     return commands_run("skein policy", commands, ARRAY_SIZE(commands), help, argc, argv);
 }

@@ -21,6 +21,7 @@ int cmd_policy_backtest(int argc, char **argv);
 int cmd_policy_record(int argc, char **argv);
 /* Of those that the cluster holds; these ask the agent. */
 int cmd_policy_list(int argc, char **argv);
+int cmd_policy_external(int argc, char **argv);
 int cmd_policy_shadow(int argc, char **argv);
 int cmd_policy_promote(int argc, char **argv);
 int cmd_policy_revert(int argc, char **argv);

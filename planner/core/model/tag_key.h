@@ -10,6 +10,9 @@
 #define TAG_KEY_MAX 63    /* bytes */
 #define TAG_VALUE_MAX 255 /* bytes, as for a tag in a VM's metadata */
 
+/* The VM tag that names the only policy that may shut the VM down and start it. */
+#define TAG_POWER_POLICY "power_policy"
+
 enum tag_kind { TAG_HOST, TAG_VM };
 
 struct tag_key {

@@ -170,7 +170,7 @@ int l_seconds_to(lua_State *L);
 
 /* ---- api/history.c */
 
-void l_push_recent_moves(struct api *a);
+void l_push_recent_moves(struct api *a, const char *list); /* a key of decision_state */
 
 /* Methods: of hosts and VMs, of c. */
 int l_history(lua_State *L);

@@ -149,7 +149,7 @@ int l_usual_range(lua_State *L)
     return 2;
 }
 
-/* ---- c.recent_moves: the snapshot's decision_state.moves */
+/* ---- c.recent_moves and c.recent_failures, from the snapshot's decision_state */
 
 const char *const api_recent_fields[] = {"policy", "class", "from", "to", "at", NULL};
 
@@ -160,7 +160,7 @@ static void l_push_recent(struct api *a, const json_t *move)
     const char *text = json_string_value(json_object_get(move, "at"));
     msec at = a->now;
     if (text != NULL && time_parse(text, &at, &err) < 0)
-        luaL_error(a->L, "the snapshot's decision_state.moves: %s", err.msg);
+        luaL_error(a->L, "the snapshot's decision_state: %s", err.msg);
     lua_createtable(a->L, 0, 5);
     for (const char *const *key = api_recent_fields; *key != NULL; key++)
         l_put_text(a->L, *key, json_string_value(json_object_get(move, *key)));
@@ -168,12 +168,12 @@ static void l_push_recent(struct api *a, const json_t *move)
     l_freeze_named(a->L, "recent move", api_recent_fields);
 }
 
-void l_push_recent_moves(struct api *a)
+void l_push_recent_moves(struct api *a, const char *list)
 {
     const char *text = a->model->decision_state_json;
     if (a->decisions == NULL && text != NULL)
         a->decisions = json_loads(text, 0, NULL);
-    const json_t *moves = json_object_get(a->decisions, "moves");
+    const json_t *moves = json_object_get(a->decisions, list);
     luaL_checkstack(a->L, 12, NULL);
     lua_newtable(a->L);
     for (size_t i = 0; i < json_array_size(moves); i++) {

@@ -257,6 +257,20 @@ static void l_take_hosts(lua_State *L, struct call *c, const char *field, bool *
     lua_settop(L, top);
 }
 
+/* `stop` or `start`: a VM or a list of VMs. The objective's owner frees *marks. */
+static void l_take_vms(lua_State *L, struct call *c, const char *field, bool **marks)
+{
+    int top = lua_gettop(L);
+    if (lua_getfield(L, -1, field) != LUA_TNIL) {
+        if (strcmp(c->k->policy->class, "safety") != 0)
+            luaL_error(L, "objective: `%s` requires class = \"safety\"", field);
+        *marks = xcalloc((size_t)c->k->model->n_vms + 1, sizeof **marks);
+        c->marks = *marks;
+        l_mark(L, c, api_vm_at, "VM");
+    }
+    lua_settop(L, top);
+}
+
 /* wake, awake: hosts; goal: this run's, where it is not the policy's. */
 static void l_take_power(lua_State *L, struct call *c)
 {
@@ -298,7 +312,7 @@ static int l_objective(lua_State *L)
         "copy_storage", "deadline",  "n_plus",       "wake",      "awake",  "goal",
         "move_cost",    "order",     "at_once",      "among",     "even",   "limits",
         "host_cost",    "exclude",   "tier",         "host_tier", "urgent", "make_room",
-        "exchange",     "no_return", "empty_spares", NULL};
+        "exchange",     "no_return", "empty_spares", "stop",      "start",  NULL};
     struct call *c = lua_touserdata(L, 1);
     struct objective *o = c->objective;
     l_hook_begin(L, c);
@@ -327,6 +341,8 @@ static int l_objective(lua_State *L)
     o->ref_host_tier = l_hook_function(L, "host_tier");
     o->ref_exclude = l_hook_function(L, "exclude");
     l_take_power(L, c);
+    l_take_vms(L, c, "stop", &o->stop);
+    l_take_vms(L, c, "start", &o->start);
     l_take_evenness(L, c);
     o->ref_move_cost = l_hook_function(L, "move_cost");
     o->ref_order = l_hook_function(L, "order");

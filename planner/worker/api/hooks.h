@@ -51,6 +51,8 @@ struct objective {
     bool *wake;  /* [n_hosts] to be woken first; owned, or NULL */
     bool *awake; /* [n_hosts] that stay awake; likewise */
     bool *among; /* [n_hosts] between which VMs move; likewise */
+    bool *stop;  /* [n_vms] to be shut down; likewise */
+    bool *start; /* [n_vms] to be started; likewise */
     enum planner_even even;
     enum planner_mode goal; /* of this run; the policy's where it names none */
     bool has_resource;

@@ -1,4 +1,5 @@
 /* Hosts, VMs and lists of them. */
+#include "planner/core/model/model_extend.h"
 #include "planner/worker/api/api_internal.h"
 
 #include <lauxlib.h>
@@ -88,6 +89,14 @@ static void push_age(const struct api *a, msec observed_at)
                              : MAX(sat_sub(a->now, observed_at), (msec)0));
 }
 
+static bool is_starting(const struct model *m, const struct model_vm *vm)
+{
+    if (vm->host == MODEL_NONE || !vm_takes_resources(vm))
+        return true;
+    const struct model_host *host = &m->hosts[vm->host];
+    return host->state == HOST_OFFLINE || strcmp(host->name, MODEL_STAGING_HOST) == 0;
+}
+
 #define HOST_FIELDS(X)                                                                             \
     X(name, lua_pushstring(a->L, h->name))                                                         \
     X(state, lua_pushstring(a->L, host_state_name(h->state)))                                      \
@@ -118,6 +127,8 @@ static void push_age(const struct api *a, msec observed_at)
     X(machine, lua_pushstring(a->L, vm->machine))                                                  \
     X(cpu_model, lua_pushstring(a->L, vm->cpu_model))                                              \
     X(movable, lua_pushboolean(a->L, a->movable[i]))                                               \
+    X(starting, lua_pushboolean(a->L, is_starting(a->model, vm)))                                  \
+    X(stopped_by, lua_pushstring(a->L, vm->stopped_by))                                            \
     X(last_move, api_push_seconds(a->L, vm->last_move))                                            \
     X(moves_24h, api_push_integer(a->L, vm->moves_24h))                                            \
     X(hold_until, api_push_seconds(a->L, vm->hold_until))                                          \
@@ -317,7 +328,9 @@ static int l_context_part(struct api *a, struct object o, const char *key)
     else if (strcmp(key, "vms") == 0)
         l_push_vms(a, o.view, MODEL_NONE);
     else if (strcmp(key, "recent_moves") == 0)
-        l_push_recent_moves(a);
+        l_push_recent_moves(a, "moves");
+    else if (strcmp(key, "recent_failures") == 0)
+        l_push_recent_moves(a, "failures");
     else if (strcmp(key, "external") == 0) {
         l_fill_values(a->L, &a->model->external);
         l_freeze(a->L, key, 0);
@@ -347,12 +360,15 @@ const char *const api_vm_fields[] = {"name",       "uuid",
                                      "blockers",   "movable",
                                      "last_move",  "moves_24h",
                                      "hold_until", "postcopy_allowed",
+                                     "starting",   "stopped_by",
                                      "history",    "destinations",
                                      "seconds_to", VM_METRICS(NAME_METRIC) NULL};
-const char *const api_context_fields[] = {
-    "now",   "taken_at",    "cluster", "seed",         "params",   "hosts",  "vms",      "window",
-    "utc",   "limits",      "host",    "vm",           "note",     "refuse", "survives", "policy",
-    "usual", "usual_range", "date",    "recent_moves", "external", NULL};
+const char *const api_context_fields[] = {"now",      "taken_at",        "cluster",  "seed",
+                                          "params",   "hosts",           "vms",      "window",
+                                          "utc",      "limits",          "host",     "vm",
+                                          "note",     "refuse",          "survives", "policy",
+                                          "usual",    "usual_range",     "date",     "recent_moves",
+                                          "external", "recent_failures", NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -3,6 +3,7 @@
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/vm_power.h"
 #include "proto/canon.h"
 
 /* The search stops early enough to say what it has found. */
@@ -60,6 +61,21 @@ static int load_settings(struct evaluation *e, struct err *err)
     return 0;
 }
 
+/* A manual migration does not keep a VM on a hot host. The model's VMs may be borrowed. */
+static void drop_holds_after_moves(struct model *m)
+{
+    struct model_vm *vms = NULL;
+    for (int v = 0; v < m->n_vms; v++) {
+        if (m->vms[v].hold_after_move != TRI_YES)
+            continue;
+        if (vms == NULL) {
+            vms = arena_array(&m->arena, (size_t)m->n_vms, sizeof *vms);
+            m->vms = memcpy(vms, m->vms, (size_t)m->n_vms * sizeof *vms);
+        }
+        vms[v].hold_until = QUANTITY_UNKNOWN;
+    }
+}
+
 int evaluation_load(struct evaluation *e, struct err *err)
 {
     const struct worker_request *req = e->req;
@@ -80,6 +96,8 @@ int evaluation_load(struct evaluation *e, struct err *err)
     if (rc == 0)
         rc = policy_load(&e->policy, e->sandbox, req->policy, req->policy_len, req->policy_name,
                          e->settings, err);
+    if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
+        drop_holds_after_moves(e->model);
     if (rc == 0)
         rc = policy_api_new(&e->policy, e->model, e->now, e->seed, e->policy.cooldown_ms, &e->api,
                             err);
@@ -328,7 +346,11 @@ static int evaluate(struct evaluation *e, struct err *err)
         return rc;
     guards_load(e);
     if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0 ||
-        (rc = evaluation_numbers(e, e->candidate, err)) < 0 || (rc = evaluation_plan(e, err)) < 0)
+        (rc = evaluation_numbers(e, e->candidate, err)) < 0)
+        return rc;
+    if (e->objective.stop != NULL || e->objective.start != NULL)
+        return evaluation_plan_vm_power(e, err);
+    if ((rc = evaluation_plan(e, err)) < 0)
         return rc;
     if ((rc = ask_accept(e, err)) < 0)
         return rc;

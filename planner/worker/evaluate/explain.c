@@ -58,7 +58,8 @@ static void set_reason(const struct evaluation *e, int vm, const char *reason, j
     const struct model_vm *v = &e->model->vms[vm];
     if (reason[0] == '\0')
         reason = "the host is a suitable destination";
-    if (e->candidate == NULL || e->candidate[vm] || !e->is_source[v->host]) {
+    if (policy_in_scope(&e->policy, v) &&
+        (e->candidate == NULL || e->candidate[vm] || !e->is_source[v->host])) {
         set_text(o, "reason", reason);
         return;
     }
@@ -81,7 +82,9 @@ static void explain_pair(struct evaluation *e, struct places *places, int vm, in
     }
     if (!could_run(e, vm, host))
         return;
-    if (!evaluation_objective_refuses(e, vm, host, &v))
+    if (!policy_in_scope(&e->policy, &e->model->vms[vm])) /* no plan calls the hooks for this VM */
+        v = (struct planner_verdict){0};
+    else if (!evaluation_objective_refuses(e, vm, host, &v))
         hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_REASON, &v);
     if (v.reject || guards_refuse(e->guards, API_SNAPSHOT, vm, host, &v)) {
         add_refusal(list, answer_of(e, vm, host, e->policy.name), v.code, v.message);

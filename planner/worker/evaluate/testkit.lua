@@ -360,6 +360,34 @@ function expect.wake(name) expect_power("wake", name, true) end
 function expect.sleeps(name) expect_power("wake", name, false) end
 function expect.awake(name) expect_power("standby", name, false) end
 
+local function all_actions()
+    local parts = {}
+    for _, step in ipairs(current.body.steps) do
+        for _, a in ipairs(step.actions) do parts[#parts + 1] = a.type .. " " .. (a.vm or a.host) end
+    end
+    return #parts > 0 and table.concat(parts, ", ") or told(), #parts
+end
+
+local function expect_action(type, name)
+    answer(3)
+    check_name("vms", name, 3)
+    for _, step in ipairs(current.body.steps) do
+        for _, a in ipairs(step.actions) do
+            if a.type == type and a.vm == name then return end
+        end
+    end
+    error(("expected a %s of %s; the plan has: %s%s"):format(type, name, all_actions(), stays_because(name)), 3)
+end
+
+function expect.shutdown(name) expect_action("shutdown", name) end
+function expect.start(name) expect_action("start", name) end
+
+function expect.actions(n)
+    answer(2)
+    local text, have = all_actions()
+    if have ~= n then error(("expected %s actions; the plan has: %s"):format(tostring(n), text), 2) end
+end
+
 function expect.no_moves()
     answer(2)
     if #moves() > 0 then error("expected no moves; the plan has: " .. told(), 2) end

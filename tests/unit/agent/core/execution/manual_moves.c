@@ -64,6 +64,7 @@ static void what_came_by_hand_is_held(void **state)
     open_desk(&d);
     assert_int_equal(look(&d, &empty, INCOMING, false), 0);
     assert_int_equal(look(&d, &empty, RUNNING, true), WORLD_WALL + SNAPSHOT_HUMAN_MS);
+    assert_true(d.vm.has_own_hold_until_ms && d.vm.own_hold_until_ms == 0);
     struct view_host before = empty;
     before.vms = d.vms;
     before.n_vms = 1;

@@ -354,7 +354,7 @@ static void hosts_are_grouped_by_their_tags(void **state)
 static void a_held_vm_is_left_alone(void **state)
 {
     (void)state;
-    static const char *const classes[] = {"optimise", "safety"};
+    static const char *const classes[] = {"optimise", "safety", "thermal"};
     for (size_t i = 0; i < ARRAY_SIZE(classes); i++) {
         WITH_COURT("p", classes[i]);
         approves(&c, "anna", NULL);
@@ -373,11 +373,14 @@ static void a_held_vm_is_left_alone(void **state)
         vm.has_hold_until_ms = 1;
         ProtobufCBinaryData bytes = {c.len, (uint8_t *)c.body},
                             approval = {strlen(c.envelopes[0]), (uint8_t *)c.envelopes[0]};
-        for (int held = 0; held < 2; held++) {
+        /* 0: no hold, 1: in the metadata, 2: after a manual migration, 3: both */
+        for (int held = 0; held < 4; held++) {
+            vm.has_own_hold_until_ms = held >= 2;
+            vm.own_hold_until_ms = held == 3 ? (uint64_t)NOW + 1 : 0;
             vm.hold_until_ms = (uint64_t)(NOW + (held ? MINUTE : 0));
             int rc = verify_action(&s, &bytes, &approval, 1, &permit,
                                    &(struct verify_facts){.vm = &vm}, &v, &body, &move, &err);
-            if (held && i == 0) {
+            if (held && (i == 0 || (i == 2 && held != 2))) {
                 assert_err(rc, &err, ERR_DENIED, "vm1 is held until");
             } else {
                 assert_ok(rc, &err);
