@@ -41,6 +41,7 @@ target_link_options(test_agent_io_hypervisor PRIVATE LINKER:--export-dynamic-sym
 add_dependencies(test_agent_io_hypervisor skein-libvirt)
 add_dependencies(test_agent_io_hooks skein-curl)
 add_dependencies(test_agent_io_rest skein-curl)
+add_dependencies(test_agent_io_notifier skein-curl)
 
 # Both ends of a socket: the world, and the agents' hypervisor.
 target_link_libraries(test_agent_sim_server PRIVATE skein_agent_io)

@@ -36,6 +36,8 @@ static const struct shared {
     {"notices.smtp", PER_HOST},
     {"notices.smtp_user", PER_HOST},
     {"notices.smtp_password", PASSWORD},
+    {"notices.proxy", PER_HOST},
+    {"notices.no_proxy", PER_HOST},
     {"report.export", RECEIVERS},
     {"limits.total", COMPARED},
     {"limits.inflow_per_host", COMPARED},
@@ -198,10 +200,10 @@ static int set_value(struct effective *e, const struct shared *s, const char *ke
     if (k->type == KEY_INT || k->type == KEY_NUMBER)
         return set_number(e, k, text, err);
     if (strstr(text, "://") != NULL && strchr(text, '@') != NULL)
-        return err_set(err, ERR_INVALID,
-                       "%s: the URL must not contain credentials; for mail, use notices.smtp_user "
-                       "and notices.smtp_password",
-                       key);
+        return err_set(err, ERR_INVALID, "%s: the URL must not contain credentials; %s", key,
+                       strcmp(key, "notices.proxy") == 0
+                           ? "set a proxy that requires a password in agent.conf"
+                           : "for mail, use notices.smtp_user and notices.smtp_password");
     if (k->type == KEY_STRINGS)
         set_list(e, k, text);
     else
@@ -368,6 +370,7 @@ static struct effective *copy_of(const struct config *file)
     e->config = *file;
     e->shown = json_array();
     e->compared = json_object();
+    notices->file = &file->notices;
     notices->names = own(e, xcalloc(NOTIFIER_RECEIVERS_MAX, sizeof *notices->names));
     for (size_t i = 0; i < notices->n_to; i++)
         notices->names[i] = own(e, xasprintf("notices.to[%zu]", i));

@@ -9,13 +9,12 @@
 #include "agent/core/notices/wanted.h"
 #include "agent/io/base/background.h"
 #include "agent/io/base/clock.h"
-#include "agent/io/integrations/exporter.h"
+#include "agent/io/integrations/errand.h"
 #include "agent/io/integrations/webhook.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
-#include "tls/pki/file.h"
 
 #define LOOK_MS 1000
 #define LOOK_SLOW_MS                                                                               \
@@ -25,68 +24,6 @@
 #define PAUSE_MS 5000       /* after a first failure; doubled up to ... */
 #define PAUSE_MAX_MS 300000 /* ... this */
 #define RETRY_SLACK_MS 10000
-#define PASSWORD_MAX 1024
-
-/* ---- one message, sent in whichever thread ---- */
-
-struct errand {
-    char *address, *text;
-    char *smtp, *from, *user, *password_file; /* smtp NULL: it is no mail */
-    char *password;                           /* NULL: it is in the file */
-    int timeout_ms;
-    struct err err;
-};
-
-static struct errand *errand_new(const struct notifier_settings *s, const struct receiver *r,
-                                 const char *cluster, const char *host, const json_t *message)
-{
-    struct errand *e = xcalloc(1, sizeof *e);
-    e->from = s->from[0] != '\0' ? xstrdup(s->from) : xasprintf("skein@%s", host);
-    e->address = xstrdup(r->address);
-    e->text =
-        form_render(r, &(struct form_context){cluster, s->console, e->from, clock_wall()}, message);
-    e->smtp = r->form == FORM_MAIL ? xstrdup(s->smtp) : NULL;
-    e->user = xstrdup(s->smtp_user);
-    e->password_file = xstrdup(s->smtp_password_file);
-    e->password = s->smtp_password != NULL ? xstrdup(s->smtp_password) : NULL;
-    e->timeout_ms = PATIENCE_MS;
-    return e;
-}
-
-static int read_password(struct errand *e)
-{
-    if (e->user[0] == '\0' || e->password != NULL)
-        return 0;
-    if (e->password_file[0] == '\0')
-        return err_set(&e->err, ERR_INVALID,
-                       "notices.smtp_user is set, but notices.smtp_password is not");
-    int rc = file_read_text(e->password_file, PASSWORD_MAX, &e->password, NULL, &e->err);
-    if (rc == 0)
-        e->password[strcspn(e->password, "\r\n")] = '\0';
-    return rc;
-}
-
-static void errand_run(void *arg)
-{
-    struct errand *e = arg;
-    if (e->smtp == NULL) {
-        exporter_deliver(e->address, e->text, e->timeout_ms, &e->err);
-        return;
-    }
-    if (read_password(e) < 0)
-        return;
-    const struct mail mail = {e->smtp, e->user, e->password, e->from, e->address, e->text};
-    webhook_mail(&mail, e->timeout_ms, &e->err);
-}
-
-static void errand_free(void *arg)
-{
-    struct errand *e = arg;
-    char *texts[] = {e->address, e->text, e->smtp, e->from, e->user, e->password_file, e->password};
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-        free(texts[i]);
-    free(e);
-}
 
 /* ---- the configuration ---- */
 
@@ -128,6 +65,10 @@ int notifier_check(const struct notifier_settings *s, struct err *err)
         (!webhook_url_ok(s->console) || strpbrk(s->console, " <>|()#\"") != NULL))
         return err_set(err, ERR_INVALID,
                        "notices.console: expected a URL such as https://hv1:7443");
+    if (s->proxy[0] != '\0' && !webhook_url_ok(s->proxy) &&
+        strncasecmp(s->proxy, "socks5://", 9) != 0 && strncasecmp(s->proxy, "socks5h://", 10) != 0)
+        return err_set(err, ERR_INVALID,
+                       "notices.proxy: expected a URL such as http://proxy.example.org:3128");
     return check_mail(s, err);
 }
 
@@ -153,17 +94,32 @@ json_t *notifier_test(const struct notifier_settings *s, const char *cluster, co
         if (only != NULL && json_object_get(only, name) == NULL)
             continue;
         REQUIRE(receiver_parse(s->to[i], &r, &err) == 0);
-        struct errand *e = errand_new(s, &r, cluster, host, message);
-        e->timeout_ms = timeout_ms;
+        struct errand *e = errand_new(s, i, cluster, host, message, timeout_ms);
         errand_run(e);
-        bool delivered = e->err.code == ERR_OK;
-        _cleanup_(freep) char *error = text_label(e->err.msg, sizeof e->err.msg);
+        err = *errand_result(e);
+        bool delivered = err.code == ERR_OK;
+        _cleanup_(freep) char *error = text_label(err.msg, sizeof err.msg);
         json_array_append_new(results,
                               json_pack("{s:s, s:s, s:b, s:s?}", "receiver", name, "kind", r.kind,
                                         "delivered", delivered, "error", delivered ? NULL : error));
         errand_free(e);
     }
     return results;
+}
+
+/* The service does not have the variables of the admin's shell, so the test must not use them. */
+static void forget_proxy_variables(const struct notifier_settings *s, FILE *out)
+{
+    static const char *const names[] = {"http_proxy", "https_proxy", "HTTPS_PROXY", "all_proxy",
+                                        "ALL_PROXY"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        if (getenv(names[i]) != NULL && s->proxy[0] == '\0')
+            fprintf(out,
+                    "ignoring %s, because the service does not inherit your shell's variables; to "
+                    "use a proxy, set notices.proxy\n",
+                    names[i]);
+        unsetenv(names[i]);
+    }
 }
 
 int notifier_try(const struct notifier_settings *s, const char *cluster, const char *host,
@@ -175,6 +131,7 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
         return err_set(err, ERR_NOT_FOUND,
                        "notices.to lists no receivers; see skein-agent.conf(5); to test the "
                        "receivers in the cluster settings, run: skein config test");
+    forget_proxy_variables(s, out);
     _cleanup_json_ json_t *results = notifier_test(s, cluster, host, NULL, PATIENCE_MS);
     json_array_foreach(results, i, one)
     {
@@ -254,8 +211,8 @@ static void on_async(uv_async_t *async)
         const struct errand *e = c->sending != NULL ? background_result(c->sending) : NULL;
         if (e == NULL)
             continue;
-        if (e->err.code != ERR_OK) {
-            failed(c, &e->err);
+        if (errand_result(e)->code != ERR_OK) {
+            failed(c, errand_result(e));
         } else {
             log_info("delivered a notification to %s (%s)", c->name, c->receiver.kind);
             ledger_taken(c->ledger);
@@ -281,8 +238,9 @@ static void tend(struct notifier *n, struct channel *c, const json_t *wanted, ms
         c->failure.code = ERR_OK; /* there is nothing to retry with, so it could never end */
     if (message == NULL || now < c->retry_at)
         return;
-    struct errand *e = errand_new(n->conf.settings, &c->receiver, n->conf.host->cluster,
-                                  n->conf.host->host, message);
+    size_t index = (size_t)(c - n->channels) % n->conf.settings->n_to;
+    struct errand *e = errand_new(n->conf.settings, index, n->conf.host->cluster,
+                                  n->conf.host->host, message, PATIENCE_MS);
     if (background_start(&conf, e, &c->sending, &err) < 0)
         failed(c, &err);
 }

@@ -32,7 +32,9 @@ int notifier_check(const struct notifier_settings *settings, struct err *err);
  * Returns [{"receiver", "kind", "delivered", "error"}]. settings were checked. */
 json_t *notifier_test(const struct notifier_settings *settings, const char *cluster,
                       const char *host, const json_t *only, int timeout_ms);
-/* Sends each receiver a notice that says that it is a trial, and waits; a line for each to out. */
+/* Sends each receiver a notice that says that it is a trial, and waits; a line for each to out.
+ * Removes the proxy variables from the environment, so call it only in a single-threaded process.
+ */
 int notifier_try(const struct notifier_settings *settings, const char *cluster, const char *host,
                  FILE *out, struct err *err);
 

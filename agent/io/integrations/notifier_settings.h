@@ -7,11 +7,13 @@
 struct notifier_settings {
     char **to, **ignore;
     size_t n_to, n_ignore;
-    char *console, *from, *smtp, *smtp_user, *smtp_password_file;
+    char *console, *from, *smtp, *smtp_user, *smtp_password_file, *smtp_ca_file;
+    char *proxy, *no_proxy;
     int after_s;
     /* Only cluster settings provide these; otherwise they are NULL. */
     char **names; /* of each receiver in messages */
     char *smtp_password;
+    const struct notifier_settings *file; /* those of agent.conf, whose receivers come first */
 };
 
 #endif

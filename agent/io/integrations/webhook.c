@@ -12,9 +12,15 @@ bool webhook_url_ok(const char *url)
 int webhook_ask(const char *url, const char *body, long timeout_ms, struct buf *answer,
                 struct err *err)
 {
+    return webhook_ask_through(NULL, url, body, timeout_ms, answer, err);
+}
+
+int webhook_ask_through(const struct proxy *proxy, const char *url, const char *body,
+                        long timeout_ms, struct buf *answer, struct err *err)
+{
     typeof(&webhook_curl) ask;
     int rc = module_symbol(CURL_MODULE, "webhook_curl", (void **)&ask, err);
-    return rc < 0 ? rc : ask(url, body, timeout_ms, answer, err);
+    return rc < 0 ? rc : ask(proxy, url, body, timeout_ms, answer, err);
 }
 
 int webhook_mail(const struct mail *mail, long timeout_ms, struct err *err)

@@ -22,11 +22,22 @@ bool webhook_url_ok(const char *url);
 int webhook_ask(const char *url, const char *body, long timeout_ms, struct buf *answer,
                 struct err *err);
 
+struct proxy {
+    const char *url;    /* "": the proxy variables of the environment apply */
+    const char *except; /* comma-separated hosts and domains that are reached directly */
+};
+
+/* The same through a proxy, which may be NULL. */
+int webhook_ask_through(const struct proxy *proxy, const char *url, const char *body,
+                        long timeout_ms, struct buf *answer, struct err *err);
+
 struct mail {
     const char *server;          /* smtp://HOST[:PORT], or smtps:// */
     const char *user, *password; /* user "": it does not log in */
     const char *from, *to;
-    const char *text; /* head and body, with CRLF */
+    const char *text;     /* head and body, with CRLF */
+    const char *own_name; /* for the greeting, unless server ends with /NAME */
+    const char *ca_file;  /* "": the system's CAs verify the server */
 };
 
 /* Hands it to the server and waits. A password goes over TLS only, unless the server is on this
@@ -35,7 +46,7 @@ int webhook_mail(const struct mail *mail, long timeout_ms, struct err *err);
 
 /* The same, in the module. */
 int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err);
-int webhook_curl(const char *url, const char *body, long timeout_ms, struct buf *answer,
-                 struct err *err);
+int webhook_curl(const struct proxy *proxy, const char *url, const char *body, long timeout_ms,
+                 struct buf *answer, struct err *err);
 
 #endif

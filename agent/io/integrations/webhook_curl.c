@@ -30,8 +30,12 @@ static char *server_of(const char *url)
 static int outcome(CURL *easy, const char *url, CURLcode rc, struct err *err)
 {
     _cleanup_(freep) char *server = server_of(url);
-    long status = 0;
+    long status = 0, tunnel_status = 0;
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(easy, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
+    if (tunnel_status > 299)
+        return err_set(err, ERR_DENIED, "the proxy refused the connection to %s with status %ld",
+                       server, tunnel_status);
     if (rc == CURLE_OPERATION_TIMEDOUT)
         return err_set(err, ERR_TIMEOUT, "%s did not answer in time", server);
     if (rc == CURLE_WRITE_ERROR)
@@ -44,8 +48,8 @@ static int outcome(CURL *easy, const char *url, CURLcode rc, struct err *err)
     return 0;
 }
 
-int webhook_curl(const char *url, const char *body, long timeout_ms, struct buf *answer,
-                 struct err *err)
+int webhook_curl(const struct proxy *proxy, const char *url, const char *body, long timeout_ms,
+                 struct buf *answer, struct err *err)
 {
     CURL *easy = curl_easy_init();
     if (easy == NULL)
@@ -60,6 +64,11 @@ int webhook_curl(const char *url, const char *body, long timeout_ms, struct buf 
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, answer);
+    bool has_proxy = proxy != NULL && proxy->url[0] != '\0';
+    if (has_proxy)
+        curl_easy_setopt(easy, CURLOPT_PROXY, proxy->url);
+    if (has_proxy || (proxy != NULL && proxy->except[0] != '\0'))
+        curl_easy_setopt(easy, CURLOPT_NOPROXY, proxy->except);
     int rc = outcome(easy, url, curl_easy_perform(easy), err);
     curl_easy_cleanup(easy);
     curl_slist_free_all(headers);
@@ -84,6 +93,15 @@ static long tls_for(const struct mail *mail)
     return here ? CURLUSESSL_NONE : mail->user[0] != '\0' ? CURLUSESSL_ALL : CURLUSESSL_TRY;
 }
 
+/* libcurl takes the name for its greeting from the URL's path. To be freed. */
+static char *url_with_own_name(const struct mail *mail)
+{
+    const char *server = strstr(mail->server, "://") + 3, *path = server + strcspn(server, "/");
+    if (path[0] != '\0' && path[1] != '\0')
+        return xstrdup(mail->server);
+    return xasprintf("%.*s/%s", (int)(path - mail->server), mail->server, mail->own_name);
+}
+
 int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err)
 {
     CURL *easy = curl_easy_init();
@@ -91,7 +109,10 @@ int webhook_curl_mail(const struct mail *mail, long timeout_ms, struct err *err)
         return err_set(err, ERR_INTERNAL, "cannot initialise libcurl");
     struct curl_slist *to = curl_slist_append(NULL, mail->to);
     const char *rest = mail->text;
-    curl_easy_setopt(easy, CURLOPT_URL, mail->server);
+    _cleanup_(freep) char *url = url_with_own_name(mail);
+    curl_easy_setopt(easy, CURLOPT_URL, url);
+    if (mail->ca_file[0] != '\0')
+        curl_easy_setopt(easy, CURLOPT_CAINFO, mail->ca_file);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     ALLOW_PROTOCOLS(easy, "smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);

@@ -126,6 +126,21 @@ static void an_alert_that_is_not_repeated_expires(void **state _unused_)
     world_free(w);
 }
 
+static void omitted_alerts_are_reported(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    set_speaks(w, "hv1", VIEW_SPEAKS);
+    set_speaks(w, "hv2", VIEW_SPEAKS);
+    set_speaks(w, "hv3", VIEW_SPEAKS);
+    let_in(w, "gus", "");
+    call(w, "POST", "/v1/alerts", NULL,
+         "{\"truncatedAlerts\":7,\"alerts\":[{\"labels\":{\"host\":\"hv2\"}}]}");
+    const struct effect *notice = find_effect(w, EFFECT_NOTICE);
+    assert_non_null(notice);
+    assert_non_null(strstr(notice->key, "Alertmanager omitted 7 alerts"));
+    world_free(w);
+}
+
 static void an_order_for_alerts_alone_approves_nothing(void **state _unused_)
 {
     struct order o = {.name = "alerts", .policy = "p", .policy_digest = DIGEST, .alerts_from = "a"};
@@ -143,6 +158,7 @@ int main(void)
         cmocka_unit_test(hosts_are_known_as_exporters_call_them),
         cmocka_unit_test(an_alert_counts_until_it_or_its_order_ends),
         cmocka_unit_test(an_alert_that_is_not_repeated_expires),
+        cmocka_unit_test(omitted_alerts_are_reported),
         cmocka_unit_test(an_order_for_alerts_alone_approves_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
