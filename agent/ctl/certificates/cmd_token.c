@@ -55,7 +55,7 @@ static int cmd_token_list(int argc, char **argv)
 /* ---- create ---- */
 
 static const char create_help[] =
-    "usage: skein token create --host NAME --key FILE [OPTION]...\n\n"
+    "usage: skein token create --host NAME [OPTION]...\n\n"
     "Create and print a single-use token with which a host can run skein join. Keep the token\n"
     "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
     "--lifetime (at most 7 days). Requires the admin role.\n\n"
@@ -189,7 +189,7 @@ static int cmd_token_create(int argc, char **argv)
 /* ---- revoke ---- */
 
 static const char revoke_help[] =
-    "usage: skein token revoke --key FILE [--cert FILE] [--reason TEXT] TOKEN\n\n"
+    "usage: skein token revoke [--key FILE] [--cert FILE] [--reason TEXT] TOKEN\n\n"
     "Revoke an unused join token. TOKEN is the ID from skein token list. Requires the admin "
     "role.\n\n" SIGN_HELP "\n"
     "Examples:\n"

@@ -152,7 +152,7 @@ static int cmd_fence_list(int argc, char **argv)
 /* ---- drill ---- */
 
 static const char drill_help[] =
-    "usage: skein fence drill --key FILE [--cert FILE] [--yes] [-o json] HOST\n\n"
+    "usage: skein fence drill [--key FILE] [--cert FILE] [--yes] [-o json] HOST\n\n"
     "Verify a host's fence devices. For each device, a fencer cuts the host's power, checks that\n"
     "this host stops responding, powers it on, and waits for its agent. Skein uses a device only\n"
     "after it has passed this drill.\n\n"

@@ -17,12 +17,12 @@
 #define CONCURRENCY_MAX 1000
 
 static const char help[] =
-    "usage: skein drain --key FILE [--wait[=SECONDS]] [OPTION]... HOST...\n"
-    "       skein drain --key FILE --domain DOMAIN [OPTION]...\n"
+    "usage: skein drain [--wait[=SECONDS]] [OPTION]... HOST...\n"
+    "       skein drain --domain DOMAIN [OPTION]...\n"
     "       skein drain --dry-run HOST...\n"
     "       skein drain --follow HOST...\n"
     "       skein drain --list [-o json]\n"
-    "       skein drain --site SITE --to-site SITE [--dry-run | --key FILE] [OPTION]...\n"
+    "       skein drain --site SITE --to-site SITE [--dry-run] [OPTION]...\n"
     "       skein drain --site SITE --follow | --report | --pause\n\n"
     "Migrate all VMs off the hosts, and stop placing VMs on them. The command first lists the VMs\n"
     "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"

@@ -10,7 +10,7 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein drill --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
+    "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
     "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
     "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
     "with running VMs cannot be put into standby.\n\n"

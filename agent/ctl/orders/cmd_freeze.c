@@ -13,7 +13,7 @@
 #define HOLD_MAX_S (365 * 86400)
 
 static const char freeze_help[] =
-    "usage: skein freeze --key FILE --for TIME [--reason TEXT]\n"
+    "usage: skein freeze [--key FILE] --for TIME [--reason TEXT]\n"
     "       skein freeze --list [-o json]\n\n"
     "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
     "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
@@ -25,7 +25,7 @@ static const char freeze_help[] =
     "  skein freeze --key olga.key --for 4h --reason \"end of quarter\"\n";
 
 static const char unfreeze_help[] =
-    "usage: skein unfreeze --key FILE [--reason TEXT] [FREEZE]\n\n"
+    "usage: skein unfreeze [--key FILE] [--reason TEXT] [FREEZE]\n\n"
     "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
     "freeze, or an admin, can end it.\n\n" SIGN_HELP
     "  -o json                 print the agent's response\n\n"
@@ -34,8 +34,8 @@ static const char unfreeze_help[] =
     "  skein unfreeze --key adam.key 3f2a9c1b7d10\n";
 
 static const char hold_help[] =
-    "usage: skein hold --key FILE --for TIME [--reason TEXT] VM\n"
-    "       skein hold --key FILE --release VM\n"
+    "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
+    "       skein hold [--key FILE] --release VM\n"
     "       skein hold --list [-o json]\n\n"
     "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
     "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
@@ -51,8 +51,8 @@ static const char hold_help[] =
     "  skein hold --key olga.key --release db1\n";
 
 static const char except_help[] =
-    "usage: skein except --key FILE --without WHAT --for TIME --reason TEXT VM\n"
-    "       skein except --key FILE --end VM\n"
+    "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
+    "       skein except [--key FILE] --end VM\n"
     "       skein except --list [-o json]\n\n"
     "Exempt a VM from a safety requirement of migrations for a limited time. The exception is\n"
     "recorded in the audit log. VM is a name or a UUID. Requires the admin role.\n\n"

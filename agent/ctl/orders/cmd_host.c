@@ -11,7 +11,7 @@
 #include "proto/canon.h"
 
 static const char cordon_help[] =
-    "usage: skein cordon --key FILE [--reason TEXT] HOST...\n\n"
+    "usage: skein cordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
     "progress. Requires the operator or admin role.\n\n" SIGN_HELP
     "  --dry-run               show the command without signing or sending it\n"
@@ -20,7 +20,7 @@ static const char cordon_help[] =
     "  skein cordon --key olga.key --reason \"testing a new kernel\" hv3\n";
 
 static const char uncordon_help[] =
-    "usage: skein uncordon --key FILE [--reason TEXT] HOST...\n\n"
+    "usage: skein uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
     "restore instead. Requires the operator or admin role.\n\n" SIGN_HELP
     "  --dry-run               show the command without signing or sending it\n"
@@ -29,7 +29,7 @@ static const char uncordon_help[] =
     "  skein uncordon --key olga.key hv3\n";
 
 static const char maintenance_help[] =
-    "usage: skein maintenance --key FILE [--reason TEXT] [--force] HOST...\n\n"
+    "usage: skein maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
     "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
     "first. Requires the operator or admin role.\n\n" SIGN_HELP
@@ -40,7 +40,7 @@ static const char maintenance_help[] =
     "  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n";
 
 static const char restore_help[] =
-    "usage: skein restore --key FILE [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
+    "usage: skein restore [--key FILE] [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
     "Return hosts to service after a drain or maintenance, and migrate the drained VMs back.\n"
     "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP SIGN_HELP
     "  --wait[=SECONDS]        wait until the VMs are back, at most SECONDS\n"

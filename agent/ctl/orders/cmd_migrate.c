@@ -17,11 +17,11 @@
 #include "proto/canon.h"
 
 static const char help[] =
-    "usage: skein migrate --key FILE [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
+    "usage: skein migrate [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
     "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
     "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
     "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
-    "       skein migrate --key FILE [...] --storage DISK=POOL VM\n"
+    "       skein migrate [...] --storage DISK=POOL VM\n"
     "\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"

@@ -79,7 +79,7 @@ static int cmd_order_list(int argc, char **argv)
 /* ---- add ---- */
 
 static const char add_help[] =
-    "usage: skein order add --policy-file POLICY --moves-per-hour N --key FILE [OPTION]...\n\n"
+    "usage: skein order add --policy-file POLICY --moves-per-hour N [OPTION]...\n\n"
     "Make a policy automatic for a limited time. A standing order approves the plans of one exact\n"
     "version of a policy in advance, within the limits that you set. Every agent verifies the "
     "order\n"
@@ -226,7 +226,7 @@ static int cmd_order_add(int argc, char **argv)
 /* ---- remove ---- */
 
 static const char remove_help[] =
-    "usage: skein order remove --key FILE [--cert FILE] [--reason TEXT] ORDER\n\n"
+    "usage: skein order remove [--key FILE] [--cert FILE] [--reason TEXT] ORDER\n\n"
     "Remove a standing order. The plans that it approved lose their approval and start no further\n"
     "migrations. Requires the approver or admin role.\n\n" SIGN_HELP "\n"
     "Examples:\n"

@@ -17,7 +17,7 @@
 /* ---- start ---- */
 
 static const char start_help[] =
-    "usage: skein roll start --program NAME --key FILE [--wait[=SECONDS]] [OPTION]... [HOST]...\n"
+    "usage: skein roll start --program NAME [--wait[=SECONDS]] [OPTION]... [HOST]...\n"
     "       skein roll start --dry-run [OPTION]... [HOST]...\n\n"
     "Start a rolling update to patch or reboot hosts. Each host in turn is drained, runs a\n"
     "program, and returns to service when it is healthy. The update stops if a host fails or\n"
@@ -255,14 +255,14 @@ static int cmd_roll_show(int argc, char **argv)
 /* ---- pause, resume, cancel ---- */
 
 static const char pause_help[] =
-    "usage: skein roll pause --key FILE [OPTION]...\n\n"
+    "usage: skein roll pause [OPTION]...\n\n"
     "Pause the rolling update, so that no further host starts. A host that is being drained\n"
     "returns to service. A program that is already running is allowed to finish.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein roll pause --key olga.key --reason \"storage is slow\"\n";
 
 static const char resume_help[] =
-    "usage: skein roll resume --key FILE [--skip] [OPTION]...\n\n"
+    "usage: skein roll resume [--skip] [OPTION]...\n\n"
     "Resume a paused or stopped rolling update. A program that failed runs again. If a host timed\n"
     "out, its timeout restarts, but its program does not run a second time.\n\n"
     "  --skip                  skip the host that failed; if its program had started, the host\n"
@@ -272,7 +272,7 @@ static const char resume_help[] =
     "  skein roll resume --skip --key olga.key --reason \"hv4 needs a new mainboard\"\n";
 
 static const char cancel_help[] =
-    "usage: skein roll cancel --key FILE [OPTION]...\n\n"
+    "usage: skein roll cancel [OPTION]...\n\n"
     "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
     "whose program failed stays drained until you run skein restore.\n\n" SIGN_HELP "\n"
     "Examples:\n"

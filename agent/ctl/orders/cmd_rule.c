@@ -92,7 +92,7 @@ static int cmd_rule_list(int argc, char **argv)
 /* ---- add ---- */
 
 static const char add_help[] =
-    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) --key FILE [OPTION]... NAME\n\n"
+    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) [OPTION]... NAME\n\n"
     "Add a placement rule, which applies to all later plans. Adding a rule does not migrate the\n"
     "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
     "operator or admin role.\n\n"
@@ -311,7 +311,7 @@ static int cmd_rule_add(int argc, char **argv)
 /* ---- remove ---- */
 
 static const char remove_help[] =
-    "usage: skein rule remove --key FILE [--cert FILE] [--reason TEXT] NAME\n\n"
+    "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
     "Remove a placement rule. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
     "Examples:\n"
     "  skein rule remove --key olga.key --reason \"one database now\" db-apart\n";

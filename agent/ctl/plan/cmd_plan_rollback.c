@@ -13,7 +13,7 @@
 #define MOVES_MAX 150 /* what fits into one signed command */
 
 static const char help[] =
-    "usage: skein plan rollback --key FILE [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n\n"
+    "usage: skein plan rollback [--key FILE] [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n\n"
     "Migrate the VMs of a finished plan back to their original hosts. The command shows the\n"
     "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
     "running, cancel it first. Requires the operator or admin role.\n\n"

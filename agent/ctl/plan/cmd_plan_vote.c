@@ -19,7 +19,7 @@
 #define END_HELP SIGN_HELP WAIT_END_HELP ANSWER_HELP
 
 static const char approve_help[] =
-    "usage: skein plan approve --key FILE [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
+    "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
     "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
     "covers exactly the actions that are shown. Requires the approver or admin "
     "role.\n\n" COMMON_HELP "  --rollback              also approve a later rollback of this plan\n"
@@ -29,14 +29,14 @@ static const char approve_help[] =
     "  SKEIN_KEY=anna.key skein plan approve --yes --wait=300 3f2a9c1b7d10\n";
 
 static const char reject_help[] =
-    "usage: skein plan reject --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "usage: skein plan reject [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
     "admin role.\n\n" END_HELP "\n"
     "Examples:\n"
     "  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n";
 
 static const char cancel_help[] =
-    "usage: skein plan cancel --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "usage: skein plan cancel [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Cancel a plan. No further migration starts, and running migrations are aborted if that is\n"
     "safe. Requires the operator, approver or admin role.\n\n"
     "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
@@ -45,14 +45,14 @@ static const char cancel_help[] =
     "  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n";
 
 static const char pause_help[] =
-    "usage: skein plan pause --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "usage: skein plan pause [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
     "migrations finish. Requires the operator, approver or admin role.\n\n" COMMON_HELP "\n"
     "Examples:\n"
     "  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n";
 
 static const char resume_help[] =
-    "usage: skein plan resume --key FILE [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "usage: skein plan resume [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
     "the operator, approver or admin role.\n\n" COMMON_HELP "\n"
     "Examples:\n"

@@ -50,7 +50,7 @@ static bool lasts(const json_t *order)
 /* ---- auto ---- */
 
 static const char auto_help[] =
-    "usage: skein policy auto --key FILE [OPTION]... NAME|FILE.lua\n"
+    "usage: skein policy auto [OPTION]... NAME|FILE.lua\n"
     "\n"
     "Let the active version of a policy act without approval, until you run skein policy manual.\n"
     "If the cluster has no active version, the shipped policy of this name is activated first.\n"
@@ -257,7 +257,7 @@ int cmd_policy_auto(int argc, char **argv)
 /* ---- manual ---- */
 
 static const char manual_help[] =
-    "usage: skein policy manual --key FILE [--cert FILE] [--reason TEXT] NAME\n"
+    "usage: skein policy manual [--key FILE] [--cert FILE] [--reason TEXT] NAME\n"
     "\n"
     "Require a user's approval for the plans of a policy again. This removes every standing order\n"
     "that approves the policy's plans, including time-limited ones. Plans that these orders\n"

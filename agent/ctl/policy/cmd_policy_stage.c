@@ -344,9 +344,9 @@ static void print_done(const struct cli *cli, const json_t *answer, const char *
 /* ---- shadow ---- */
 
 static const char shadow_help[] =
-    "usage: skein policy shadow --key FILE [--param NAME=VALUE]... [--cert FILE] [--reason TEXT]\n"
+    "usage: skein policy shadow [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
     "                           POLICY-FILE\n"
-    "       skein policy shadow --key FILE --param NAME=VALUE... [--cert FILE] [--reason TEXT] "
+    "       skein policy shadow [--key FILE] --param NAME=VALUE... [--reason TEXT] "
     "NAME\n"
     "\n"
     "Add a shadow version of a policy. The cluster evaluates it on live data in every round, but\n"
@@ -406,7 +406,7 @@ int cmd_policy_shadow(int argc, char **argv)
 /* ---- promote ---- */
 
 static const char promote_help[] =
-    "usage: skein policy promote --key FILE [--param NAME=VALUE]... [--cert FILE] [--reason TEXT]\n"
+    "usage: skein policy promote [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
     "                            NAME | POLICY-FILE\n"
     "\n"
     "Make a version of a policy the active one. Requires the admin role.\n"
@@ -491,7 +491,7 @@ int cmd_policy_promote(int argc, char **argv)
 /* ---- revert ---- */
 
 static const char revert_help[] =
-    "usage: skein policy revert --key FILE [--shadow] [--cert FILE] [--reason TEXT] NAME\n"
+    "usage: skein policy revert [--key FILE] [--shadow] [--cert FILE] [--reason TEXT] NAME\n"
     "\n"
     "Make the previous version of a policy active again. If there is no previous version, the\n"
     "policy is retired: it stays in the list, and proposes no plans.\n"

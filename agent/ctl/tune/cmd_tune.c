@@ -27,7 +27,7 @@
 #define HALVED_LEAST_S 30
 
 static const char help[] =
-    "usage: skein tune --key FILE [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
+    "usage: skein tune [--key FILE] [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
     "                  [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
     "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n\n"
     "Find the best migration settings for a running VM. The command migrates the VM to each HOST\n"
