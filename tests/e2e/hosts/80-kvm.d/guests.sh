@@ -1,0 +1,153 @@
+# shellcheck shell=bash
+# guests.sh - the steps that migrate and measure guests.
+
+has_not_restarted() { writes web1 && booted 1 web1; }
+
+# ---- a migration and a drain ----
+
+# migrate_with_tls VM HOST: the network must also show a TLS handshake on one of QEMU's migration ports.
+migrate_with_tls() {
+    local site capture status
+    read -r site _ <"$SKEIN_KVM_LAB_ROOT/machines/init"
+    nsenter -t "$site" -n tcpdump -n -c 1 -i "tap-$2" \
+        'tcp dst portrange 49152-49215 and tcp[(tcp[12] >> 4) * 4 : 2] = 0x1603' >"$WORK/handshake" &
+    capture=$!
+    _run migrate "$@"
+    kill "$capture" 2>/dev/null || :
+    ((status == 0))
+    grep "> 192.0.2.${2#hv}" "$WORK/handshake"
+}
+
+step_migrate() {
+    check "the guest runs on hv1" place web1 hv1
+    check "it migrates to hv2 over TLS" migrate_with_tls web1 hv2
+    check "AppArmor confines it there" is_confined hv2 web1
+    check "it uses KVM" prints "kvm support: enabled" on hv2 virsh qemu-monitor-command --hmp web1 info kvm
+    check "it writes to NFS under its first boot ID" has_not_restarted
+}
+
+step_drain() {
+    check "the guest runs on hv2" place web1 hv2
+    check "a drain empties hv2" skein drain --yes --wait=1200 hv2
+    check "AppArmor confines the guest on hv1" is_confined hv1 web1
+    check "the guest has not restarted" has_not_restarted
+    check "hv2 returns to service" eval 'skein restore --no-return --yes hv2 && eventually 300 all_up'
+}
+
+# ---- pressure ----
+
+web1_has() { shows ".vms[] | select(.name == \"web1\") | $1" vms; }
+
+# A paused guest waits for nothing, and a guest with a CPU quota of 1 % waits for a CPU most of the time.
+step_pressure() {
+    local host
+    host=$(host_of web1) || host=hv1
+    if ! on "$host" test -e /sys/fs/cgroup/machine.slice/cpu.pressure; then
+        skip pressure "the kernel reports no pressure for cgroups"
+        return
+    fi
+    check "all three pressures of the guest are known" eventually 120 web1_has '.pressure | .cpu and .memory and .io'
+    on "$host" virsh -q schedinfo web1 --live --set vcpu_quota=1000 >/dev/null
+    check "CPU pressure is high under a quota" eventually 180 web1_has '.pressure.cpu > 50'
+    throttle "$host" web1
+    on "$host" virsh -q suspend web1
+    check "and low while the guest is paused" eventually 180 web1_has '.pressure.cpu < 10'
+    on "$host" virsh -q resume web1
+}
+
+# ---- a thermal plan ----
+
+cpu_reads() { shows "any(.hosts[]; .name == \"$1\" and .temperature.cpu_celsius == $2)" hosts; }
+
+step_thermal() {
+    local hot cool
+    hot=$(host_of web1) || hot=hv1
+    cool=$(other_than "$hot")
+    if ! on "$hot" test -c /dev/ipmi0; then
+        skip thermal "the kernel has not found the BMC"
+        return
+    fi
+    kvm_lab heat "$cool" 25
+    check "the agent reads the BMC under its unit" eventually 300 cpu_reads "$cool" 25
+    check "thermal relief becomes automatic" eval 'skein hold --release --yes web1; skein policy auto --yes thermal_relief'
+    kvm_lab heat "$hot" 88
+    check "the guest leaves the hot host" eventually 900 runs "$cool" web1
+    check "by a plan of thermal_relief" eventually 300 shows 'any(.plans[]; .class == "thermal" and .state == "SUCCEEDED")' plan list
+    check "the guest has not restarted" has_not_restarted
+    kvm_lab heat "$hot" 45
+    kvm_lab heat "$cool" 45
+    check "thermal relief becomes manual again" skein policy manual --yes thermal_relief
+}
+
+# ---- a disk copy ----
+
+LOCAL_DISK=/var/lib/libvirt/images/local1.raw
+
+define_pool() {
+    on "$1" sh -c "virsh -q pool-info local || virsh -q 'pool-define-as local dir --target ${LOCAL_DISK%/*}; pool-start local'"
+}
+
+# The guest's own writes change only the first 4 KiB.
+data_checksum() { on "$1" sh -c "tail -c +4097 $LOCAL_DISK | cksum"; }
+
+start_local1() {
+    on hv2 dd if=/dev/urandom "of=$LOCAL_DISK" bs=1M seek=1 count=1 status=none
+    kvm_lab guest hv2 local1 2 local
+    data_checksum hv2 >"$WORK/checksum"
+}
+
+local1_writes() { # HOST
+    # shellcheck disable=SC2317 # witness.sh calls it
+    witness_log() { on "$host" head -c 4096 "$LOCAL_DISK" | tr -d '\0'; }
+    local host=$1
+    writes local1
+    booted 1 local1
+}
+
+step_disk() {
+    check "both hosts have a local pool" on_all define_pool
+    check "a guest writes to a local disk on hv2" eval 'start_local1; local1_writes hv2'
+    check "it migrates with its disk" migrate local1 hv1 --copy-storage
+    check "the copy has the same data" eval 'data_checksum hv1 | diff "$WORK/checksum" -'
+    check "the guest writes to the copy under its first boot ID" local1_writes hv1
+    check "the old file is deleted" eventually 120 on hv2 test ! -e "$LOCAL_DISK"
+    check "the guest is removed" eval 'remove_guest hv1 local1; on hv1 rm "$LOCAL_DISK"'
+}
+
+# ---- a Linux guest ----
+
+# Sends 1, 2, ... over one connection until /root/stop exists, and logs each number that the guest has acknowledged.
+start_client() {
+    desk rm -f stop acknowledged
+    # shellcheck disable=SC2016 # expanded on the desk
+    desk systemd-run --quiet --collect --unit client --same-dir bash -ec 'exec 3<>/dev/tcp/192.0.2.113/7
+        for ((n = 1; ; n++)); do
+            [ ! -e stop ] || { echo closed >>acknowledged && exit; }
+            echo $n >&3
+            read -r reply <&3
+            [ "$reply" = $n ]
+            echo $n >>acknowledged
+            sleep 2
+        done'
+}
+
+acknowledged() { desk grep -c '^[0-9]' acknowledged; }
+acknowledged_more_than() { [ "$(acknowledged)" -gt "$1" ]; }
+
+disk_has_acknowledged_numbers() {
+    local count
+    count=$(acknowledged)
+    on hv1 dd if=/srv/export/linux1.raw bs=16 skip=1 "count=$count" status=none | diff - <(seq -f %015g "$count")
+}
+
+step_linux() {
+    check "a Linux guest starts on hv2" kvm_lab guest hv2 linux1 3 linux
+    check "it boots" eventually 900 desk bash -c ': <>/dev/tcp/192.0.2.113/7'
+    check "a client has a TCP connection to it" eval 'start_client; eventually 300 acknowledged_more_than 2'
+    check "the guest migrates" migrate linux1 hv1
+    check "the same connection still works" eval 'eventually 300 acknowledged_more_than $(($(acknowledged) + 2))'
+    check "the client closes the connection" eval 'desk touch stop; eventually 120 desk grep -x closed acknowledged'
+    check "every acknowledged write is on the disk" disk_has_acknowledged_numbers
+    note "$(acknowledged) acknowledged writes"
+    check "the guest is removed" eval 'remove_guest hv1 linux1; on hv1 rm /srv/vms/linux1.raw'
+}

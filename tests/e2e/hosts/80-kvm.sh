@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# The packages on two Debian 12 hosts with their own kernel (deploy/kvm-lab): nested KVM, enforcing AppArmor, kernel NFS, cgroup v2
+# and an in-band BMC. The steps cover setup, migrations, a drain, a thermal plan, standby, a rolling update and an HA restart.
+# Nightly only.
+#
+# usage: 80-kvm.sh [--release 12|13] [--keep] [STEP...]
+#   --keep   reuse the hosts of an earlier run, and leave them running
+#   STEP     run only these steps. Every step except repair needs the step setup before it, and standby must precede ha.
+# SKEIN_PACKAGES names a directory with existing packages in its subdirectories bookworm and trixie.
+set -eu
+[ "${SKEIN_TEST_FORM-}" = nightly ] || [ $# -gt 0 ] || { echo "1..0 # SKIP runs only in the nightly form" && exit 0; }
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/released.sh"
+. "$E2E/lib/witness.sh"
+. "$E2E/lib/kvm.sh"
+. "$E2E/hosts/80-kvm.d/setup.sh"
+. "$E2E/hosts/80-kvm.d/guests.sh"
+. "$E2E/hosts/80-kvm.d/power.sh"
+. "$REPO/deploy/labs/shared.d/root.sh"
+
+STEPS=(repair setup migrate drain pressure thermal disk linux standby roll ha)
+
+usage() {
+    echo "80-kvm.sh: $*" >&2
+    exit 2
+}
+
+start_hosts() {
+    [ -d "$PACKAGES" ] || "$REPO/deploy/package" --release "$suite" --built "${SKEIN_BUILD:-$REPO/build}" --out "$PACKAGES"
+    kvm_lab up --release "$suite" --packages "$PACKAGES" "${HOSTS[@]}"
+}
+
+has_kvm() { on "$1" test -c /dev/kvm; }
+has_apparmor() { on "$1" grep -qx Y /sys/module/apparmor/parameters/enabled; }
+
+run_steps() {
+    local step began
+    for step; do
+        began=$SECONDS
+        note "step $step"
+        "step_$step"
+        check "$step: AppArmor has logged no denial" on_all no_denials
+        note "step $step took $((SECONDS - began)) s"
+    done
+}
+
+main() {
+    local keep="" step
+    suite=bookworm
+    while [[ ${1-} == --* ]]; do
+        case $1 in
+        --keep) keep=1 ;;
+        --release) suite=$(root_release "${2-}") && shift || usage "--release must be 12 or 13" ;;
+        *) usage "unknown option '$1'" ;;
+        esac
+        shift
+    done
+    for step; do
+        [[ " ${STEPS[*]} " == *" $step "* ]] || usage "unknown step '$step'; the steps are: ${STEPS[*]}"
+    done
+    [ "$suite" = bookworm ] || STEPS=("${STEPS[@]:1}") # the packages of version 0.2.0 are built for Debian 12 only
+    [ $# -gt 0 ] || set -- "${STEPS[@]}"
+    PACKAGES=${SKEIN_PACKAGES:-$WORK/packages}/$suite
+
+    if [ -z "$keep" ]; then
+        kvm_lab down
+        at_exit kvm_lab down
+    fi
+    check "the hosts boot" start_hosts
+    ((_failed == 0)) || exit 0 # lib.sh reports the failure
+    note "$(on hv1 sh -c 'uname -sr; dpkg-query -W libvirt-daemon qemu-system-x86' | xargs); booted after $SECONDS s"
+    if ! on_all has_kvm; then
+        skip "$*" "the emulated CPU does not support KVM"
+    elif ! on_all has_apparmor; then
+        skip "$*" "AppArmor is disabled"
+    else
+        run_steps "$@"
+    fi
+    # ctest reports the test as skipped if this line appears, so it must not hide a failure.
+    ((_failed > 0 || ${#SKIPPED[@]} == 0)) || note "INCOMPLETE: skipped ${SKIPPED[*]}"
+    exit 0
+}
+main "$@"
