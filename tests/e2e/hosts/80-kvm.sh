@@ -18,7 +18,7 @@ set -eu
 . "$E2E/hosts/80-kvm.d/power.sh"
 . "$REPO/deploy/labs/shared.d/root.sh"
 
-STEPS=(repair setup migrate drain pressure thermal disk linux standby roll ha)
+STEPS=(repair setup migrate drain pressure standby ha hugepages outage thermal roll disk linux)
 
 usage() {
     echo "80-kvm.sh: $*" >&2
@@ -38,6 +38,7 @@ run_steps() {
     for step; do
         began=$SECONDS
         note "step $step"
+        boots=$(witness_log web1 2>/dev/null | wc -l) || boots=1
         "step_$step"
         check "$step: AppArmor has logged no denial" on_all no_denials
         note "step $step took $((SECONDS - began)) s"

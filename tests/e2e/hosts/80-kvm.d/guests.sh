@@ -1,7 +1,8 @@
 # shellcheck shell=bash
 # guests.sh - the steps that migrate and measure guests.
 
-has_not_restarted() { writes web1 && booted 1 web1; }
+# `boots` is the number of boot IDs on the disk of web1 when the step began.
+has_not_restarted() { writes web1 && booted "$boots" web1; }
 
 # ---- a migration and a drain ----
 
@@ -23,7 +24,7 @@ step_migrate() {
     check "it migrates to hv2 over TLS" migrate_with_tls web1 hv2
     check "AppArmor confines it there" is_confined hv2 web1
     check "it uses KVM" prints "kvm support: enabled" on hv2 virsh qemu-monitor-command --hmp web1 info kvm
-    check "it writes to NFS under its first boot ID" has_not_restarted
+    check "it writes to NFS and has not restarted" has_not_restarted
 }
 
 step_drain() {
@@ -53,6 +54,36 @@ step_pressure() {
     on "$host" virsh -q suspend web1
     check "and low while the guest is paused" eventually 180 web1_has '.pressure.cpu < 10'
     on "$host" virsh -q resume web1
+}
+
+# ---- huge pages ----
+
+# reserve_huge_pages COUNT: the cluster must report the new size of the pool long before its next full inventory.
+reserve_huge_pages() {
+    on hv2 sysctl -q "vm.nr_hugepages=$1"
+    eventually 180 shows ".hosts[] | select(.name == \"hv2\") | any(.hugepages[]; .total == $1 and .free == $1)" hosts
+}
+
+step_hugepages() {
+    check "a new pool of huge pages is reported" reserve_huge_pages 8
+    check "and so is a smaller size" reserve_huge_pages 4
+    on hv2 sysctl -q vm.nr_hugepages=0
+}
+
+# ---- an outage of the NFS server ----
+
+step_outage() {
+    local other
+    other=$(other_than "$(host_of web1)")
+    on hv1 systemctl stop nfs-server
+    check "the status names the mount that hangs" eventually 180 \
+        shows 'any(.health[]; .code == "SKEIN_STORAGE_HUNG" and (.message | contains("/srv/vms")))' status
+    check "a migration is refused for that reason" eventually 180 \
+        eval 'exits 1 skein migrate web1 $other 2>&1 | tee /dev/stderr | has STORAGE_HUNG'
+    check "no host counts as unreachable" shows 'all(.hosts[]; .alive)' hosts
+    on hv1 systemctl start nfs-server
+    check "the finding ends when the server returns" eventually 300 shows 'all(.health[]; .code != "SKEIN_STORAGE_HUNG")' status
+    check "the guest writes again" has_not_restarted
 }
 
 # ---- a thermal plan ----

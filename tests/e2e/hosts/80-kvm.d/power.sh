@@ -87,17 +87,17 @@ step_ha() {
     check "high availability is enabled" skein ha enable --yes --fence-timeout 2m
     check "the guest runs on hv2" place web1 hv2
     check "it is protected" eventually 300 is_protected_on hv2
-    check "it writes under one boot ID" has_not_restarted
+    check "it has not restarted" has_not_restarted
 
     on hv2 sh -c 'virsh -q autostart web1 && sync'
     kvm_lab power hv2 off
     began=$SECONDS
-    check "after the power loss of hv2, the guest writes under a second boot ID" eventually 900 booted 2 web1
+    check "after the power loss of hv2, the guest writes under a new boot ID" eventually 900 booted $((boots + 1)) web1
     note "first write after $((SECONDS - began)) s"
-    check "AppArmor confines it on hv1" is_confined hv1 web1
+    check "AppArmor confines it on hv1" eval 'is_confined hv1 web1 && throttle hv1 web1'
     check "the recovery has succeeded" eventually 300 eval 'recovery_report | jq -e "debug | .state == \"SUCCEEDED\""'
 
     check "hv2 boots" eval 'kvm_lab up hv2 && eventually 600 all_up'
     check "it drops its definition of the guest, which had autostart" eventually 300 eval '[ -z "$(on hv2 virsh -q list --all)" ]'
-    check "the two boot IDs have never alternated" eval 'writes web1 && booted 2 web1'
+    check "the boot IDs have never alternated" eval 'writes web1 && booted $((boots + 1)) web1'
 }

@@ -63,5 +63,5 @@ step_setup() {
         skein setup --cluster dc1 --admin admin --yes "${HOSTS[@]}"
     check "a second setup changes nothing" prints "nothing to change" skein setup --yes "${HOSTS[@]}"
     check "the foreign certificates are intact" foreign_certificates_are_intact
-    check "the guest has kept running" eval 'writes web1 && booted 1 web1'
+    check "the guest has kept running" has_not_restarted
 }
