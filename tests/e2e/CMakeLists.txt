@@ -50,6 +50,7 @@ set_tests_properties(e2e.60-faults e2e.68-mixed e2e.69-differential PROPERTIES T
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
 set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents at night
 set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
+set_tests_properties(e2e.80-kvm e2e.81-kvm-debian13 PROPERTIES TIMEOUT 10800 SKIP_REGULAR_EXPRESSION "# INCOMPLETE") # emulated hosts
 set_tests_properties(e2e.69-drills PROPERTIES TIMEOUT 1200) # all three at night
 set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # may have to fetch OpenStack and make its databases
 set_tests_properties(e2e.39-pages e2e.40-console e2e.41-passkeys PROPERTIES TIMEOUT 1200) # Lighthouse at night

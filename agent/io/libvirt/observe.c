@@ -86,6 +86,7 @@ struct observer {
     msec dirty_at; /* of any VM: one at a time */
     msec capability_at, resources_at;
     uint64_t contents_stamp; /* when current was read */
+    int64_t huge_pools_kib;  /* when capability was read */
 };
 
 struct observer *observer_new(void)
@@ -260,11 +261,21 @@ static void observer_end(struct observer *o)
 
 /* ---- the host ---- */
 
+/* The total size of this host's huge page pools, or 0 if the kernel does not report it. */
+static int64_t read_huge_pools_kib(void)
+{
+    static const char key[] = "\nHugetlb:";
+    _cleanup_(freep) char *meminfo = probe_read_text("/proc/meminfo");
+    const char *at = meminfo != NULL ? strstr(meminfo, key) : NULL;
+    return at != NULL ? strtoll(at + sizeof key - 1, NULL, 10) : 0;
+}
+
 static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_mounts,
                         struct err *err)
 {
     msec now = clock_mono();
-    if (o->capability == NULL || o->capability_at == 0 ||
+    int64_t huge_pools_kib = far_mounts == NULL ? read_huge_pools_kib() : 0;
+    if (o->capability == NULL || o->capability_at == 0 || huge_pools_kib != o->huge_pools_kib ||
         now - o->capability_at >= CAPABILITY_PERIOD) {
         Skein__HostCapability *fresh;
         if (host_capability(conn, &fresh, err) < 0)
@@ -272,6 +283,7 @@ static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_
         capability_drop(&o->capability);
         o->capability = fresh;
         o->capability_at = now;
+        o->huge_pools_kib = huge_pools_kib;
         o->resources_at = 0;
     }
     uint64_t stamp = far_mounts == NULL ? contents_stamp(&o->pools) : 0;

@@ -39,6 +39,8 @@ image_configure() { # TREE
     mkdir -p "$tree"/srv/{vms,export}
     # libvirt compiles an AppArmor profile whenever a guest starts or arrives. This option is faster and keeps all rules.
     sed -i '/^Optimize=no-expr-simplify$/d; $a Optimize=no-expr-simplify' "$tree/etc/apparmor/parser.conf"
+    # Debian 13 ships about 100 profiles for programs that are not installed, and compiles them all at the first boot.
+    find "$tree/etc/apparmor.d" -maxdepth 1 -type f ! -name 'usr.*' ! -name unix-chkpwd ! -name unprivileged_userns -delete
     systemctl --quiet --root "$tree" enable kvm-lab-network.service
     systemctl --quiet --root "$tree" mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
         e2scrub_reap.service fstrim.timer getty.target ipmievd.service logrotate.timer openipmi.service

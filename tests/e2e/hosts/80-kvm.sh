@@ -5,7 +5,7 @@
 #
 # usage: 80-kvm.sh [--release 12|13] [--keep] [STEP...]
 #   --keep   reuse the hosts of an earlier run, and leave them running
-#   STEP     run only these steps. Every step except repair needs the step setup before it, and standby must precede ha.
+#   STEP     run only these steps. The steps after setup need setup, ha needs fence, and standby cannot run after fence.
 # SKEIN_PACKAGES names a directory with existing packages in its subdirectories bookworm and trixie.
 set -eu
 [ "${SKEIN_TEST_FORM-}" = nightly ] || [ $# -gt 0 ] || { echo "1..0 # SKIP runs only in the nightly form" && exit 0; }
@@ -18,7 +18,7 @@ set -eu
 . "$E2E/hosts/80-kvm.d/power.sh"
 . "$REPO/deploy/labs/shared.d/root.sh"
 
-STEPS=(repair setup migrate drain pressure standby ha hugepages outage thermal roll disk linux)
+STEPS=(repair setup migrate drain pressure standby fence ha thermal roll hugepages outage disk linux)
 
 usage() {
     echo "80-kvm.sh: $*" >&2

@@ -90,11 +90,20 @@ remove_guest() { # HOST VM
     on "$1" virsh -q "destroy $2; undefine $2"
 }
 
-# migrate VM HOST [OPTION...]
+# libvirtd examines QEMU at the first request after a boot, which can take an emulated host longer than a pre-migration check may.
+warm_up() { on "$1" virsh domcapabilities >/dev/null; }
+
+# migrate VM HOST [OPTION...]: repeats a plan only if it has timed out before the migration started.
 migrate() {
-    eventually 300 all_up
-    eventually 300 is_known "$1" "$(other_than "$2")"
-    skein migrate --yes --wait=1200 "${@:3}" "$1" "$2"
+    local attempt
+    on_all warm_up
+    for attempt in 1 2 3; do
+        eventually 300 all_up
+        eventually 300 is_known "$1" "$(other_than "$2")"
+        ! skein migrate --yes --wait=1200 "${@:3}" "$1" "$2" 2>&1 | tee "$WORK/migration" || break
+        grep -qE 'did not start the action|took longer than [0-9]+ ms' "$WORK/migration"
+        echo "attempt $attempt has timed out"
+    done
     runs "$2" "$1"
 }
 

@@ -74,8 +74,7 @@ recovery_report() {
     skein report -o json "$(skein plan list -o json | jq -er '[.plans[] | select(.class == "recovery")] | max_by(.made_at).id')"
 }
 
-step_ha() {
-    local began
+step_fence() {
     check "the witness has the packages" install_packages "$PACKAGES" witness
     check "setup adds the witness to the cluster" skein setup --yes --witness witness
     check "all three machines vote" eventually 300 shows '[.voters[].host] | sort == ["hv1", "hv2", "witness"]' status
@@ -83,9 +82,14 @@ step_ha() {
     check "hv2 is empty" place web1 hv1
     check "the device passes a drill" skein fence drill --yes hv2
     check "hv2 mounts the NFS export again" kvm_lab up hv2
+}
+
+step_ha() {
+    local began
     # An emulated host can be unresponsive for longer than the default of 8 s.
     check "high availability is enabled" skein ha enable --yes --fence-timeout 2m
     check "the guest runs on hv2" place web1 hv2
+    runs hv2 web1 || return 0 # the check has failed
     check "it is protected" eventually 300 is_protected_on hv2
     check "it has not restarted" has_not_restarted
 
