@@ -5,8 +5,10 @@
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 
-/* The leader plans in its main loop, so one call must be short. */
-#define ATTEMPTS_MAX 8
+/* The leader plans in its main loop, so one call must be short. The cost of an attempt grows with
+ * the number of VMs. */
+#define ATTEMPTS_MIN 8
+#define ATTEMPTS_TIMES_VMS 50000
 #define EFFORT 200000
 
 struct group {
@@ -305,13 +307,13 @@ static msec examine_group(struct site_waves *w, struct group *g, msec now)
 }
 
 /* Returns the number of chosen VMs. *retry_at: when the next group fits into a time window. */
-static int choose_groups(struct site_waves *w, msec now, bool *candidate, msec *retry_at)
+static int choose_groups(struct site_waves *w, msec now, int size, bool *candidate, msec *retry_at)
 {
     msec left = site_windows_left(&w->windows, now);
     int n = 0;
     memset(candidate, 0, (size_t)w->base->n_vms * sizeof *candidate);
-    for (struct group *g = w->groups; g < w->groups + w->n_groups && n < w->wave_size; g++) {
-        if (g->state != GROUP_WAITING || (n > 0 && n + g->n_vms > w->wave_size))
+    for (struct group *g = w->groups; g < w->groups + w->n_groups && n < size; g++) {
+        if (g->state != GROUP_WAITING || (n > 0 && n + g->n_vms > size))
             continue;
         msec duration = examine_group(w, g, now);
         if (duration == QUANTITY_UNKNOWN)
@@ -413,15 +415,18 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
                                             .seed = w->base->seed,
                                             .effort = EFFORT};
     *ret = NULL;
-    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    int attempts = MAX(ATTEMPTS_MIN, ATTEMPTS_TIMES_VMS / MAX(w->base->n_vms, 1));
+    for (int attempt = 0, size = w->wave_size; attempt < attempts; attempt++) {
         _cleanup_(planner_result_freep) struct planner_result *r = NULL;
         *ret_retry_at = QUANTITY_UNKNOWN;
-        if (choose_groups(w, now, candidate, ret_retry_at) == 0)
+        if (choose_groups(w, now, size, candidate, ret_retry_at) == 0)
             return 0;
         if (planner_run(&problem, &r, err) < 0)
             return -(int)err->code;
-        if (!accept_wave(w, r))
+        if (!accept_wave(w, r)) { /* in the end, a smaller wave is better than none */
+            size = attempt >= attempts / 2 && r->n_actions > 0 ? r->n_actions : w->wave_size;
             continue;
+        }
         apply_wave(w, r);
         r->n_refusals = 0; /* they concern the VMs of other waves */
         *ret = TAKE_PTR(r);

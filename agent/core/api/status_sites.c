@@ -63,7 +63,7 @@ static int check_signature(const struct api_context *c, const json_t *drain, str
 static json_t *drain_json(const struct api_context *c, const json_t *drain, json_t *health)
 {
     struct err why = {0};
-    size_t left = sites_vms_left(drain, c->view);
+    size_t left = sites_vms_left(drain, c->view, c->state, c->step->conf);
     const char *site = text_of(drain, "site"), *to_site = text_of(drain, "to_site");
     if (check_signature(c, drain, &why) == 0)
         sites_verify_waves(drain, c->state, c->view, c->step->now.wall, &why);

@@ -3,6 +3,7 @@
 #include <fnmatch.h>
 
 #include "agent/core/fleet/disk_check.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
@@ -304,16 +305,24 @@ static bool is_active(const Skein__VmDetail *vm)
            (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->state == SKEIN__VM_STATE__VM_PAUSED);
 }
 
-size_t sites_vms_left(const json_t *drain, const struct view *view)
+size_t sites_vms_left(const json_t *drain, const struct view *view, const struct state *state,
+                      const struct node_conf *conf)
 {
     const json_t *hosts = json_object_get(drain, "hosts");
     size_t n = 0;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const struct view_host *h = view_find(view, json_string_value(json_array_get(hosts, i)));
-        if (h != NULL && h->detail_mono == 0 && h->summary != NULL)
-            n += h->summary->vms;
-        for (size_t k = 0; h != NULL && k < h->n_vms; k++)
-            n += is_active(h->vms[k]);
+        if (h == NULL)
+            continue;
+        int64_t recorded = remembered_count(state_ha(state), h, conf);
+        if (recorded >= 0) {
+            n += (size_t)recorded;
+        } else if (h->detail_mono == 0) { /* a host that has not reported may have VMs */
+            n += h->summary != NULL ? h->summary->vms : 1;
+        } else {
+            for (size_t k = 0; k < h->n_vms; k++)
+                n += is_active(h->vms[k]);
+        }
     }
     return n;
 }

@@ -360,7 +360,7 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
                                const struct state *state);
 /* Is the host part of one of these drains, and has that drain moved all VMs? */
 bool leader_site_is_vacated(const struct leader *d, const struct step *s, const struct view *view,
-                            const json_t *drains, const char *host);
+                            const struct state *state, const json_t *drains, const char *host);
 
 /* ---- leader/answer.c ---- */
 

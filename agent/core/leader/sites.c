@@ -95,15 +95,16 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
         at = json_object_iter_next(drains, at);
     json_t *drain = json_object_iter_value(at);
     struct err err;
-    if (sites_vms_left(drain, view) == 0 ||
+    if (sites_vms_left(drain, view, state, d->conf) == 0 ||
         sites_verify_waves(drain, state, view, s->now.wall, &err) < 0)
         return NULL;
     return json_incref(drain);
 }
 
 bool leader_site_is_vacated(const struct leader *d, const struct step *s, const struct view *view,
-                            const json_t *drains, const char *host)
+                            const struct state *state, const json_t *drains, const char *host)
 {
     const json_t *drain = sites_drain_of(drains, host);
-    return drain != NULL && leader_knows_fleet(d, s, view) && sites_vms_left(drain, view) == 0;
+    return drain != NULL && leader_knows_fleet(d, s, view) &&
+           sites_vms_left(drain, view, state, d->conf) == 0;
 }

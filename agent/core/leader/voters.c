@@ -157,7 +157,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
     for (size_t i = 0; i < n; i++) /* the voters follow the last VM of a drained site */
         hosts[i].leaves =
-            hosts[i].leaves || leader_site_is_vacated(d, s, view, drains, hosts[i].name);
+            hosts[i].leaves || leader_site_is_vacated(d, s, view, state, drains, hosts[i].name);
     if (voters_choose(&conf, hosts, n, &change))
         propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,
                 change.remove, change.why);

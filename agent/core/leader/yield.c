@@ -72,7 +72,7 @@ static const char *find_voter_elsewhere(const struct leader *d, const struct ste
                                         const struct view *view, const struct state *state)
 {
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
-    if (!leader_site_is_vacated(d, s, view, drains, d->conf->host))
+    if (!leader_site_is_vacated(d, s, view, state, drains, d->conf->host))
         return NULL;
     for (size_t i = 0; i < d->conf->n_voters; i++) {
         const struct view_host *h = view_find(view, d->conf->voters[i]);

@@ -48,7 +48,8 @@ static json_t *move_rows(const json_t *doc)
         bool is_undone = strcmp(text_or(wave, "state", ""), "ROLLED_BACK") == 0;
         for (size_t k = 0; k < json_array_size(moves); k++) {
             const json_t *m = json_array_get(moves, k);
-            const char *message = text_or(m, "message", "");
+            bool succeeded = strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0;
+            const char *message = succeeded ? "" : text_or(m, "message", "");
             json_t *result =
                 json_sprintf("%s%s%s%s", text_or(m, "state", ""), is_undone ? ", rolled back" : "",
                              message[0] != '\0' ? ": " : "", message);

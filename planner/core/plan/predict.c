@@ -7,6 +7,8 @@
 /* Connection, TLS handshake, device state and the pause at the end, on ordinary hosts: until moves
  * have shown what they take. */
 #define SETUP_MS 800
+/* Between sites, the agents' and libvirt's many requests each take a round trip. */
+#define SITE_SETUP_MS 5000
 #define SWITCH_MS 40
 /* TLS and framing leave about nine tenths of a link. */
 #define LINK_EFFICIENCY_PCT 90
@@ -64,9 +66,11 @@ static int64_t share_kib_s(const struct model *m, int from, int to, int64_t out,
     return MAX(MIN(a, b), 1024);
 }
 
-static int64_t setup_ms(const struct model *m, int from)
+static int64_t setup_ms(const struct model *m, int from, int to)
 {
     int64_t measured = m->hosts[from].measured_setup_ms;
+    if (m->hosts[from].site != m->hosts[to].site)
+        return MAX(measured, (int64_t)SITE_SETUP_MS);
     return measured == QUANTITY_UNKNOWN ? SETUP_MS : measured;
 }
 
@@ -260,14 +264,14 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         how->mode = MIGRATE_POSTCOPY; /* which does not go over several connections */
         how->parallel = 0;
     }
-    estimate(vm, kib_s, setup_ms(m, from), how, ret);
+    estimate(vm, kib_s, setup_ms(m, from, to), how, ret);
 }
 
 void predict_again(const struct model *m, int64_t out_count, int64_t in_count,
                    struct planner_action *a)
 {
     int64_t kib_s = capped(share_kib_s(m, a->from, a->to, out_count, in_count), &a->how);
-    estimate(&m->vms[a->vm], kib_s, setup_ms(m, a->from), &a->how, &a->estimate);
+    estimate(&m->vms[a->vm], kib_s, setup_ms(m, a->from, a->to), &a->how, &a->estimate);
 }
 
 bool predict_converges(const struct model *m, const struct planner_action *a)
@@ -291,7 +295,7 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
     int64_t kib_s = capped(share_kib_s(m, from, to, 1, 1), how);
     struct api_client g = guest_of(vm, kib_s);
     struct course c = precopy(g, kib_s, how->downtime_ms, how->auto_converge);
-    int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS, setup = setup_ms(m, from);
+    int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS, setup = setup_ms(m, from, to);
     if (how->mode == MIGRATE_OFFLINE)
         *ret = (struct planner_estimate){.ms = setup};
     else if (how->mode == MIGRATE_POSTCOPY_AFTER_PRECOPY ||

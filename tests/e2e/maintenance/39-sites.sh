@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sites: drains and policies stay within a site, and the guide moves a site across a pause, a failure and a new leader.
-# shellcheck disable=SC2046
+# shellcheck disable=SC2046,SC2016
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -32,6 +32,10 @@ restart_leader() {
     sim agent start "$leader"
     wait_until 60 status_has '.stale == false'
 }
+approve_rollback() {
+    wait_until 30 plan_waits rollback
+    skein plan approve "$(cat "$WORK/plan")" --yes --wait=90 $(as approver)
+}
 open_pages maintenance/39-sites.sh how-to/move-site.md
 
 check "four hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1 --voters 3
@@ -62,3 +66,10 @@ check "all VMs are in the new site" eval 'world | jq -e "all(.guests[]; .host ==
 check "no VM was restarted or duplicated" all_guests_well
 check "each VM has moved once" wait_until 30 report_has '.vms == 4 and .vms_left == 0'
 check "the quorum follows the VMs" wait_until 120 status_has 'any(.sites[]; .name == "fra" and .voters == 2)'
+
+# ---- a rollback
+wave=$(skein drain --site ams --report -o json | jq -r '.waves[] | select(any(.moves[]; .vm == "<b>wiki" and .state == "SUCCEEDED")).plan')
+check "the drain is ended" wait_until 30 skein drain --site ams --pause $(as admin)
+check "a wave is rolled back" wait_until 30 skein plan rollback "$wave" --yes $(as operator)
+check "with an approval" approve_rollback
+check "a VM with a local disk is back" eval '[[ $(guest_host "<b>wiki") == hv[12] ]]'

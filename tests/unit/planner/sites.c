@@ -126,13 +126,19 @@ static void check_wave(const struct planner_result *r)
     }
 }
 
+static json_t *drain_order(int wave_size)
+{
+    json_t *order = parse("{'site':'a','to_site':'b','hosts':['a1','a2'],"
+                          "'to_hosts':['b1','b2'],'together':'app'}");
+    json_object_set_new(order, "wave_size", json_integer(wave_size));
+    return order;
+}
+
 static struct drain drain_site(const json_t *doc, int wave_size)
 {
     struct drain d = {0};
     struct err err = {0};
-    _cleanup_json_ json_t *order = parse("{'site':'a','to_site':'b','hosts':['a1','a2'],"
-                                         "'to_hosts':['b1','b2'],'together':'app'}");
-    json_object_set_new(order, "wave_size", json_integer(wave_size));
+    _cleanup_json_ json_t *order = drain_order(wave_size);
     _cleanup_(model_freep) struct model *m = model_of(doc);
     _cleanup_(site_waves_freep) struct site_waves *w = site_waves_new(m, order);
     for (msec now = m->taken_at, retry_at; now != QUANTITY_UNKNOWN;) {
@@ -191,7 +197,26 @@ static void later_waves_count_the_capacity_of_earlier_ones(void **state _unused_
     assert_int_equal(moved, 7);
 }
 
-/* A VM needs about 94 s, so three fit into a window of five minutes. */
+/* The leader starts from a new snapshot each time, so one call must get past all these VMs. */
+static void pinned_vms_do_not_hold_up_the_others(void **state _unused_)
+{
+    struct err err = {0};
+    msec retry_at;
+    _cleanup_json_ json_t *doc = two_sites(30), *order = drain_order(1);
+    for (size_t i = 0; i < 29; i++)
+        update(doc, "vms", i, "{'tags':{'licence':'old'}}");
+    json_object_set_new(doc, "rules",
+                        parse("[{'name':'licence','type':'run-on','hosts':['a1','a2'],"
+                              "'select':{'licence':'old'}}]"));
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    _cleanup_(site_waves_freep) struct site_waves *w = site_waves_new(m, order);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    assert_ok(site_waves_next(w, m->taken_at, &r, &retry_at, &err), &err);
+    assert_true(r != NULL && r->n_actions == 1 && r->actions[0].vm == 29);
+    assert_non_null(strstr(site_waves_obstacle(w, 0)->message, "licence"));
+}
+
+/* A VM needs about 98 s, so three fit into a window of five minutes. */
 static void waves_fit_into_the_time_windows(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = two_sites(5);
@@ -205,7 +230,7 @@ static void waves_fit_into_the_time_windows(void **state _unused_)
     assert_int_equal(d.obstacle[4], FIT_DEADLINE);
 }
 
-/* 1,000 MiB at 5 MiB/s take 200 s, and the memory takes 94 s. */
+/* 1,000 MiB at 5 MiB/s take 200 s, and the rest takes 98 s. */
 static void disks_share_the_bandwidth(void **state _unused_)
 {
     struct migration_choice how;
@@ -214,7 +239,7 @@ static void disks_share_the_bandwidth(void **state _unused_)
     update(doc, "vms", 0, "{'local_disk_mib':1010,'local_disks':2,'largest_disk_mib':1000}");
     _cleanup_(model_freep) struct model *m = model_of(doc);
     predict_move(m, 0, 0, 2, true, 1, 1, &how, &estimate);
-    assert_in_range(estimate.ms, 293000, 295000);
+    assert_in_range(estimate.ms, 297000, 299000);
 }
 
 static void the_bandwidth_stays_within_the_budget(void **state _unused_)
@@ -229,6 +254,7 @@ int main(void)
         cmocka_unit_test(goals_stay_within_a_site),
         cmocka_unit_test(a_group_moves_in_one_wave_or_not_at_all),
         cmocka_unit_test(later_waves_count_the_capacity_of_earlier_ones),
+        cmocka_unit_test(pinned_vms_do_not_hold_up_the_others),
         cmocka_unit_test(waves_fit_into_the_time_windows),
         cmocka_unit_test(disks_share_the_bandwidth),
         cmocka_unit_test(the_bandwidth_stays_within_the_budget),

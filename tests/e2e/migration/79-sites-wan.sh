@@ -1,0 +1,137 @@
+#!/usr/bin/env bash
+# A site drain on real libvirt: two sites of two hosts, a round-trip time of 40 ms, a budget of 100 Mbit/s, and twelve guests
+# that write to local disks. The first half of the guests is timed. During the second half, the link is cut and the leader is
+# killed. Nightly only.
+# shellcheck disable=SC2046,SC2016 # `as` prints several words; eval expands its argument
+set -eu
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$(dirname "$0")/../lib/lib.sh"
+# shellcheck source=tests/e2e/lib/lab.sh
+. "$E2E/lib/lab.sh"
+# shellcheck source=tests/e2e/lib/mesh.sh
+. "$E2E/lib/mesh.sh"
+
+IMAGES=/var/lib/libvirt/images GUESTS=${GUESTS:-12} DISK_MIB=${DISK_MIB:-1024} BUDGET_MBIT=100
+HALF=$((GUESTS / 2))
+agents_of_own 4
+LAB_STATE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
+read -r lab_pid _ <"$LAB_STATE/init"
+in_net() { nsenter -t "$lab_pid" -n "$@"; }
+skein() { skein_on hv3 "$@"; }
+
+# delay_network BRIDGE PORT_PREFIX: hv3 and hv4 move to a second bridge, 20 ms away. The link is not throttled, so that any
+# traffic beyond the budget shows.
+delay_network() {
+    in_net ip -batch - <<END
+link add name far-$2 up type bridge
+tuntap add dev near-$2 mode tap
+tuntap add dev tap-$2 mode tap
+link set near-$2 master $1 up
+link set tap-$2 master far-$2 up
+link set $2-hv3 master far-$2
+link set $2-hv4 master far-$2
+END
+    in_net vde_switch --daemon --hub --tap "near-$2" --sock "$WORK/vde-$2" --pidfile "$WORK/vde-$2.pid" </dev/null >>"$WORK/vde.log" 2>&1
+    wait_until 10 test -s "$WORK/vde-$2.pid"
+    at_exit kill "$(cat "$WORK/vde-$2.pid")"
+    nsenter -t "$lab_pid" -n wirefilter -v "$WORK/vde-$2:tap://tap-$2" -d 20 <&8 >>"$WORK/vde.log" 2>&1 &
+    at_exit kill $!
+}
+set_link() { for prefix in mesh mig; do in_net ip link set "tap-$prefix" "$1"; done; }
+
+# add_guest N: its disk holds random data after the 4 KiB that the guest writes.
+add_guest() {
+    local name=g$1 host=hv$(($1 % 2 + 1))
+    lab guest add "$name" --host "$host" --memory 64 --wset 16 --witness
+    virsh_on "$host" blockresize "$name" vda "${DISK_MIB}M"
+    dd if=/dev/urandom of="$LAB_STATE/shared/$name.raw" bs=1M seek=1 count=$((DISK_MIB - 1)) conv=notrunc status=none
+    virsh_on "$host" blockcopy "$name" vda "$IMAGES/$name.raw" --format raw --transient-job --wait --pivot
+    rm "$LAB_STATE/shared/$name.raw"
+    data_digest "$name" "$host" >"$WORK/$name.digest"
+}
+add_guests() { for n in $(seq "$1" "$2"); do add_guest "$n" >/dev/null; done; }
+data_digest() { lab exec "$2" sh -c "tail -c +4097 $IMAGES/$1.raw | cksum"; }
+host_of() { lab guest list | awk -v name="$1" '$1 == name { print $2 }'; }
+
+# A guest appends a line to its disk if it restarts, or if the disk has lost its latest write.
+arrived_intact() {
+    local n host
+    for n in $(seq "$1"); do
+        host=$(host_of "g$n")
+        echo "g$n is on $host"
+        [[ $host == hv[34] ]] && [ "$(data_digest "g$n" "$host")" = "$(cat "$WORK/g$n.digest")" ] &&
+            [ "$(lab exec "$host" head -c 4096 "$IMAGES/g$n.raw" | tr -d '\0' | wc -l)" = 1 ] && wait_until 10 beats_on "g$n" || return 1
+    done
+}
+
+sample_link() { while sleep 1; do echo "$EPOCHREALTIME $(awk '$1 == "near-mig:" { print $10 }' "/proc/$lab_pid/net/dev")"; done; }
+peak_mbit() { # over 60 samples
+    awk '{ t[NR] = $1; b[NR] = $2 } NR > 60 { r = (b[NR] - b[NR - 60]) * 8e-6 / (t[NR] - t[NR - 60]); if (r > peak) peak = r }
+        END { printf "%.1f\n", peak }' "$WORK/samples"
+}
+# QEMU limits the average rate, and sends a disk in pieces of 16 MiB. Prints the most MiB by which any interval was over budget.
+burst_mib() {
+    awk -v rate=$((BUDGET_MBIT * 125000)) 'NR > 1 { over += $2 - b - rate * ($1 - t); if (over < 0) over = 0; if (over > most) most = over }
+        { t = $1; b = $2 } END { printf "%.1f\n", most / 1048576 }' "$WORK/samples"
+}
+report() { skein drain --site old --to-site new --report -o json; }
+drain_is_done() { skein status -o json | jq -e '.site_drains[0].state == "done"'; }
+a_guest_is_halfway() { skein status -o json | jq -e 'any(.in_flight[]; .percent > 30 and .percent < 80)'; }
+holds() { jq -ne "$1"; }
+
+mkfifo "$WORK/stdin" # wirefilter exits at the end of its input
+exec 8<>"$WORK/stdin"
+delay_network mesh mesh
+delay_network migration mig
+add_guests 1 "$HALF"
+wait_until 60 guests_seen "$HALF" hv3
+check "the sites are defined" wait_until 30 skein config set sites.old.hosts hv1,hv2 sites.new.hosts hv3,hv4 links.old.new.mbps $BUDGET_MBIT $(as admin)
+sample_link >"$WORK/samples" &
+at_exit kill $!
+
+# ---- undisturbed
+check "the forecast covers all guests" wait_until 60 eval 'skein drain --site old --to-site new --dry-run -o json | jq -e ".vms == $HALF"'
+skein drain --site old --to-site new --wave-size 3 -o json $(as admin) >"$WORK/forecast" 2>/dev/null
+began=$SECONDS
+check "the drain ends" skein drain --site old --follow --wait=1200
+took=$((SECONDS - began))
+forecast=$(jq '[.ends_at, .at] | map(sub("\\.[0-9]*"; "") | fromdate) | .[0] - .[1]' "$WORK/forecast")
+needed=$(report | jq ".measured.mib * 8.388608 / $BUDGET_MBIT | round")
+note "took $took s; forecast $forecast s; the data needs $needed s; busiest minute $(peak_mbit) Mbit/s; burst $(burst_mib) MiB"
+note "$(skein drain --site old --report)"
+note "$(lab exec hv3 curl -s --unix-socket /run/skein/agent.sock http://localhost/metrics | grep '^skein_peer_round_trip')"
+check "the guests have arrived with their data, without a restart" arrived_intact "$HALF"
+check "the budget was kept in every minute" holds "$(peak_mbit) | . > $BUDGET_MBIT / 2 and . <= $BUDGET_MBIT"
+check "and bursts were small" holds "$(burst_mib) <= 32"
+check "the drain took at most 1.25 times what its data needs" holds "$took <= 1.25 * $needed"
+check "the forecast was within 20 %" holds "($forecast - $took | fabs) <= 0.2 * $took"
+check "the source disks are kept" wait_until 30 eval 'skein leftovers -o json | jq -e "[.leftovers[] | select(.kind == \"old-disk\")] | length == $HALF"'
+
+# ---- with an outage
+check "the drain is paused" skein drain --site old --pause $(as admin)
+DISK_MIB=128
+add_guests $((HALF + 1)) "$GUESTS"
+wait_until 60 guests_seen "$GUESTS" hv3
+check "the drain resumes" skein drain --site old --to-site new --wave-size 3 $(as admin)
+check "a guest is halfway" wait_until 120 a_guest_is_halfway
+leader=$(planner_seen_by hv3)
+set_link down
+lab kill "$leader" agent
+sleep 120
+lab start "$leader" agent
+set_link up
+check "the drain ends after the outage" wait_until 900 drain_is_done
+note "$(skein drain --site old --report)"
+check "all guests have arrived with their data, without a restart" arrived_intact "$GUESTS"
+check "no finished migration was repeated" eval 'report | jq -e ".vms == $GUESTS"'
+check "the budget was still kept" holds "$(peak_mbit) <= $BUDGET_MBIT"
+
+# ---- back
+wave=$(report | jq -r '[.waves[] | select(.state == "SUCCEEDED")][-1].plan')
+guest=$(report | jq -r --arg p "$wave" '.waves[] | select(.plan == $p).moves[0].vm')
+check "the drain is ended" wait_until 30 skein drain --site old --pause $(as admin)
+check "a rollback is requested" wait_until 30 eval 'skein plan rollback "$wave" --yes -o json $(as operator) >"$WORK/asked"'
+check "and carried out" skein plan approve "$(jq -r .plan "$WORK/asked")" --yes --wait=300 $(as approver)
+check "the guest is back with its data" eval '[[ $(host_of $guest) == hv[12] ]] &&
+    [ "$(data_digest $guest "$(host_of $guest)")" = "$(cat "$WORK/$guest.digest")" ] && wait_until 10 beats_on $guest'
