@@ -9,7 +9,9 @@
  * the number of VMs. */
 #define ATTEMPTS_MIN 8
 #define ATTEMPTS_TIMES_VMS 50000
-#define EFFORT 200000
+/* Evaluations of the search: enough to place each VM, with little left for refinement. */
+#define EFFORT_MIN 5000
+#define EFFORT_PER_PAIR 4
 
 struct group {
     int *vms, n_vms; /* on the drained hosts; borrowed from site_waves.members */
@@ -403,24 +405,25 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
                     struct err *err)
 {
     _cleanup_(freep) bool *candidate = xcalloc((size_t)w->base->n_vms + 1, sizeof *candidate);
-    const struct planner_problem problem = {.model = current_model(w),
-                                            .mode = PLANNER_DRAIN,
-                                            .now = w->base->taken_at,
-                                            .override_holds = true,
-                                            .copy_storage = true,
-                                            .sources = w->sources,
-                                            .n_sources = w->n_sources,
-                                            .candidate = candidate,
-                                            .destination = w->is_destination,
-                                            .seed = w->base->seed,
-                                            .effort = EFFORT};
+    struct planner_problem problem = {.model = current_model(w),
+                                      .mode = PLANNER_DRAIN,
+                                      .now = w->base->taken_at,
+                                      .override_holds = true,
+                                      .copy_storage = true,
+                                      .sources = w->sources,
+                                      .n_sources = w->n_sources,
+                                      .candidate = candidate,
+                                      .destination = w->is_destination,
+                                      .seed = w->base->seed};
     *ret = NULL;
     int attempts = MAX(ATTEMPTS_MIN, ATTEMPTS_TIMES_VMS / MAX(w->base->n_vms, 1));
     for (int attempt = 0, size = w->wave_size; attempt < attempts; attempt++) {
         _cleanup_(planner_result_freep) struct planner_result *r = NULL;
         *ret_retry_at = QUANTITY_UNKNOWN;
-        if (choose_groups(w, now, size, candidate, ret_retry_at) == 0)
+        int n_chosen = choose_groups(w, now, size, candidate, ret_retry_at);
+        if (n_chosen == 0)
             return 0;
+        problem.effort = EFFORT_MIN + (int64_t)EFFORT_PER_PAIR * n_chosen * w->base->n_hosts;
         if (planner_run(&problem, &r, err) < 0)
             return -(int)err->code;
         if (!accept_wave(w, r)) { /* in the end, a smaller wave is better than none */

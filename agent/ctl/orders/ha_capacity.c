@@ -71,6 +71,7 @@ static int check_host(struct model *m, const bool *is_protected, int host, json_
     for (int k = 0; k < h->n_vms; k++) {
         saved[k] = m->vms[h->vms[k]];
         m->vms[h->vms[k]].keep_rule = MODEL_NONE;
+        m->vms[h->vms[k]].reach = REACH_FAILOVER_SITE;
         m->vms[h->vms[k]].state = is_protected[h->vms[k]] ? VM_RUNNING : VM_STOPPED;
     }
     h->state = HOST_MAINTENANCE; /* the planner does not take VMs from an offline host */

@@ -113,6 +113,27 @@ static void a_vm_that_is_starting_counts_for_rules_and_capacity(void **state)
     assert_int_equal(json_array_size(f.wake), 0);
 }
 
+#define IN_SITE(name, state, members)                                                              \
+    "{\"name\": \"" name "\", \"state\": \"" state "\", \"cpu\": {\"cores\": 16},"                 \
+    "\"memory\": {\"total_mib\": 10000}, " members "}"
+#define SURVIVORS                                                                                  \
+    IN_SITE("hv1", "up", "\"site\": \"a\"") "," IN_SITE("hv2", "up", "\"site\": \"b\"")
+
+static void restarts_leave_their_site_only_for_its_failover_site(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f, with_failover;
+    fleet_init(&f);
+    fleet_init(&with_failover);
+    place(&f, SURVIVORS "," IN_SITE("hv9", "offline", "\"site\": \"a\""), "");
+    assert_null(f.vms[0].host);
+    assert_string_equal(f.vms[1].host, "hv1");
+    assert_string_equal(f.vms[2].host, "hv1");
+    place(&with_failover,
+          SURVIVORS "," IN_SITE("hv9", "offline", "\"site\": \"a\", \"failover_site\": \"b\""), "");
+    for (int i = 0; i < VMS; i++)
+        assert_non_null(with_failover.vms[i].host);
+}
+
 static void policies_steer_restarts_but_block_none(void **state)
 {
     (void)state;
@@ -224,6 +245,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest),
         cmocka_unit_test(a_vm_that_is_starting_counts_for_rules_and_capacity),
+        cmocka_unit_test(restarts_leave_their_site_only_for_its_failover_site),
         cmocka_unit_test(policies_steer_restarts_but_block_none),
         cmocka_unit_test(tag_rules_steer_restarts),
         cmocka_unit_test(tag_rules_block_no_restart),
