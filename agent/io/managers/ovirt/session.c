@@ -1,7 +1,9 @@
 #include "agent/io/managers/ovirt/session.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/io/managers/ovirt/access.h"
 #include "proto/base/log.h"
@@ -34,6 +36,31 @@ static int read_login_form(const char *file, char **ret, struct err *err)
     return 0;
 }
 
+/* libcurl has one text for an unknown CA, a wrong host name and an expired certificate. */
+static int explain_tls_failure(const struct ovirt_session *s, struct err *err)
+{
+    if (s->ca[0] == '\0')
+        return err_set(err, ERR_TLS,
+                       "the system's CAs do not verify the certificate of %s; set manager.ca to a "
+                       "copy of the engine's /etc/pki/ovirt-engine/ca.pem",
+                       s->url);
+    if (access(s->ca, R_OK) < 0)
+        return err_set(err, ERR_TLS, "cannot read the oVirt engine's CA file %s (manager.ca): %s",
+                       s->ca, strerror(errno));
+    return err_set(err, ERR_TLS,
+                   "cannot verify the oVirt engine's certificate; check its expiry date, that "
+                   "manager.url has the certificate's host name, and that %s is the engine's CA",
+                   s->ca);
+}
+
+static int call_engine(const struct ovirt_session *s, const struct rest_request *request,
+                       const char *context, struct rest_answer *ret, struct err *err)
+{
+    if (s->io.call(request, ret, err) >= 0)
+        return 0;
+    return err->code == ERR_TLS ? explain_tls_failure(s, err) : err_wrap(err, "%s", context);
+}
+
 static int request_token(struct ovirt_session *s, const char *form, struct err *err)
 {
     _cleanup_(freep) char *url = xasprintf("%s/sso/oauth/token", s->url);
@@ -41,17 +68,19 @@ static int request_token(struct ovirt_session *s, const char *form, struct err *
     const struct rest_request request = {
         .method = "POST", .url = url, .headers = headers, .body = form, .ca = s->ca};
     _cleanup_(rest_answer_done) struct rest_answer answer = {0};
-    if (s->io.call(&request, &answer, err) < 0) {
+    if (call_engine(s, &request, "cannot log in to the oVirt engine", &answer, err) < 0) {
         if (err->code == ERR_UNKNOWN) /* the caller's own request has not been sent */
             err->code = ERR_UNAVAILABLE;
-        return err_wrap(err, "cannot log in to the oVirt engine");
+        return -(int)err->code;
     }
     _cleanup_json_ json_t *body = rest_json(&answer);
     int rc = ovirt_token_read(answer.status, body, &s->token, err);
     if (rc != -ERR_UNAUTHENTICATED)
         return rc;
     const struct err cause = *err;
-    return err_set(err, cause.code, "%s; correct %s", cause.msg, s->file);
+    return err_set(err, cause.code,
+                   "%s; correct the username, its login profile or the password in %s", cause.msg,
+                   s->file);
 }
 
 static int log_in(struct ovirt_session *s, struct err *err)
@@ -112,8 +141,8 @@ static int send_once(const struct ovirt_operation *op, const struct api_request 
                                          .ca = s->ca,
                                          .timeout_ms = MIN(left, REQUEST_MS)};
     _cleanup_(rest_answer_done) struct rest_answer answer = {0};
-    if (s->io.call(&request, &answer, err) < 0)
-        return err_wrap(err, "the oVirt engine");
+    if (call_engine(s, &request, "the oVirt engine", &answer, err) < 0)
+        return -(int)err->code;
     _cleanup_json_ json_t *body = rest_json(&answer);
     if (answer.status / 100 != 2)
         return ovirt_fault(answer.status, body, err);

@@ -304,12 +304,38 @@ static void only_an_empty_host_enters_maintenance(void **state)
     assert_int_equal(m->ops->close_host(m, "hv1", "", &err), 0);
 }
 
+static int untrusted_call(const struct rest_request *request, struct rest_answer *ret,
+                          struct err *e)
+{
+    (void)request;
+    (void)ret;
+    return err_set(e, ERR_TLS, "SSL peer certificate or SSH remote key was not OK");
+}
+
+static void a_tls_failure_names_the_setting_to_correct(void **state)
+{
+    (void)state;
+    const char *const cases[][2] = {{"", "set manager.ca"},
+                                    {"/nonexistent/ca.pem", "CA file /nonexistent/ca.pem"},
+                                    {file, "manager.url has the certificate's host name"}};
+    const struct ovirt_io io = {untrusted_call, now, skip_time};
+    write_password("secret");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct manager_conf conf = {
+            .credentials = file, .url = "https://engine", .ca = cases[i][0]};
+        assert_ok(ovirt_open(&conf, &io, &m, &err), &err);
+        assert_err(m->ops->begin(m, &move, &err), &err, ERR_TLS, cases[i][1]);
+        m->ops->close(m);
+    }
+}
+
 #define WITH_DRIVER(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_are_read_as_people_type_them),
+        cmocka_unit_test(a_tls_failure_names_the_setting_to_correct),
         WITH_DRIVER(a_request_is_repeated_only_after_a_401),
         WITH_DRIVER(a_rejected_password_is_not_retried_at_once),
         WITH_DRIVER(vms_are_listed_in_pages),
