@@ -31,7 +31,7 @@ guest_files() { # FILE
 }
 
 cmd_guest() {
-    local host=${1-} name=${2-} n=${3-} kind=${4:-tiny} disk mib=32 card=rtl8139 boot
+    local host=${1-} name=${2-} n=${3-} kind=${4:-tiny} disk mib=32 card=rtl8139 serial="" boot
     need_host "$host"
     [[ $name =~ ^[a-z][a-z0-9-]{0,30}$ && $n =~ ^[1-9]$ ]] || usage "guest expects a host, a name, and a number from 1 to 9"
     disk=/srv/vms/$name.raw
@@ -44,6 +44,7 @@ cmd_guest() {
     linux)
         guest_files linux.kernel
         mib=160 card=virtio
+        serial="<serial type='file'><source path='/var/log/libvirt/qemu/$name.console' append='on'/></serial>"
         boot="<kernel>/srv/vms/linux.kernel</kernel> <initrd>/srv/vms/linux.initrd</initrd>
     <cmdline>console=ttyS0 ${FAST_KERNEL[*]} address=$NET.11$n</cmdline>"
         ;;
@@ -71,7 +72,7 @@ cmd_guest() {
       <model type='$card'/>
       <rom enabled='no'/>
     </interface>
-    <serial type='file'><source path='/var/log/libvirt/qemu/$name.console' append='on'/></serial>
+    $serial
     <controller type='usb' model='none'/>
     <memballoon model='none'/>
   </devices>
