@@ -54,7 +54,8 @@ check "the RPMs are built" make_rpms
 check "machines start" machines up $HOSTS
 check "they have modular daemons and firewalld" together "$HOSTS" prepare
 
-# hv1 is in use. hv2 is as after a package installation: its daemons are enabled, but not started.
+# hv1 is in use. hv2 is as after a package installation: its daemons are enabled, but not started. It lacks an optional daemon.
+on hv2 sh -c 'systemctl --quiet disable virtnwfilterd.socket virtnwfilterd-ro.socket; rm /lib/systemd/system/virtnwfilterd*; systemctl daemon-reload'
 on hv1 bash -c 'systemctl start virtqemud virt{network,storage,secret,nwfilter,interface}d{,-ro}.socket'
 check "a guest runs on hv1" machines guest hv1 web1
 check "as the user qemu" on hv1 pgrep -u qemu qemu-system
@@ -106,6 +107,14 @@ check "the agent reconnects after the storage daemon restarts" wait_until 30 see
 check "and the guest migrates back" moves hv1
 on hv1 virsh -q pool-destroy spare
 
+reinstall() {
+    on hv2 sh -ec 'old=$(systemctl show -P MainPID skein-agent)
+        dnf -q -y reinstall /root/packages/el9/*[!c].rpm
+        systemctl is-enabled skein-agent; systemctl is-active skein-agent
+        [ "$(systemctl show -P MainPID skein-agent)" != "$old" ]'
+}
+check "replacing the RPMs restarts the agent, and keeps it enabled" reinstall
+
 restart_host() {
     machines power hv2 off
     machines power hv2 on
@@ -119,7 +128,9 @@ check "the guest migrates to the rebooted host" moves hv2
 
 # ---- undo
 
-check "the setup is undone" desk 'skein setup --undo --yes hv1 hv2'
+on hv1 systemctl stop firewalld
+check "the setup is undone, also where firewalld is stopped" desk 'skein setup --undo --yes hv1 hv2'
+on hv1 systemctl start firewalld
 check "files, units, labels and ports are as before" together "$HOSTS" unchanged
 check "nothing listens for TLS" eval '[ -z "$(on hv1 ss -Hltn sport = 16514)$(on hv2 ss -Hltn sport = 16514)" ]'
 check "dnf removes the packages" on hv2 sh -c 'dnf -q -y remove skein-agent skein && [ ! -e /usr/bin/skein ]'
