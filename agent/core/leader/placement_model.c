@@ -1,5 +1,6 @@
 #include "agent/core/leader/placement_model.h"
 
+#include "agent/core/fleet/sites.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -21,6 +22,7 @@ struct placement_model {
     uint64_t shared_hash; /* of the rules and the running migrations */
     json_t *settings;     /* a copy of the cluster settings, which include the signed tags */
     msec settings_at;
+    json_t *sites;        /* the sites, their links and their drains */
     size_t size, garbage; /* bytes of JSON */
     msec tick_at, rebuild_at;
 };
@@ -37,6 +39,7 @@ static void clear(struct placement_model *pm)
     free(pm->hosts);
     model_base_free(pm->base);
     json_decref(pm->settings);
+    json_decref(pm->sites);
     *pm = (struct placement_model){.tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at};
 }
 
@@ -130,6 +133,19 @@ static void scan_settings(struct placement_model *pm, const struct settings *set
     pm->settings_at = settings_changed_at(settings);
 }
 
+/* Sites change rarely, and a change may affect any host. */
+static void scan_sites(struct placement_model *pm, const struct placement_source *from)
+{
+    const struct settings *settings = state_settings(from->state);
+    json_t *sites = json_pack("[o, o, o]", sites_read(settings), sites_links(settings),
+                              sites_drains(from->state, from->step->now.wall));
+    bool differs = !json_equal(sites, pm->sites);
+    for (size_t i = 0; differs && i < pm->n_hosts; i++)
+        pm->hosts[i].changed = true;
+    json_decref(pm->sites);
+    pm->sites = sites;
+}
+
 static bool has_same_hosts(const struct placement_model *pm, const struct view *view)
 {
     bool same = pm->base != NULL && pm->n_hosts == view_count(view);
@@ -144,6 +160,7 @@ static void scan(struct placement_model *pm, const struct placement_source *from
     for (size_t i = 0; i < pm->n_hosts; i++)
         host_watch_scan(&pm->hosts[i], from, view_at(from->view, i), false, m);
     scan_settings(pm, state_settings(from->state));
+    scan_sites(pm, from);
     if (m != NULL)
         m->taken_at = moment_world(&from->step->now);
 }

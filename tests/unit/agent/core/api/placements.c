@@ -167,6 +167,56 @@ static void the_model_equals_a_snapshot(void **state _unused_)
     cluster_free(c);
 }
 
+/* An envelope is the plain JSON of an admin's command. */
+static int verify(void *arg _unused_, const uint8_t *bytes, size_t len, msec wall,
+                  struct trust_command *ret, struct err *err)
+{
+    uint8_t hash[HASH_SIZE];
+    *ret = (struct trust_command){
+        .person = "ada", .roles = TRUST_ADMIN, .issued_at = wall, .expires_at = wall + 60000};
+    hash_sha256(bytes, len, hash);
+    hash_hex(hash, ret->digest);
+    hash_hex(hash, ret->key);
+    snprintf(ret->nonce, sizeof ret->nonce, "%.32s", ret->digest);
+    return canon_parse((const char *)bytes, len, "command", &ret->command, err);
+}
+
+static void set_setting(struct cluster *c, const char *key, const char *value)
+{
+    static const struct trust trust = {.verify = verify};
+    _cleanup_(freep) char *command =
+        xasprintf("{\"type\":\"config-set\",\"values\":{\"%s\":\"%s\"}}", key, value);
+    Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    struct err err = {0};
+    c->conf.trust = &trust;
+    put.has_envelope = entry.has_at_ms = 1;
+    put.envelope = (ProtobufCBinaryData){.data = (uint8_t *)command, .len = strlen(command)};
+    entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
+    entry.envelope = &put;
+    entry.at_ms = (uint64_t)c->step.now.wall;
+    assert_ok(state_apply(c->state, &entry, ++c->sequence, 1, &err), &err);
+}
+
+static void settings_reach_the_model(void **state _unused_)
+{
+    struct cluster *c = cluster_new(HOSTS, 3, 1, NULL);
+    struct placement_model *pm = placement_model_new();
+    const struct placement_source from = {c->leader, &c->step, c->view, c->state};
+    struct model_base *base = NULL;
+    struct err err = {0};
+    assert_ok(placement_model_get(pm, &from, true, &base, &err), &err);
+    set_setting(c, "tag.host.hv0005/gpu", "yes");
+    assert_ok(placement_model_get(pm, &from, true, &base, &err), &err);
+    assert_string_equal(model_tag(&model_base_model(base)->hosts[5].tags, "gpu"), "yes");
+    set_setting(c, "sites.east.domains", "rack1");
+    assert_ok(placement_model_get(pm, &from, true, &base, &err), &err);
+    assert_null(model_base_model(base)->hosts[19].site);
+    assert_string_equal(model_base_model(base)->hosts[20].site, "east");
+    placement_model_free(pm);
+    cluster_free(c);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +224,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(reservations_prevent_overbooking),
         cmocka_unit_test(guards_are_binding),
         cmocka_unit_test(the_model_equals_a_snapshot),
+        cmocka_unit_test(settings_reach_the_model),
     };
     worker_main_if_asked(argc, argv);
     return cmocka_run_group_tests(tests, NULL, NULL);
