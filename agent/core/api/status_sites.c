@@ -1,4 +1,6 @@
 /* api/status_sites.c - sites, their links and their drains in the status. */
+#include <fnmatch.h>
+
 #include "agent/core/api/api_priv.h"
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/sites.h"
@@ -45,6 +47,47 @@ static json_t *sites_json(const struct api_context *c, json_t *sites)
     if (site != NULL)
         json_array_append_new(list, site);
     return list;
+}
+
+static void warn_of_unknown_hosts(const struct api_context *c, const char *site, const char *list,
+                                  json_t *warnings)
+{
+    _cleanup_(freep) char *copy = xstrdup(list);
+    char *rest = NULL;
+    for (char *item = strtok_r(copy, ", ", &rest); item != NULL;
+         item = strtok_r(NULL, ", ", &rest)) {
+        bool found = false;
+        for (size_t i = 0; i < view_count(c->view) && !found; i++)
+            found = fnmatch(item, view_at(c->view, i)->name, 0) == 0;
+        if (!found)
+            json_array_append_new(
+                warnings, json_sprintf("sites.%s.hosts: \"%s\" matches no host", site, item));
+    }
+}
+
+static void warn_of_unknown_site(const json_t *sites, const char *name, const char *setting,
+                                 json_t *warnings)
+{
+    if (name[0] != '\0' && json_object_get(sites, name) == NULL)
+        json_array_append_new(
+            warnings, json_sprintf("%s names the site %s, which is not defined", setting, name));
+}
+
+/* Settings that have no effect, which is usually a typing error. Hosts may join later. */
+static json_t *warnings_json(const struct api_context *c, json_t *sites, const json_t *links)
+{
+    json_t *warnings = json_array(), *site;
+    const char *name;
+    json_object_foreach(sites, name, site)
+    {
+        warn_of_unknown_hosts(c, name, text_of(site, "hosts"), warnings);
+        warn_of_unknown_site(sites, text_of(site, "failover"), "a failover setting", warnings);
+    }
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        warn_of_unknown_site(sites, text_of(json_array_get(links, i), "a"), "a link", warnings);
+        warn_of_unknown_site(sites, text_of(json_array_get(links, i), "b"), "a link", warnings);
+    }
+    return warnings;
 }
 
 static int check_signature(const struct api_context *c, const json_t *drain, struct err *err)
@@ -98,6 +141,8 @@ void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
         return;
     json_object_set_new(status, "sites", sites_json(c, sites));
     json_object_set_new(status, "site_links", sites_links(settings));
+    json_object_set_new(status, "site_warnings",
+                        warnings_json(c, sites, json_object_get(status, "site_links")));
     if (!api_leads(c))
         return;
     _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall - EXPIRY_NOTICE_MS);

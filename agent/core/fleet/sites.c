@@ -78,9 +78,11 @@ static int read_setting(const char *key, const char *value, struct site_key *ret
     struct site_windows windows;
     if (!parse_key(key, ret))
         return err_set(err, ERR_NOT_FOUND,
-                       "the settings for sites are sites.NAME.hosts, sites.NAME.domains, "
+                       "there is no setting \"%.*s\"; the settings for sites are sites.NAME.hosts, "
+                       "sites.NAME.domains, "
                        "sites.NAME.failover, links.NAME.OTHER.mbps and links.NAME.OTHER.windows; "
-                       "a site's name consists of letters, digits, - and _");
+                       "a site's name consists of letters, digits, - and _",
+                       (int)MIN(strcspn(key, " =:"), (size_t)150), key);
     if (value == NULL)
         return 0;
     if (strcmp(ret->field, "mbps") == 0 && parse_mbps(value) == 0)

@@ -484,7 +484,11 @@ void leader_retry(const struct drive *v)
     struct run *r = v->run;
     const struct err *why = &r->err;
     enum err_code code = why->code != ERR_OK ? why->code : ERR_TIMEOUT;
-    const char *text = why->code != ERR_OK ? why->msg : "the source did not start the action";
+    struct err silent;
+    err_set(&silent, ERR_TIMEOUT,
+            "the source did not start the action; for the cause, run skein audit list on %s",
+            v->i->permit != NULL ? v->i->permit->source : v->i->move->from);
+    const char *text = why->code != ERR_OK ? why->msg : silent.msg;
     if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING) {
         leader_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
         return;

@@ -123,6 +123,9 @@ int gate_command(const struct trust_command *c, struct gate_vote *ret, struct er
     memcpy(v.envelope_digest, c->digest, sizeof v.envelope_digest);
     if (read_command(c->command, &v, err) < 0)
         return -(int)err->code;
+    if (v.order.to_hosts[0] != '\0' && (v.roles & TRUST_ADMIN) == 0)
+        return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
+                       v.person);
     if ((v.roles & verbs[v.verb].roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s", v.person, verbs[v.verb].name);
     /* A domain definition can give its guest any file or device of the host. */

@@ -119,11 +119,17 @@ static void print_sites(FILE *to, const json_t *status)
                     ? ";  losing this site would cost the quorum"
                     : "");
     }
+    json_array_foreach(json_object_get(status, "site_warnings"), i, o)
+    {
+        fprintf(to, "         warning: %s\n", json_is_string(o) ? json_string_value(o) : "?");
+    }
     json_array_foreach(json_object_get(status, "site_drains"), i, o)
     {
-        fprintf(to, "drain    %s -> %s: %s, VMs left %lld;  try: skein drain --site %s --report\n",
-                text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
-                (long long)number_at(o, "vms_left"), text_or(o, "site", "?"));
+        fprintf(
+            to,
+            "drain    %s -> %s: %s, active VMs left %lld;  try: skein drain --site %s --report\n",
+            text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
+            (long long)number_at(o, "vms_left"), text_or(o, "site", "?"));
     }
 }
 

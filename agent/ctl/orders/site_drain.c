@@ -161,7 +161,7 @@ static char *progress_line(const json_t *status, const json_t *drain, const json
     const json_t *moving = json_object_get(status, "in_flight");
     const json_t *next = json_array_get(json_object_get(rest, "waves"), 0);
     struct buf line = {0};
-    buf_addf(&line, "VMs left in %s: %lld", text_or(drain, "site", "?"),
+    buf_addf(&line, "active VMs left in %s: %lld", text_or(drain, "site", "?"),
              (long long)number_at(drain, "vms_left"));
     if (text_at(drain, "reason") != NULL)
         buf_addf(&line, "; %s", text_at(drain, "reason"));
@@ -250,11 +250,29 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
 
 /* ---- signing ---- */
 
+/* A typing error in the settings leaves VMs out of the forecast, or a link without a budget. */
+static void warn_of_settings(const struct cli *cli)
+{
+    _cleanup_json_ json_t *status = NULL;
+    struct err ignored;
+    if (cli_get(cli, "/v1/status", &status, &ignored) < 0)
+        return;
+    const json_t *warnings = json_object_get(status, "site_warnings");
+    const json_t *sites = json_object_get(status, "sites");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        if (json_is_string(json_array_get(warnings, i)))
+            fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    for (size_t i = 0; i < json_array_size(sites); i++)
+        if (text_at(json_array_get(sites, i), "name") == NULL)
+            fputs("warning: some hosts are in no site; see: skein hosts -o wide\n", stderr);
+}
+
 static int start(const struct cli *cli, const struct site_drain_args *a,
                  const struct sign_args *sign, const struct wait_args *wait, json_t *order,
                  struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    warn_of_settings(cli);
     if (forecast(cli, order, &doc, err) < 0 || show(cli, a, doc, a->dry_run, err) < 0)
         return -(int)err->code;
     if (a->dry_run)
@@ -262,7 +280,7 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     int64_t seconds = (time_at(doc, "ends_at") - time_at(doc, "at")) / 1000;
     if (seconds > LIFETIME_S)
         fputs("warning: a signature lasts 30 days; run the command again before then\n", stderr);
-    if (!sign->yes && isatty(STDIN_FILENO) &&
+    if (!sign->yes &&
         !confirm("Move these VMs from %s to %s, without further approvals?", a->site, a->to_site))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     json_object_set_new(order, "forecast",
@@ -349,6 +367,8 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
     }
     if ((a->pause || (starts && !a->dry_run)) && (rc = sign_check(cli, sign)) != 0)
         return rc;
+    if (starts && !a->dry_run && !sign->yes && !isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     _cleanup_json_ json_t *order =
         json_pack("{s:s, s:s, s:s*, s:i, s:s*}", "type", SITE_DRAIN_TYPE, "site", a->site,
                   "to_site", a->to_site, "wave_size", wave_size, "together", a->together);

@@ -141,10 +141,14 @@ static int add_reported_wave(const struct cli *cli, const char *id, json_t *wave
     json_t *moves = json_array();
     for (size_t i = 0; i < json_array_size(reported); i++) {
         const json_t *m = json_array_get(reported, i);
+        bool lost_approval = strcmp(text_or(m, "state", ""), "CANCELLED") == 0 &&
+                             strcmp(text_or(m, "code", ""), err_name(ERR_EXPIRED)) == 0;
+        const char *message =
+            lost_approval ? "the drain was paused, or an approval expired" : text_at(m, "message");
         json_array_append_new(moves, json_pack("{s:s?, s:s?, s:s?, s:s?, s:s?, s:o, s:o}", "vm",
                                                text_at(m, "vm"), "from", text_at(m, "from"), "to",
                                                text_at(m, "to"), "state", text_at(m, "state"),
-                                               "message", text_at(m, "message"), "predicted",
+                                               "message", message, "predicted",
                                                reported_figures(json_object_get(m, "predicted")),
                                                "measured", reported_figures(m)));
     }

@@ -69,6 +69,8 @@ static json_t *blocked_rows(const json_t *doc)
     json_t *rows = json_array();
     for (size_t i = 0; i < json_array_size(blocked); i++) {
         const json_t *b = json_array_get(blocked, i);
+        if (is_report(doc) && strcmp(text_or(b, "code", ""), "IN_FLIGHT") == 0)
+            continue; /* its wave lists it */
         json_array_append_new(rows,
                               json_pack("[s, s, s, s, s]", text_or(b, "vm", "?"),
                                         text_or(b, "host", "?"), text_or(b, "code", "?"),

@@ -341,8 +341,11 @@ static bool is_back_in_use(const struct observation *o, const struct file_record
     if (vm == NULL || r->kind == FILE_KIND_BACKING || vm->state == SKEIN__VM_STATE__VM_INCOMING ||
         vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return false;
+    /* The observation may predate the end of a long migration, after which the source still has
+     * the stopped VM for a moment. */
     return (settled || (arrives && vm->state == SKEIN__VM_STATE__VM_RUNNING)) &&
-           libvirt_look_on(o->conn, r->uuid, &seen, &err) == 0 && seen.present && !seen.job;
+           libvirt_look_on(o->conn, r->uuid, &seen, &err) == 0 && seen.present && !seen.job &&
+           (r->kind != FILE_KIND_OLD_DISK || seen.state == SKEIN__VM_STATE__VM_RUNNING);
 }
 
 /* The absence of the VM never makes a file obsolete: the VM may have arrived and been undefined,

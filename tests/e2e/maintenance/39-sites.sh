@@ -47,7 +47,7 @@ check "a host drain stays within the site" wait_until 30 eval \
 check "the forecast is written" step --dry-run
 check "a VM's name stays text in the page" grep -qF '&lt;b&gt;wiki' "$SIM_FOLDER/forecast.html"
 check "VMs with the same tag share a wave" forecast_has '[.waves[] | [.moves[].vm] | sort] == [["db", "web"], ["<b>wiki", "mail"]]'
-check "an operator cannot start the drain" fails skein drain --site ams --to-site fra $(as operator)
+check "an operator cannot start the drain" fails skein drain --site ams --to-site fra --yes $(as operator)
 
 check "the first migration of db will fail" sim ctl fate db fail
 check "time slows down, so that the first wave lasts until the pause" sim ctl speed 1
@@ -73,3 +73,6 @@ check "the drain is ended" wait_until 30 skein drain --site ams --pause $(as adm
 check "a wave is rolled back" wait_until 30 skein plan rollback "$wave" --yes $(as operator)
 check "with an approval" approve_rollback
 check "a VM with a local disk is back" eval '[[ $(guest_host "<b>wiki") == hv[12] ]]'
+
+check "a misspelt link is accepted" wait_until 30 skein config set links.ams.far.mbps 100 $(as admin)
+check "and reported" wait_until 30 prints "names the site far" skein status
