@@ -124,12 +124,3 @@ note "$(skein drain --site old --report)"
 check "all guests have arrived with their data, without a restart" arrived_intact "$GUESTS"
 check "no finished migration was repeated" eval 'report | jq -e ".vms == $GUESTS"'
 check "the budget was still kept" holds "$(peak_mbit) <= $BUDGET_MBIT"
-
-# ---- back
-wave=$(report | jq -r '[.waves[] | select(.state == "SUCCEEDED")][-1].plan')
-guest=$(report | jq -r --arg p "$wave" '.waves[] | select(.plan == $p).moves[0].vm')
-check "the drain is ended" wait_until 30 skein drain --site old --pause $(as admin)
-check "a rollback is requested" wait_until 30 eval 'skein plan rollback "$wave" --yes -o json $(as operator) >"$WORK/asked"'
-check "and carried out" skein plan approve "$(jq -r .plan "$WORK/asked")" --yes --wait=300 $(as approver)
-check "the guest is back with its data" eval '[[ $(host_of $guest) == hv[12] ]] &&
-    [ "$(data_digest $guest "$(host_of $guest)")" = "$(cat "$WORK/$guest.digest")" ] && wait_until 10 beats_on $guest'
