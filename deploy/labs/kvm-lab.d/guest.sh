@@ -63,7 +63,7 @@ cmd_guest() {
   <cpu mode='host-model'/>
   <devices>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw' cache='none' queue_size='256'/> <!-- the tiny guest supports no other size -->
+      <driver name='qemu' type='raw' cache='none'/>
       <source file='$disk'/>
       <target dev='vda' bus='virtio'/>
     </disk>

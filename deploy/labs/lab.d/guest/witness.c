@@ -9,7 +9,7 @@
 
 #define DISK 0x10011AF4U
 #define PAGE 4096U
-#define QUEUE_MAX 256U
+#define QUEUE_MAX 1024U
 #define LINE 16U
 
 /* The device's registers. */
@@ -33,13 +33,14 @@ struct descriptor {
     uint16_t flags, next;
 };
 
-static volatile struct {
-    struct descriptor descriptors[QUEUE_MAX];
-    uint16_t available_flags, available_index, available[QUEUE_MAX];
-    __attribute__((aligned(PAGE))) uint16_t used_flags;
-    uint16_t used_index;
-    uint32_t used[2 * QUEUE_MAX];
-} queue;
+struct ring {
+    uint16_t flags, index;
+};
+
+/* The descriptors, followed by the available ring and, on a new page, the used ring. The device
+ * sets the number of entries, which is 256 in QEMU 7.2 and 1024 in Debian 13's QEMU 10. */
+static volatile struct descriptor queue[2 * QUEUE_MAX] __attribute__((aligned(PAGE)));
+static volatile struct ring *available, *used;
 
 static volatile uint32_t header[4]; /* type, reserved, sector 0 */
 static volatile char lines[PAGE] __attribute__((aligned(PAGE)));
@@ -56,10 +57,13 @@ void witness_start(void)
     outb((uint16_t)(found + STATUS), STATUS_DRIVER);
     outl((uint16_t)(found + FEATURES), 0);
     outw((uint16_t)(found + QUEUE_SELECT), 0);
-    if (inw((uint16_t)(found + QUEUE_SIZE)) != QUEUE_MAX)
+    const uint32_t size = inw((uint16_t)(found + QUEUE_SIZE));
+    if (size > QUEUE_MAX)
         return;
-    queue.available_flags = NO_INTERRUPT;
-    outl((uint16_t)(found + QUEUE_PAGE), (uint32_t)&queue / PAGE);
+    available = (volatile struct ring *)(queue + size);
+    used = (volatile struct ring *)(((uint32_t)available + 6 + 2 * size + PAGE - 1) & ~(PAGE - 1));
+    available->flags = NO_INTERRUPT;
+    outl((uint16_t)(found + QUEUE_PAGE), (uint32_t)queue / PAGE);
     outb((uint16_t)(found + STATUS), STATUS_READY);
     port = found;
 }
@@ -69,12 +73,12 @@ static int transfer(uint32_t type)
 {
     const uint16_t data_flags = type == REQUEST_READ ? HAS_NEXT | DEVICE_WRITES : HAS_NEXT;
     header[0] = type;
-    queue.descriptors[0] = (struct descriptor){(uint32_t)header, 0, sizeof header, HAS_NEXT, 1};
-    queue.descriptors[1] = (struct descriptor){(uint32_t)lines, 0, PAGE, data_flags, 2};
-    queue.descriptors[2] = (struct descriptor){(uint32_t)&status, 0, 1, DEVICE_WRITES, 0};
-    queue.available_index++; /* every entry of the ring is 0, the first descriptor */
+    queue[0] = (struct descriptor){(uint32_t)header, 0, sizeof header, HAS_NEXT, 1};
+    queue[1] = (struct descriptor){(uint32_t)lines, 0, PAGE, data_flags, 2};
+    queue[2] = (struct descriptor){(uint32_t)&status, 0, 1, DEVICE_WRITES, 0};
+    available->index++; /* every entry of the ring is 0, the first descriptor */
     outw((uint16_t)(port + QUEUE_NOTIFY), 0);
-    while (queue.used_index != queue.available_index)
+    while (used->index != available->index)
         __asm__ volatile("hlt");
     return status == 0;
 }
