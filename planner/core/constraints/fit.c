@@ -175,7 +175,10 @@ static enum fit_code check_times(const struct model_vm *vm, msec now, msec coold
         time_format(vm->hold_until, until);
         enum fit_code c = fit_refuse(ret, FIT_HOLD, "%s is held until %s", vm_label(vm), until);
         return fit_relax(ret, c, "wait_ms", sat_sub(vm->hold_until, now), NULL,
-                         "wait until %s, or release the hold on %s", until, vm_label(vm));
+                         vm->hold_after_move == TRI_YES
+                             ? "wait until %s, because %s was migrated manually"
+                             : "wait until %s, or release the hold on %s",
+                         until, vm_label(vm));
     }
     msec ready = vm->last_move == QUANTITY_UNKNOWN
                      ? QUANTITY_UNKNOWN

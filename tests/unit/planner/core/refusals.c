@@ -359,6 +359,16 @@ static void red_hat_machine_types_need_red_hat_qemu(void **state _unused_)
     }
 }
 
+static void a_hold_after_a_manual_migration_only_expires(void **state _unused_)
+{
+    struct fit_refusal why = {0};
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'v':{'hold_until':'2026-11-23T00:00:00Z','hold_after_move':true}}");
+    assert_int_equal(fit_movable(m, model_find_vm(m, "v"), 0, 0, false, &why), FIT_HOLD);
+    assert_string_equal(why.relax,
+                        "wait until 2026-11-23T00:00:00Z, because v was migrated manually");
+}
+
 static void a_shut_off_vm_must_be_started_for_a_disk_copy(void **state _unused_)
 {
     struct fit_refusal why = {0};
@@ -406,6 +416,7 @@ int main(void)
         cmocka_unit_test(saved_memory_needs_its_cpu_and_networks),
         cmocka_unit_test(a_file_of_another_size_is_not_called_missing),
         cmocka_unit_test(red_hat_machine_types_need_red_hat_qemu),
+        cmocka_unit_test(a_hold_after_a_manual_migration_only_expires),
         cmocka_unit_test(a_shut_off_vm_must_be_started_for_a_disk_copy),
         cmocka_unit_test(an_accepted_loss_lifts_only_its_own_refusal),
         cmocka_unit_test(accepted_losses_are_part_of_the_signed_parameters),
