@@ -85,6 +85,7 @@ host_wait() {
         ((SECONDS < deadline)) || die "$name has not mounted /srv/vms after $BOOT_TIMEOUT s; see $STATE/hosts/$name/console"
         sleep 2
     done
+    host_ssh "$name" udevadm settle --timeout $BOOT_TIMEOUT </dev/null # udev loads the drivers of KVM and the BMC
 }
 
 host_stop() {
