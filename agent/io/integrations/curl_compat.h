@@ -1,4 +1,4 @@
-/* curl_compat.h - supports libcurl 7.76, which Enterprise Linux 9 ships. Include it after curl.h. */
+/* curl_compat.h - supports libcurl 7.76 of Enterprise Linux 9. Include it after curl.h. */
 #ifndef SKEIN_AGENT_IO_INTEGRATIONS_CURL_COMPAT_H
 #define SKEIN_AGENT_IO_INTEGRATIONS_CURL_COMPAT_H
 
