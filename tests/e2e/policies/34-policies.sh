@@ -91,8 +91,9 @@ check "one is for the policy, whatever its file is called" skein order add --pol
 check "gold and batch part" wait_until 60 eval '[ "$(guest_host vm1)" != "$(guest_host vm2)" ]'
 check "nothing is doubled or lost" all_guests_well
 check "why it is there is known" wait_until 20 explains '.since != null and .plan.policy == "gold_apart"' vm2
-check "and why it does not go back" explains '[.answers[] | select(.code == "GOLD_BESIDE_BATCH" and .by == "gold_apart")] | length == 1' vm2 hv1
-check "people can read it" prints "GOLD_BESIDE_BATCH" skein policy explain vm2 hv1
+# Just after a migration, the leader can have the source's new VM list and the destination's old one, and neither has the VM.
+check "and why it does not go back" wait_until 20 explains '[.answers[] | select(.code == "GOLD_BESIDE_BATCH" and .by == "gold_apart")] | length == 1' vm2 hv1
+check "people can read it" wait_until 20 prints "GOLD_BESIDE_BATCH" skein policy explain vm2 hv1
 
 # ---- a broken update
 sed 's/^function P.trigger(c)/&\n    local no = #c.vms > 6 and c.nonsense/' "$GOLD" >"$SIM_FOLDER/broken.lua"
