@@ -172,7 +172,8 @@ act_facts() {
         def outcome: {"move.succeeded": "succeeded", "move.undone": "failed", "move.failed": "failed",
             "move.skipped": "skipped", "move.cancelled": "cancelled", "move.returned": "returned",
             "needs.operator": "needs-operator"}[.event];
-        sort_by(.at) | map(
+        # A whole second has no fraction, and its "Z" would sort after the "." of later times in that second.
+        sort_by(.at | rtrimstr("Z")) | map(
             if .event == "permit.issued" then of + {fact: "permit", permit, term, attempt}
             elif .event == "move.started" and (has("reporter") | not) then of + {fact: "started", host: $from, vm: $vm, to: $to, permit}
             elif outcome != null and (has("reporter") | not) then of + {fact: "ended", host: .host, what: outcome}
