@@ -80,6 +80,7 @@ struct world {
     struct letter *letters;
     bool cut[NODES_MAX][NODES_MAX]; /* one-way */
     unsigned loss_percent, delay_ms, twice_percent, entry_bytes;
+    bool default_log; /* nodes that start compact their log as agents do */
     uint64_t (*arrival)(struct world *w, size_t from, size_t to); /* NULL: by delay_ms */
     struct record truth[ENTRIES_MAX]; /* by index: what was first applied there */
     uint64_t leader_of[TERMS_MAX];    /* by term: node + 1 */

@@ -243,8 +243,8 @@ static void start(struct node *n)
                                      .replaces = n->w->now >= n->w->replaces_at,
                                      .self = names[n->n],
                                      .election_timeout_ms = ELECTION_MS,
-                                     .snapshot_threshold = 12,
-                                     .snapshot_trailing = 4};
+                                     .snapshot_threshold = n->w->default_log ? 0 : 12,
+                                     .snapshot_trailing = n->w->default_log ? 0 : 4};
     struct voter_groups_seams seams = {
         .raft = {.disk = {n, disk_load, disk_submit, disk_submit_wait, disk_snapshot_get},
                  .clock = {n, clock_now, clock_random}},

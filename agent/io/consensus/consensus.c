@@ -76,6 +76,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     uint64_t term = libraft_term_of(&c->raft, index);
     *result = NULL;
     c->cb.on_apply(c->cb.arg, index, term, buf->base, buf->len);
+    consensus_count_entry(c, buf->len);
     answer_applied(c, index, term);
     return 0;
 }

@@ -47,8 +47,8 @@ struct consensus_conf {
     bool eager; /* it is to lead, if the others let it: it stands for election at once */
     unsigned election_timeout_ms; /* 0: 1000. A leader is given up after 1 to 2 times this */
     unsigned heartbeat_ms;        /* 0: a tenth of it */
-    unsigned snapshot_threshold;  /* entries after which the log is compacted; 0: 32 to 1024 */
-    unsigned snapshot_trailing;   /* entries kept behind a snapshot for laggards; 0: 32 to 256 */
+    unsigned snapshot_threshold;  /* entries after which the log is compacted; 0: by size */
+    unsigned snapshot_trailing;   /* entries kept behind a snapshot for laggards; 0: 4 to 256 */
 };
 
 /* arg is the one given with the callbacks. */

@@ -42,6 +42,9 @@ struct consensus {
     bool quiet;     /* inside consensus_propose or _open: no callbacks but send */
 
     uint64_t no_snapshot_at; /* last_applied when one was refused */
+    size_t state_bytes;      /* of the last snapshot */
+    size_t log_bytes;        /* applied since the last snapshot */
+    unsigned log_entries;    /* applied since the last snapshot */
 
     struct raft_barrier barrier;
     uint64_t barrier_term, barrier_index; /* of the one under way or done */
@@ -72,6 +75,8 @@ void consensus_leave(void *consensus);
 void consensus_set_fsm(struct consensus *c);
 /* How long the log gets beside a state of that size, where the configuration does not say. */
 void consensus_fit_log(struct consensus *c, size_t state_bytes);
+/* Requests a snapshot if the applied entries have become large. */
+void consensus_count_entry(struct consensus *c, size_t len);
 void consensus_free(struct consensus *c); /* the memory; libraft is closed or was never started */
 DEFINE_CLEANUP(struct consensus, consensus_free)
 

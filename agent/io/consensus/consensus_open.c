@@ -15,6 +15,10 @@
 #define SNAPSHOT_THRESHOLD_MOST 1024
 #define SNAPSHOT_TRAILING_LEAST 32
 #define SNAPSHOT_TRAILING_MOST 256
+/* Entries with VM definitions are much larger, so the log also has a limit in bytes. */
+#define LOG_BYTES_MIN ((size_t)128 << 10)
+#define LOG_SHARE_OF_STATE 4 /* the log may grow to a quarter of the state's size */
+#define LARGE_TRAILING_MIN 4
 
 static int compare_names(const void *a, const void *b)
 {
@@ -97,6 +101,19 @@ static int new_backend(struct consensus *c, struct err *err)
     return raft_backend_new(&conf, &c->backend, err);
 }
 
+static bool log_is_large(const struct consensus *c)
+{
+    return c->log_bytes >= MAX(c->state_bytes / LOG_SHARE_OF_STATE, LOG_BYTES_MIN);
+}
+
+void consensus_count_entry(struct consensus *c, size_t len)
+{
+    c->log_bytes += len;
+    c->log_entries++;
+    if (c->conf.snapshot_threshold == 0 && log_is_large(c))
+        raft_set_snapshot_threshold(&c->raft, 1);
+}
+
 void consensus_fit_log(struct consensus *c, size_t state_bytes)
 {
     unsigned entries = (unsigned)MIN(state_bytes / ENTRY_BYTES, (size_t)SNAPSHOT_THRESHOLD_MOST);
@@ -106,6 +123,10 @@ void consensus_fit_log(struct consensus *c, size_t state_bytes)
     if (trailing == 0)
         trailing = MAX(entries * SNAPSHOT_TRAILING_MOST / SNAPSHOT_THRESHOLD_MOST,
                        (unsigned)SNAPSHOT_TRAILING_LEAST);
+    if (c->conf.snapshot_trailing == 0 && log_is_large(c))
+        trailing = MIN(trailing, MAX(c->log_entries / 4, (unsigned)LARGE_TRAILING_MIN));
+    c->state_bytes = state_bytes;
+    c->log_bytes = c->log_entries = 0;
     raft_set_snapshot_threshold(&c->raft, threshold);
     raft_set_snapshot_trailing(&c->raft, trailing);
 }

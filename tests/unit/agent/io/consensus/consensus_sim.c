@@ -235,6 +235,27 @@ static void test_a_laggard_gets_the_snapshot(void **state _unused_)
     lag(0, 100, 0);
 }
 
+static void test_large_entries_are_compacted_early(void **state _unused_)
+{
+    struct world *w = world_new(9, 3);
+    w->default_log = true;
+    for (size_t i = 0; i < 3; i++) {
+        crash(&w->nodes[i]);
+        start(&w->nodes[i]);
+    }
+    wait_for_leader(w, 20 * ELECTION_MS);
+    propose_some(w, 10);
+    assert_int_equal(w->nodes[0].disk.on_disk.snapshot.index, 0);
+    w->entry_bytes = 32 << 10;
+    propose_some(w, 60);
+    w->entry_bytes = 0;
+    run_for(w, 2 * ELECTION_MS);
+    for (size_t i = 0; i < 3; i++)
+        assert_in_range(w->nodes[i].disk.on_disk.n_entries, 1, 8);
+    converge(w);
+    world_free(w);
+}
+
 /* A state of 2 MB, with loss: parts are sent again. */
 static void test_a_large_snapshot_goes_in_parts(void **state _unused_)
 {
@@ -334,6 +355,7 @@ int main(void)
         cmocka_unit_test(test_a_deposed_leader_that_is_deaf),
         cmocka_unit_test(test_an_outdated_voter_makes_the_majority),
         cmocka_unit_test(test_a_laggard_gets_the_snapshot),
+        cmocka_unit_test(test_large_entries_are_compacted_early),
         cmocka_unit_test(test_a_large_snapshot_goes_in_parts),
         cmocka_unit_test(test_large_entries_go_in_parts),
         cmocka_unit_test(test_a_steady_stream_commits),
