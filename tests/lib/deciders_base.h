@@ -95,6 +95,7 @@ struct world {
     bool views_frozen;           /* hosts tell the voters nothing */
     bool checker_refuses;
     const char *refusals; /* the answer to validations; NULL: all moves are allowed */
+    int validations;      /* that a worker has answered */
     unsigned agreement;   /* what the policies ask for */
     msec hold;
     struct buf audit;          /* "event event ..." of the leaders */

@@ -179,6 +179,7 @@ static void evaluated(struct world *w, struct message *m)
         return;
     struct err err = {0};
     if (m->eval->validate != NULL) {
+        w->validations++;
         struct evaluated said = {.refusals = (char *)(w->refusals != NULL ? w->refusals : "[]")};
         WITH_STEP(w, m->voter, leader_evaluated(me->d, s, me->view, me->st, m->token, &err, &said));
         return;

@@ -381,6 +381,20 @@ static void show_merged(struct api_context *c, const struct call *call, const js
         show_status(c, &call->caller, planner, why);
 }
 
+/* A waiting plan is shown with the policy's current objections, which a worker must compute. */
+static bool wait_for_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                             const struct api_request *r)
+{
+    struct err err;
+    const struct plan *plan = state_plan(c->state, r->id);
+    if (plan == NULL || !leader_preview(c->duty, c->step, c->view, c->state, plan) ||
+        !api_can_wait(api, &err))
+        return false;
+    api_add_call(api,
+                 &(struct call){.stage = CALL_RESEND, .caller = *caller, .call = copy_call(r)});
+    return true;
+}
+
 static void read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
                             const struct api_request *r, const struct route *route)
 {
@@ -388,6 +402,8 @@ static void read_at_planner(struct api *api, struct api_context *c, const struct
     struct caller asker = *caller;
     if (route->place == BETTER) /* what is known here is answer enough */
         asker.planner_by = 0;
+    if (route->show == api_show_plan && wait_for_preview(api, c, caller, r))
+        return;
     if (api_leads(c))
         show(c, caller, r, route->show);
     else if (api_hand_on(api, c, &asker, r, false, &err) == 0)

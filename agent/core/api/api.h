@@ -23,7 +23,7 @@ struct api_context {
     const struct view *view;
     const struct membership *membership; /* NULL: no mesh to speak of (tests) */
     const struct state *state;
-    const struct leader *duty;
+    struct leader *duty;
     const struct exec *exec;
     const struct reserve *reserve;
     const struct reporter *reporter; /* may be NULL */

@@ -297,8 +297,6 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
         tend_approved(d, s, view, state, p);
     else if (plan_state_running(p->state))
         leader_drive(d, s, view, state, p);
-    if (!plan_state_running(p->state) && !leader_busy(d, p->body->id))
-        leader_preview(d, s, view, state, p);
 }
 
 /* The more urgent class first: it gets the VM that two plans want, and the places for moves at the

@@ -93,6 +93,10 @@ const char *leader_idle_reason(const struct leader *d);
  */
 json_t *leader_status(const struct leader *d);
 
+/* Call this function before leader_objections(). It asks the policy about a plan that has not
+ * started, unless the last answer is recent. True: the answer is pending, so call it again soon. */
+bool leader_preview(struct leader *d, struct step *s, const struct view *view,
+                    const struct state *state, const struct plan *p);
 /* Why actions of a plan that has not started would be refused now: a list of sentences, a new
  * reference. */
 json_t *leader_objections(const struct leader *d, const struct step *s, const struct view *view,

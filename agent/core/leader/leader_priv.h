@@ -439,9 +439,6 @@ void leader_hooks_clear(struct leader *d);
 /* True if the action may have a permit now. Otherwise it waits, and is cancelled if it stays
  * refused. */
 bool leader_validate(const struct drive *v);
-/* Keeps the policy's opinion of a plan that has not started up to date, for its approver. */
-void leader_preview(struct leader *d, struct step *s, const struct view *view,
-                    const struct state *state, const struct plan *p);
 /* True if the evaluation with this token was a validation. */
 bool leader_validation_heard(struct leader *d, const struct step *s, const struct state *state,
                              uint64_t token, const struct err *err, const struct evaluated *answer);

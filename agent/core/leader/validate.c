@@ -19,10 +19,11 @@
 
 #define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
 #define RETRY_MS 1000        /* between two validations of an action that must wait */
-/* A waiting plan is validated for its approver this often. A snapshot costs more in a large fleet,
- * so the period grows with the number of hosts. */
+/* A waiting plan is validated when a user reads it, but at most this often. A snapshot costs more
+ * in a large fleet, so the period grows with the number of hosts. */
 #define PREVIEW_MS 3000
 #define PREVIEW_MS_PER_HOST 20
+#define PREVIEW_WAIT_MS 3000 /* the reader waits at most this long for the worker */
 #define PREVIEW_MOVES_MAX 50 /* later migrations are not shown to the filter until their turn */
 
 struct validation {
@@ -516,15 +517,17 @@ int leader_validation_holds(const struct leader *d, const struct plan *p, struct
 
 /* ---- for the approver ---- */
 
-void leader_preview(struct leader *d, struct step *s, const struct view *view,
+bool leader_preview(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state, const struct plan *p)
 {
-    if (!has_policy(d, state, p) || !leader_time_known(d, s))
-        return;
+    if (!d->leads || plan_state_ended(p->state) || plan_state_running(p->state) ||
+        !has_policy(d, state, p) || !leader_time_known(d, s))
+        return false;
     struct validation *x = validation_of(d, p);
     msec period = MAX((msec)PREVIEW_MS, (msec)view_count(view) * PREVIEW_MS_PER_HOST);
     if (s->now.mono - x->answered >= period && s->now.wall - p->made_at >= period)
         ask_policy(d, s, view, state, p, x);
+    return x->q.token != 0 && s->now.mono - x->q.asked < PREVIEW_WAIT_MS;
 }
 
 json_t *leader_objections(const struct leader *d, const struct step *s, const struct view *view,

@@ -182,6 +182,24 @@ static void test_what_differs(void **unused _unused_)
     world_free(w);
 }
 
+static void test_a_plan_is_shown_after_its_preview(void **unused _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE], path[128];
+    add_plan(w, "safety", NULL, digest);
+    snprintf(path, sizeof path, "/v1/plans/%.12s", digest);
+    preview_is_pending = true;
+    call(w, "GET", path, NULL, NULL);
+    api_tick(w->api, &w->c);
+    assert_null(find_effect(w, EFFECT_ANSWER));
+    preview_is_pending = false;
+    api_tick(w->api, &w->c);
+    _cleanup_json_ json_t *plan = answered(w, 200);
+    assert_string_equal(text_at(plan, "digest"), digest);
+    assert_false(api_waits(w->api));
+    world_free(w);
+}
+
 static void test_progress_of_a_running_move(void **unused _unused_)
 {
     struct world *w = world_new("hv1");
@@ -549,6 +567,7 @@ int main(void)
         cmocka_unit_test(test_hosts_and_vms),
         cmocka_unit_test(test_plans),
         cmocka_unit_test(test_what_differs),
+        cmocka_unit_test(test_a_plan_is_shown_after_its_preview),
         cmocka_unit_test(test_progress_of_a_running_move),
         cmocka_unit_test(test_wrong_paths),
         cmocka_unit_test(test_tokens),

@@ -34,6 +34,15 @@ int leader_held_back(const struct leader *d _unused_, const struct step *s _unus
     return 0;
 }
 
+static bool preview_is_pending;
+
+bool leader_preview(struct leader *d _unused_, struct step *s _unused_,
+                    const struct view *view _unused_, const struct state *state _unused_,
+                    const struct plan *p _unused_)
+{
+    return preview_is_pending;
+}
+
 json_t *leader_objections(const struct leader *d _unused_, const struct step *s _unused_,
                           const struct view *view _unused_, const struct state *state _unused_,
                           const struct plan *p _unused_)

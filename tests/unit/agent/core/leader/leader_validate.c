@@ -4,7 +4,7 @@
 #define TOO_HOT "[{\"action\":\"%s\",\"code\":\"NO_HEADROOM\",\"message\":\"hv3 is too hot\"}]"
 
 /* The plan of vm0 to hv3 waits for approval, and its policy has a text that can be asked. */
-static void plan_with_policy(struct world *w)
+static void waiting_plan_with_policy(struct world *w)
 {
     static const struct node_policy alpha = {"alpha", "return P", 8};
     want_one(w);
@@ -13,6 +13,11 @@ static void plan_with_policy(struct world *w)
         w->voters[v].conf.sources = &alpha;
         w->voters[v].conf.n_sources = 1;
     }
+}
+
+static void plan_with_policy(struct world *w)
+{
+    waiting_plan_with_policy(w);
     approve(w);
     w->n_wanted = 0;
 }
@@ -83,6 +88,26 @@ static void a_policy_that_cannot_answer_allows_nothing(void **state _unused_)
     assert_non_null(strstr(first_item(&w)->report->message, "policy alpha could not validate"));
 }
 
+static bool reader_waits(struct world *w)
+{
+    bool waits = false;
+    WITH_STEP(w, w->leader, waits = leader_preview(me->d, s, me->view, me->st, newest(w)));
+    return waits;
+}
+
+static void a_waiting_plan_is_validated_only_for_a_reader(void **state _unused_)
+{
+    WITH_WORLD(10);
+    waiting_plan_with_policy(&w);
+    world_run(&w, 4000);
+    assert_int_equal(w.validations, 0);
+    assert_true(reader_waits(&w));
+    assert_true(reader_waits(&w));
+    world_run(&w, 1000);
+    assert_false(reader_waits(&w));
+    assert_int_equal(w.validations, 1);
+}
+
 static void a_backup_is_waited_for(void **state _unused_)
 {
     WITH_WORLD(10);
@@ -107,6 +132,7 @@ int main(void)
         cmocka_unit_test(a_lasting_refusal_by_the_policy_cancels),
         cmocka_unit_test(a_brief_refusal_only_delays),
         cmocka_unit_test(a_policy_that_cannot_answer_allows_nothing),
+        cmocka_unit_test(a_waiting_plan_is_validated_only_for_a_reader),
         cmocka_unit_test(a_backup_is_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
