@@ -28,8 +28,16 @@ struct candidate {
     bool repeated; /* an earlier request for this VM got this host */
 };
 
+/* The hosts for one VM. */
+struct ranking {
+    struct candidate *list; /* the hosts that pass, the best first */
+    int n;
+    json_t *rejected; /* the other hosts with their reasons, or NULL if nobody needs these */
+};
+
 struct search {
     struct placing x;
+    struct ranking first;    /* of the first VM, for both the search and the explanation */
     struct survive *survive; /* NULL: N+k is not required */
     int64_t n_plus;
     int *new_vms;               /* [count] */
@@ -156,11 +164,17 @@ static void prefer_judged(const struct placing *x, struct candidate *list, int n
     list[0] = judged;
 }
 
-/* Fills ret with the hosts that pass, the best first. `rejected`, if given, gets the others. */
-static int rank(struct search *q, int vm, struct candidate *ret, json_t *rejected)
+static void ranking_done(struct ranking *r)
+{
+    free(r->list);
+    json_decref(r->rejected);
+}
+
+static struct ranking rank(struct search *q, int vm, bool with_reasons)
 {
     struct placing *x = &q->x;
-    int n = 0;
+    struct ranking r = {.list = xcalloc((size_t)x->n_hosts + 1, sizeof *r.list),
+                        .rejected = with_reasons ? json_array() : NULL};
     set_allowed_violations(q);
     place_costs_update(x);
     for (int h = 0; h < x->n_hosts; h++) {
@@ -168,15 +182,15 @@ static int rank(struct search *q, int vm, struct candidate *ret, json_t *rejecte
         v.reason[0] = '\0';
         if (q->banned[h] > 0 || (x->job->only_host != MODEL_NONE && h != x->job->only_host))
             continue;
-        if (!place_rejects(x, vm, h, rejected != NULL ? &v : NULL))
-            ret[n++] = assess(x, vm, h);
-        else if (rejected != NULL)
-            json_array_append_new(rejected, rejection_json(x, h, &v));
+        if (!place_rejects(x, vm, h, with_reasons ? &v : NULL))
+            r.list[r.n++] = assess(x, vm, h);
+        else if (with_reasons)
+            json_array_append_new(r.rejected, rejection_json(x, h, &v));
     }
     q->effort -= x->n_hosts;
-    qsort(ret, (size_t)n, sizeof *ret, by_rank);
-    prefer_judged(x, ret, n);
-    return n;
+    qsort(r.list, (size_t)r.n, sizeof *r.list, by_rank);
+    prefer_judged(x, r.list, r.n);
+    return r;
 }
 
 /* ---- the search ---- */
@@ -201,8 +215,12 @@ static bool place_from(struct search *q, int depth)
     }
     if (depth == x->n_vms)
         return true;
-    _cleanup_(freep) struct candidate *list = xcalloc((size_t)x->n_hosts + 1, sizeof *list);
-    int vm = x->vms[depth], n = rank(q, vm, list, NULL);
+    int vm = x->vms[depth];
+    _cleanup_(ranking_done) struct ranking later = {0};
+    if (depth > 0)
+        later = rank(q, vm, false);
+    const struct candidate *list = depth > 0 ? later.list : q->first.list;
+    int n = depth > 0 ? later.n : q->first.n;
     bool done = false;
     for (int i = 0; i < n && !done && q->effort > 0; i++) {
         q->path[depth] = list[i].host;
@@ -248,10 +266,15 @@ static json_t *drawback_of(struct placing *x, int vm, const struct candidate *c,
 
 static json_t *rank_json(struct placing *x, int vm, const struct candidate *c)
 {
-    return json_pack("{s:s, s:I, s:I, s:o*}", "host", x->m->hosts[c->host].name, "cpu_percent",
-                     (json_int_t)llround(100 * place_cpu_after(x, vm, c->host)), "memory_percent",
-                     (json_int_t)llround(100 * place_memory_after(x, vm, c->host)), "drawback",
-                     drawback_of(x, vm, c, x->s->cost));
+    json_t *o = json_object(), *drawback = drawback_of(x, vm, c, x->s->cost);
+    json_object_set_new_nocheck(o, "host", json_string(x->m->hosts[c->host].name));
+    json_object_set_new_nocheck(o, "cpu_percent",
+                                json_integer(llround(100 * place_cpu_after(x, vm, c->host))));
+    json_object_set_new_nocheck(o, "memory_percent",
+                                json_integer(llround(100 * place_memory_after(x, vm, c->host))));
+    if (drawback != NULL)
+        json_object_set_new_nocheck(o, "drawback", drawback);
+    return o;
 }
 
 /* Does the host fail in a way that only shows with the VM on it? */
@@ -275,12 +298,13 @@ static bool fails_later(struct search *q, int vm, int host, bool check_n_plus, b
 }
 
 /* Adds "ranking" and "rejected" for the VM. chosen is its host, or MODEL_NONE. */
-static void explain(struct search *q, int vm, int chosen, json_t *answer)
+static void explain(struct search *q, int vm, const struct ranking *r, int chosen, json_t *answer)
 {
     struct placing *x = &q->x;
-    _cleanup_(freep) struct candidate *list = xcalloc((size_t)x->n_hosts + 1, sizeof *list);
-    json_t *ranking = json_array(), *rejected = json_array();
-    int n = rank(q, vm, list, rejected), checks = x->n_hosts <= SMALL_CLUSTER ? n : N_PLUS_RANKS;
+    const struct candidate *list = r->list;
+    json_t *ranking = json_array(), *rejected = json_incref(r->rejected);
+    int n = r->n, checks = x->n_hosts <= SMALL_CLUSTER ? n : N_PLUS_RANKS;
+    set_allowed_violations(q);
     bool before_chosen = true;
     for (int i = 0; i < n; i++) {
         struct planner_verdict v;
@@ -302,7 +326,7 @@ static void answer_placed(struct search *q, json_t *answer)
 {
     struct placing *x = &q->x;
     json_t *hosts = json_object_get(answer, "hosts");
-    explain(q, x->vms[0], q->best_path[0], answer);
+    explain(q, x->vms[0], &q->first, q->best_path[0], answer);
     json_object_set_new(answer, "host", json_string(x->m->hosts[q->best_path[0]].name));
     for (int i = 0; i < x->n_vms; i++) {
         int vm = x->vms[i], host = q->best_path[i];
@@ -325,7 +349,11 @@ static void answer_refused(struct search *q, json_t *answer)
     struct placing *x = &q->x;
     for (int i = 0; i < q->best_depth; i++)
         put(x, x->vms[i], q->best_path[i]);
-    explain(q, x->vms[q->best_depth], MODEL_NONE, answer);
+    int vm = x->vms[q->best_depth];
+    _cleanup_(ranking_done) struct ranking later = {0};
+    if (q->best_depth > 0)
+        later = rank(q, vm, true);
+    explain(q, vm, q->best_depth > 0 ? &later : &q->first, MODEL_NONE, answer);
     json_object_set_new(answer, "message",
                         q->best_depth == 0
                             ? json_sprintf("no host can take %s", vm_label(&x->m->vms[x->vms[0]]))
@@ -335,6 +363,28 @@ static void answer_refused(struct search *q, json_t *answer)
 /* ---- the whole ---- */
 
 /* A cluster that has already lost its N+k reserve keeps as much of the reserve as it has. */
+static void keep_reserve(struct search *q, int64_t asked)
+{
+    struct placing *x = &q->x;
+    bool migrates = x->job->kind == PLACE_MIGRATE;
+    /* If the snapshot requires N+k, a migration's plan is held to a stricter test. */
+    if (x->n_hosts > SMALL_CLUSTER && (!migrates || x->m->limits.n_plus <= 0)) {
+        while (q->n_plus > 0 &&
+               (q->survive = survive_new_by_class(x->l, x->s, (int)q->n_plus)) == NULL)
+            q->n_plus--;
+        return;
+    }
+    if (!migrates) {
+        q->survive = survive_look(x->l, x->s, (int)q->n_plus);
+        if (x->n_hosts > q->n_plus && survive_step(q->survive))
+            return;
+        survive_free(TAKE_PTR(q->survive));
+    }
+    q->n_plus = survive_most(x->l, x->s, MIN(asked, (int64_t)x->n_hosts - 1));
+    if (q->n_plus > 0)
+        q->survive = survive_new(x->l, x->s, (int)q->n_plus);
+}
+
 static void require_n_plus(struct search *q)
 {
     struct placing *x = &q->x;
@@ -344,17 +394,7 @@ static void require_n_plus(struct search *q)
     q->n_plus = MIN(asked, (int64_t)x->n_hosts);
     if (q->n_plus <= 0)
         return;
-    if (x->job->kind != PLACE_MIGRATE) { /* a plan's steps are held to a stricter test */
-        q->survive = q->n_plus == 1 && x->n_hosts > SMALL_CLUSTER
-                         ? survive_look_by_class(x->l, x->s)
-                         : survive_look(x->l, x->s, (int)q->n_plus);
-        if (x->n_hosts > q->n_plus && survive_step(q->survive))
-            return;
-        survive_free(TAKE_PTR(q->survive));
-    }
-    q->n_plus = survive_most(x->l, x->s, MIN(asked, (int64_t)x->n_hosts - 1));
-    if (q->n_plus > 0)
-        q->survive = survive_new(x->l, x->s, (int)q->n_plus);
+    keep_reserve(q, asked);
     if (q->n_plus < asked)
         json_array_append_new(x->job->warnings,
                               json_sprintf("the cluster already lacks its N+%" PRId64
@@ -421,6 +461,7 @@ static void search_done(struct search *q)
                            x->term_index,  x->first_objection,  x->next_objection,
                            q->new_vms,     q->banned,           q->path,
                            q->best_path,   q->violations_before};
+    ranking_done(&q->first);
     survive_free(q->survive);
     search_state_freep(&x->s);
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
@@ -431,13 +472,12 @@ json_t *place_candidates(struct place_job *job, int *ret_vms)
 {
     static const struct place_policies none;
     _cleanup_(search_done) struct search q = {0};
-    _cleanup_(freep) struct candidate *list = xcalloc((size_t)job->model->n_hosts, sizeof *list);
     json_t *names = json_array();
     search_init(&q, job, &none);
     lift(&q.x);
-    int passed = rank(&q, q.x.vms[0], list, NULL);
-    for (int i = 0; i < passed; i++)
-        json_array_append_new(names, json_string(job->base->hosts[list[i].host].name));
+    q.first = rank(&q, q.x.vms[0], false);
+    for (int i = 0; i < q.first.n; i++)
+        json_array_append_new(names, json_string(job->base->hosts[q.first.list[i].host].name));
     *ret_vms = q.x.n_vms;
     return names;
 }
@@ -448,6 +488,7 @@ static void search(struct place_job *job, const struct place_policies *policies,
     search_init(&q, job, policies);
     require_n_plus(&q);
     lift(&q.x);
+    q.first = rank(&q, q.x.vms[0], true);
     if (place_from(&q, 0))
         answer_placed(&q, answer);
     else

@@ -370,6 +370,17 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
     return 0;
 }
 
+/* The VMs to place are on one host, as are the VMs that must migrate together with them. */
+static bool *find_movers(struct place_job *job)
+{
+    struct model *m = job->model;
+    bool *movers = arena_array(&m->arena, (size_t)m->n_vms, sizeof *movers);
+    const struct model_host *h = &m->hosts[m->vms[job->first].host];
+    for (int i = 0; i < h->n_vms; i++)
+        movers[h->vms[i]] = true;
+    return movers;
+}
+
 struct lower *place_job_lower(struct place_job *job)
 {
     if (job->lowering != NULL)
@@ -378,6 +389,7 @@ struct lower *place_job_lower(struct place_job *job)
     w->problem =
         (struct planner_problem){.model = job->model,
                                  .mode = PLANNER_MOVES,
+                                 .candidate = find_movers(job),
                                  .now = job->model->taken_at,
                                  .override_holds = true,
                                  .copy_storage = job->kind != PLACE_MIGRATE || job->copy_storage,

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "planner/worker/api/policy.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/confine.h"
 #include "planner/worker/fork_server.h"
@@ -183,6 +184,7 @@ static pid_t fork_sibling(void)
 static _Noreturn void stem_main(void)
 {
     warm_up();
+    policy_compile_prelude();
     while (receive_files()) {
         tzdata_refresh();
         pid_t pid = fork_sibling();

@@ -20,6 +20,7 @@
 #define TICK_MS 100
 #define REPORTS_PER_TICK 2
 #define TICKS_BETWEEN 150
+#define BURST_GAP_MS 20
 #define EVALUATE_MS 30000 /* the defaults of agent.conf */
 #define RECORD_MS 60000
 #define ROUNDS 4 /* of evaluations */
@@ -29,22 +30,50 @@
     "guards = true }\nfunction P.trigger(c) return #c.hosts == 0 end\n"                            \
     "function P.filter(c, vm, host) return " filter " end\nreturn P"
 
-enum request { NEW_VM, NEW_TAGS, AFTER_CHANGE, SHUT_OFF_VM, RUNNING_VM };
+enum request { NEW_VM, NEW_TAGS, LIKE, DEFINITION, GROUP, SHUT_OFF_VM, RUNNING_VM };
 
 static const struct scenario {
-    const char *name, *policy;
+    const char *name;
     enum request request;
-    int divisor; /* of the number of requests */
+    const char *policy;
+    bool after_change; /* the best host changes just before each request */
+    bool has_rules;
+    bool is_burst; /* the requests follow each other at once, so their reservations add up */
+    int percent;   /* of the number of requests; 0 means 100 */
 } scenarios[] = {
-    {"new VM", NULL, NEW_VM, 1},
-    {"new VM with new tags", NULL, NEW_TAGS, 1},
-    {"new VM just after a change", NULL, AFTER_CHANGE, 1},
-    {"shut-off VM", NULL, SHUT_OFF_VM, 1},
-    {"running VM", NULL, RUNNING_VM, 1},
-    {"guard rejects 1 host in 10", GUARD("host.name:sub(-1) ~= '0'"), NEW_VM, 1},
-    {"guard rejects 9 hosts in 10", GUARD("host.name:sub(-1) == '0'"), NEW_VM, 10},
-    {"guard reads all hosts", GUARD("#c.hosts > 1"), NEW_VM, 50},
+    {.name = "new VM"},
+    {.name = "new VM with new tags", .request = NEW_TAGS},
+    {.name = "like another VM", .request = LIKE},
+    {.name = "from a definition", .request = DEFINITION},
+    {.name = "group of 10", .request = GROUP},
+    {.name = "just after a change", .after_change = true},
+    {.name = "shut-off VM", .request = SHUT_OFF_VM},
+    {.name = "running VM", .request = RUNNING_VM},
+    {.name = "rules", .request = NEW_TAGS, .has_rules = true},
+    {.name = "rules, after a change", .request = NEW_TAGS, .has_rules = true, .after_change = true},
+    {.name = "burst", .request = NEW_TAGS, .is_burst = true, .percent = 1000},
+    {.name = "guard rejects 1 host in 10", .policy = GUARD("host.name:sub(-1) ~= '0'")},
+    {.name = "guard rejects 9 hosts in 10",
+     .policy = GUARD("host.name:sub(-1) == '0'"),
+     .percent = 10},
+    {.name = "guard reads all hosts", .policy = GUARD("#c.hosts > 1"), .percent = 2},
 };
+
+/* A must rule for every service, a should rule across racks, and 100 rules about hosts. */
+static void add_rules(struct cluster *c)
+{
+    cluster_add_rule(c, "\"name\":\"hosts\",\"type\":\"anti-affinity\",\"enforcement\":\"must\","
+                        "\"select\":{},\"each\":\"tag:ha\"");
+    cluster_add_rule(c, "\"name\":\"racks\",\"type\":\"anti-affinity\",\"enforcement\":\"should\","
+                        "\"select\":{},\"each\":\"tag:ha\",\"scope\":\"failure_domain\"");
+    for (size_t i = 0; i < 100; i++) {
+        _cleanup_(freep) char *rule =
+            xasprintf("\"name\":\"not-%zu\",\"type\":\"not-on\",\"enforcement\":\"must\","
+                      "\"select\":{\"ha\":\"s%zu\"},\"hosts\":[\"hv%04zu\"]",
+                      i, i, (c->n_hosts / 2 + i) % c->n_hosts);
+        cluster_add_rule(c, rule);
+    }
+}
 
 static double all_cpu_ms(void)
 {
@@ -79,6 +108,15 @@ static char *request_text(struct cluster *c, enum request kind, int i)
     int vcpus = 1 << i % 4, mib = vcpus * (1024 << i % 3);
     if (kind == SHUT_OFF_VM || kind == RUNNING_VM)
         return xasprintf("{\"vm\":\"vm%u\"}", h->vms[kind == SHUT_OFF_VM ? 0 : h->n_vms - 1]);
+    if (kind == LIKE)
+        return xasprintf("{\"like\":\"vm%u\"}", h->vms[h->n_vms - 1]);
+    if (kind == DEFINITION) /* as skein place --xml sends it */
+        return xasprintf("{\"name\":\"new%d\",\"vcpus\":%d,\"memory_mib\":%d,\"arch\":\"x86_64\","
+                         "\"machine\":\"pc-q35-7.2\",\"cpu_model\":\"EPYC-Milan\","
+                         "\"networks\":[\"br0\"],\"storage\":[\"ceph\"]}",
+                         i, vcpus, mib);
+    if (kind == GROUP)
+        return xasprintf("{\"vcpus\":%d,\"memory_mib\":%d,\"count\":10}", vcpus, mib);
     if (kind == NEW_TAGS)
         return xasprintf("{\"vcpus\":%d,\"memory_mib\":%d,\"tags\":{\"ha\":\"s%d\"}}", vcpus, mib,
                          i);
@@ -148,13 +186,18 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
     _cleanup_(freep) double *ms = xcalloc((size_t)n, sizeof *ms);
     bool placed = true;
     int busy_periods = (n + 9) / 10;
+    if (s->has_rules)
+        add_rules(c);
     double start = all_cpu_ms();
     api_tick(c->api, &c->context);
     double build = all_cpu_ms() - start, idle = pass_time(c, false), busy = 0;
     for (int i = 0; i < n && placed; i++) {
         _cleanup_(freep) char *request = request_text(c, s->request, i);
-        busy += pass_time(c, i % 10 == 0) * (i % 10 == 0);
-        if (s->request == AFTER_CHANGE)
+        if (s->is_burst)
+            cluster_wait(c, BURST_GAP_MS);
+        else
+            busy += pass_time(c, i % 10 == 0) * (i % 10 == 0);
+        if (s->after_change)
             change_best_host(c, request);
         start = all_cpu_ms();
         const struct effect *answer = cluster_place(c, request);
@@ -172,6 +215,12 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
     fflush(stdout);
     cluster_free(c);
     return placed;
+}
+
+static int requests_of(const struct scenario *s, int n)
+{
+    int scaled = s->percent > 0 ? n * s->percent / 100 : n;
+    return MAX(s->is_burst ? MIN(scaled, RESERVATIONS_MAX) : scaled, 1);
 }
 
 int main(int argc, char **argv)
@@ -202,6 +251,6 @@ int main(int argc, char **argv)
            "CPU time in ms");
     for (size_t i = 0; i < ARRAY_SIZE(scenarios) && valid; i++)
         if (strstr(scenarios[i].name, only) != NULL)
-            valid = measure(&size, &scenarios[i], MAX((int)n / scenarios[i].divisor, 1));
+            valid = measure(&size, &scenarios[i], requests_of(&scenarios[i], (int)n));
     return valid ? 0 : 1;
 }

@@ -228,6 +228,45 @@ static inline void cluster_free(struct cluster *c)
     free(c);
 }
 
+/* An envelope is the plain JSON of an admin's command. */
+static inline int cluster_verify(void *arg _unused_, const uint8_t *bytes, size_t len, msec wall,
+                                 struct trust_command *ret, struct err *err)
+{
+    uint8_t hash[HASH_SIZE];
+    *ret = (struct trust_command){
+        .person = "ada", .roles = TRUST_ADMIN, .issued_at = wall, .expires_at = wall + 60000};
+    hash_sha256(bytes, len, hash);
+    hash_hex(hash, ret->digest);
+    hash_hex(hash, ret->key);
+    snprintf(ret->nonce, sizeof ret->nonce, "%.32s", ret->digest);
+    return canon_parse((const char *)bytes, len, "command", &ret->command, err);
+}
+
+/* Applies an admin's command to the replicated state. */
+static inline void cluster_command(struct cluster *c, const char *command)
+{
+    static const struct trust trust = {.verify = cluster_verify};
+    Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    struct err err = {0};
+    c->conf.trust = &trust;
+    put.has_envelope = entry.has_at_ms = 1;
+    put.envelope = (ProtobufCBinaryData){.data = (uint8_t *)command, .len = strlen(command)};
+    entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
+    entry.envelope = &put;
+    entry.at_ms = (uint64_t)c->step.now.wall;
+    if (state_apply(c->state, &entry, ++c->sequence, 1, &err) < 0)
+        fprintf(stderr, "%s: %s\n", command, err.msg);
+    REQUIRE(err.code == ERR_OK);
+}
+
+/* `members` are those of the rule's JSON object. */
+static inline void cluster_add_rule(struct cluster *c, const char *members)
+{
+    _cleanup_(freep) char *command = xasprintf("{\"type\":\"rule-add\",\"rule\":{%s}}", members);
+    cluster_command(c, command);
+}
+
 /* Runs the worker as agent/io/effects/evaluate.c does. */
 static inline void cluster_evaluate(struct cluster *c, const struct effect *effect)
 {

@@ -323,12 +323,11 @@ static int consult_about_shortlist(struct api_placements *p, struct api_context 
 {
     const struct placement_source from = source_of(c);
     _cleanup_json_ json_t *names = shortlist_context(&p->queue[0].shortlist, &p->job);
-    _cleanup_json_ json_t *excerpt = placement_model_excerpt(p->model, &from, names);
     _cleanup_json_ json_t *reserved =
         reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
     char *text;
     size_t len;
-    int rc = canon_dump(excerpt, &text, &len, err);
+    int rc = placement_model_excerpt(p->model, &from, names, reserved, &text, &len, err);
     if (rc == 0)
         consult_policies(p, c, reserved, policies, text, len);
     return rc;

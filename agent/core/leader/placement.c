@@ -71,22 +71,14 @@ int leader_placement_ready(const struct leader *d, const struct step *s, const s
     return 0;
 }
 
-static json_t *begin_document(const struct leader *d, const struct step *s, const struct view *view,
-                              const struct state *state)
+json_t *leader_placement_document(const struct leader *d, const struct step *s,
+                                  const struct view *view, const struct state *state)
 {
     json_t *snapshot = snapshot_begin(view, state, s, 0);
     json_object_del(snapshot, "guards"); /* all active policies are consulted anyway */
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
-    return snapshot;
-}
-
-json_t *leader_placement_document(const struct leader *d, const struct step *s,
-                                  const struct view *view, const struct state *state)
-{
-    json_t *snapshot = begin_document(d, s, view, state);
-    json_object_set_new(snapshot, "history", view_history(view, s->now));
     return snapshot;
 }
 
@@ -97,7 +89,7 @@ int leader_placement_snapshot(const struct leader *d, struct step *s, const stru
     int rc = leader_placement_ready(d, s, view, state, err);
     if (rc < 0)
         return rc;
-    _cleanup_json_ json_t *snapshot = begin_document(d, s, view, state);
+    _cleanup_json_ json_t *snapshot = leader_placement_document(d, s, view, state);
     return snapshot_text(snapshot, view, s->now, ret, ret_len, err);
 }
 

@@ -23,11 +23,11 @@ bool leader_has_report(const struct leader *d, const struct view_host *host);
 int leader_placement_ready(const struct leader *d, const struct step *s, const struct view *view,
                            const struct state *state, struct err *err);
 
-/* The snapshot of the view's hosts, without reservations; a new reference. */
+/* The snapshot of the view's hosts, without reservations and history; a new reference. */
 json_t *leader_placement_document(const struct leader *d, const struct step *s,
                                   const struct view *view, const struct state *state);
 
-/* Both of the above. The caller frees the text. */
+/* Both of the above, with the history. The caller frees the text. */
 int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
                               const struct state *state, char **ret, size_t *ret_len,
                               struct err *err);

@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/sites.h"
 #include "agent/core/fleet/snapshot_priv.h"
+#include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
@@ -168,30 +169,43 @@ static void scan(struct placement_model *pm, const struct placement_source *from
 
 /* ---- snapshots of some hosts ---- */
 
+/* With keep_unseen, the document keeps the hosts in standby that the view does not know. */
 static json_t *document(const struct placement_model *pm, const struct placement_source *from,
-                        bool *wanted, bool with_history)
+                        const struct view *subset, const bool *wanted, bool keep_unseen)
 {
-    host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
-    struct view *subset = view_subset(from->view, wanted, with_history);
     json_t *doc = leader_placement_document(from->leader, from->step, subset, from->state);
     json_t *hosts = json_object_get(doc, "hosts");
-    view_free(subset);
     for (size_t i = json_array_size(hosts); i-- > 0;) { /* a snapshot lists all hosts in standby */
         const struct host_watch *w =
             find(pm, json_string_value(json_object_get(json_array_get(hosts, i), "name")));
-        if (w != NULL ? !wanted[w - pm->hosts] : with_history)
+        if (w != NULL ? !wanted[w - pm->hosts] : !keep_unseen)
             json_array_remove(hosts, i);
     }
     return doc;
 }
 
-json_t *placement_model_excerpt(const struct placement_model *pm,
-                                const struct placement_source *from, const json_t *names)
+static void subset_freep(struct view **subset)
+{
+    view_free(*subset);
+}
+
+int placement_model_excerpt(const struct placement_model *pm, const struct placement_source *from,
+                            const json_t *names, json_t *reserved, char **ret, size_t *ret_len,
+                            struct err *err)
 {
     _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
     for (size_t i = 0; i < json_array_size(names); i++)
         want(pm, json_string_value(json_array_get(names, i)), wanted);
-    return document(pm, from, wanted, true);
+    host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
+    for (size_t i = json_array_size(reserved); i-- > 0;) {
+        const struct host_watch *w =
+            find(pm, json_string_value(json_object_get(json_array_get(reserved, i), "host")));
+        if (w == NULL || !wanted[w - pm->hosts])
+            json_array_remove(reserved, i);
+    }
+    _cleanup_(subset_freep) struct view *subset = view_subset(from->view, wanted, true);
+    _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, false);
+    return snapshot_text(doc, subset, from->step->now, ret, ret_len, err);
 }
 
 /* Each host reports only its own part of a manager's rule, so these rules need all hosts. */
@@ -227,10 +241,11 @@ static int update(struct placement_model *pm, const struct placement_source *fro
     for (size_t i = 0; i < pm->n_hosts; i++)
         wanted[i] = pm->hosts[i].changed;
     pm->shared_hash = shared_hash(pm, from, wanted);
-    _cleanup_json_ json_t *doc = document(pm, from, wanted, false);
+    host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
+    _cleanup_(subset_freep) struct view *subset = view_subset(from->view, wanted, false);
+    _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, true);
     complete_manager_rules(doc, from->view);
     json_object_del(doc, "decision_state");
-    json_object_del(doc, "history");
     int rc = canon_dump(doc, &text, &len, err);
     if (rc == 0)
         rc = pm->base != NULL ? model_base_update(pm->base, text, len, err)

@@ -120,7 +120,7 @@ static int broken_by_coming(const struct state *s, int vm, int host)
     struct state *x = (struct state *)s;
     int broken = -1;
     state_put(x, vm, host);
-    for (int i = 0; i < s->in->n_rules && broken < 0; i++)
+    for (int i = 0; s->n_worse > 0 && i < s->in->n_rules && broken < 0; i++)
         if (s->in->rules[i].hard && s->violations[i] > s->violations_before[i])
             broken = i;
     state_put(x, vm, -1);

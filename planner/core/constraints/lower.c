@@ -30,16 +30,6 @@ static int page_resource(struct lower *l, int64_t kib)
     return in->n_resources++;
 }
 
-static void find_page_sizes(struct lower *l)
-{
-    l->in.n_resources = LOWER_PAGES;
-    for (int v = 0; v < l->m->n_vms; v++)
-        if (fit_hugepages(&l->m->vms[v]) > 0 && takes_part(&l->m->vms[v]))
-            page_resource(l, l->m->vms[v].hugepages_kib);
-    l->first_limit = l->in.n_resources;
-    l->in.n_resources += l->p->n_limits;
-}
-
 /* What is not known counts as all that it may take: a bound for soft terms only, hard ones refuse.
  */
 static int64_t used_cores(const struct model_vm *vm)
@@ -84,18 +74,37 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
 
 /* One VM for each list of storages that VMs with local disks have: where disks are copied to
  * depends on nothing else. */
-static void find_disk_kinds(struct lower *l)
+static void add_disk_kind(struct lower *l, int v)
 {
     const struct model *m = l->m;
+    bool is_new =
+        m->vms[v].local_disk_mib > 0 && fit_has_local_disk(&m->vms[v], &m->hosts[m->vms[v].host]);
+    for (int k = 0; is_new && k < l->n_disk_kinds; k++)
+        is_new = !same_storage(m, &m->vms[v], &m->vms[l->disk_kinds[k]]);
+    if (is_new)
+        l->disk_kinds[l->n_disk_kinds++] = v;
+}
+
+/* Finds the page sizes, the kinds of disks and the VMs with NUMA nodes in one pass, because a large
+ * cluster's VMs do not fit into the CPU's cache. */
+static void survey_vms(struct lower *l)
+{
+    const struct model *m = l->m;
+    l->in.n_resources = LOWER_PAGES;
     l->disk_kinds = arena_array(&l->arena, (size_t)m->n_vms, sizeof *l->disk_kinds);
+    l->numa_vms = arena_array(&l->arena, (size_t)m->n_vms, sizeof *l->numa_vms);
     for (int v = 0; v < m->n_vms; v++) {
-        bool is_new = takes_part(&m->vms[v]) && m->vms[v].local_disk_mib > 0 &&
-                      fit_has_local_disk(&m->vms[v], &m->hosts[m->vms[v].host]);
-        for (int k = 0; is_new && k < l->n_disk_kinds; k++)
-            is_new = !same_storage(m, &m->vms[v], &m->vms[l->disk_kinds[k]]);
-        if (is_new)
-            l->disk_kinds[l->n_disk_kinds++] = v;
+        const struct model_vm *vm = &m->vms[v];
+        if (!takes_part(vm))
+            continue;
+        if (fit_hugepages(vm) > 0)
+            page_resource(l, vm->hugepages_kib);
+        add_disk_kind(l, v);
+        if (vm->numa_nodes > 0)
+            l->numa_vms[l->n_numa_vms++] = v;
     }
+    l->first_limit = l->in.n_resources;
+    l->in.n_resources += l->p->n_limits;
 }
 
 /* The least of the storages that disks would be copied to: enough for whichever it is. */
@@ -404,26 +413,21 @@ static void add_pointer(struct buf *b, const void *p)
 
 static void add_strings(struct buf *b, const struct model_strings *s)
 {
-    for (int i = 0; i < s->n; i++)
-        add_pointer(b, s->items[i]);
+    buf_add(b, s->items, (size_t)s->n * sizeof *s->items);
     add_pointer(b, NULL);
 }
 
-/* Everything fit_compatible() reads of the VM and its source. */
-static void class_key(const struct lower *l, int v, int64_t least_available_mib, struct buf *b)
+/* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
+static void shape_key(const struct lower *l, int v, struct buf *b)
 {
     const struct model_vm *vm = &l->m->vms[v];
     const struct model_host *from = &l->m->hosts[vm->host];
+    const char *const names[] = {
+        from->arch,          from->qemu,  from->carrier, from->site,
+        from->failover_site, vm->manager, vm->machine,   vm->n_namesakes > 0 ? vm->id : NULL,
+        vm->cpu_model};
     b->len = 0;
-    add_pointer(b, from->arch);
-    add_pointer(b, from->qemu);
-    add_pointer(b, from->carrier);
-    add_pointer(b, from->site);
-    add_pointer(b, from->failover_site);
-    add_pointer(b, vm->manager);
-    add_pointer(b, vm->machine);
-    add_pointer(b, vm->n_namesakes > 0 ? vm->id : NULL);
-    add_pointer(b, vm->cpu_model);
+    buf_add(b, names, sizeof names);
     if (vm->cpu_model != NULL)
         add_pointer(b, from->cpu_model);
     add_strings(b, &vm->cpu_features);
@@ -448,15 +452,12 @@ static void class_key(const struct lower *l, int v, int64_t least_available_mib,
         buf_add(b, &vm->memory_mib, sizeof vm->memory_mib);
         buf_add(b, &vm->vcpus, sizeof vm->vcpus);
     }
-    int64_t resident = MIN(vm->memory_used_mib, vm->memory_mib);
-    if (resident > least_available_mib)
-        buf_add(b, &resident, sizeof resident);
     if (numbers[1] != 0)
         add_pointer(b, from->name); /* which storages are local is the source's matter */
     for (int i = 0; i < vm->storage.n; i++)
         add_pointer(b, fit_mount(from, vm->storage.items[i]));
     for (int i = l->place_rule_first[v]; i < l->place_rule_first[v + 1]; i++)
-        buf_add(b, &l->place_rule[i], sizeof(int));
+        buf_add(b, &(int64_t){l->place_rule[i]}, sizeof(int64_t));
 }
 
 struct class_slot {
@@ -474,14 +475,13 @@ struct class_table {
 
 static struct class_slot *class_slot(const struct class_table *t, const char *key, size_t len)
 {
-    uint64_t h = 1469598103934665603U;
-    for (size_t i = 0; i + 4 <= len; i += 4) { /* keys are made of ints and pointers */
-        uint32_t word;
+    const uint64_t golden = 0x9E3779B97F4A7C15U;
+    uint64_t h = 0, word;
+    for (size_t i = 0; i + sizeof word <= len; i += sizeof word) { /* keys are made of words */
         memcpy(&word, key + i, sizeof word);
-        h = (h ^ word) * 1099511628211U;
-        h ^= h >> 29;
+        h = (h << 7 | h >> 57) + word * golden;
     }
-    size_t at = h & (t->n_slots - 1);
+    size_t at = (h * golden >> 32) & (t->n_slots - 1);
     while (t->slots[at].key != NULL &&
            (t->slots[at].len != len || memcmp(t->slots[at].key, key, len) != 0))
         at = (at + 1) & (t->n_slots - 1);
@@ -516,11 +516,20 @@ static void find_classes(struct lower *l)
     _cleanup_(buf_done) struct buf key = {0};
     int64_t least_available_mib = physical_least_available_mib(l->m);
     l->class_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->class_of);
-    for (int v = 0; v < l->m->n_vms; v++)
-        if (takes_part(&l->m->vms[v])) {
-            class_key(l, v, least_available_mib, &key);
-            l->class_of[v] = class_number(&t, &key);
-        }
+    l->shape_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->shape_of);
+    for (int v = 0; v < l->m->n_vms; v++) {
+        const struct model_vm *vm = &l->m->vms[v];
+        if (!takes_part(vm))
+            continue;
+        shape_key(l, v, &key);
+        l->class_of[v] = l->shape_of[v] = class_number(&t, &key);
+        const int64_t sized[] = {l->shape_of[v], MIN(vm->memory_used_mib, vm->memory_mib)};
+        if (sized[1] <= least_available_mib)
+            continue;
+        key.len = 0;
+        buf_add(&key, sized, sizeof sized);
+        l->class_of[v] = class_number(&t, &key);
+    }
     l->n_classes = t.n;
     l->class_row = arena_array(&l->arena, (size_t)t.n, sizeof *l->class_row);
     free(t.slots);
@@ -643,12 +652,7 @@ static void allocate(struct lower *l)
     size_t hosts = (size_t)l->m->n_hosts, vms = (size_t)l->m->n_vms;
     in->n_hosts = l->m->n_hosts;
     in->n_vms = l->m->n_vms;
-    find_page_sizes(l);
-    find_disk_kinds(l);
-    l->numa_vms = arena_array(&l->arena, vms, sizeof(int));
-    for (int v = 0; v < in->n_vms; v++)
-        if (takes_part(&l->m->vms[v]) && l->m->vms[v].numa_nodes > 0)
-            l->numa_vms[l->n_numa_vms++] = v;
+    survey_vms(l);
     size_t n = (size_t)in->n_resources;
     in->capacity = arena_array(&l->arena, hosts * n, sizeof(int64_t));
     l->promised = arena_array(&l->arena, hosts * n, sizeof(int64_t));

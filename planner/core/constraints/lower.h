@@ -44,6 +44,7 @@ struct lower {
     int *wish_rule_first, *wish_rule;   /* [vm] the same for should */
     uint8_t **rule_host;                /* [rule][host]: named by a run-on or not-on */
     int *class_of;                      /* [vm] of VMs that fit the same hosts */
+    int *shape_of;                      /* [vm] its class if resident memory is ignored */
     int n_classes;
     uint8_t **class_row; /* [class][host] 0: not asked, 1: yes, 2: no */
 

@@ -182,6 +182,8 @@ int64_t lower_move_price(const struct lower *l, int vm)
 static void set_move_costs(struct lower *l, const struct planner_weights *w)
 {
     milli dearer = how_dear(l->p);
+    if (w->move == 0 && w->move_gib == 0 && l->p->vm_cost == NULL)
+        return;
     for (int v = 0; v < l->in.n_vms; v++) {
         const struct model_vm *vm = &l->m->vms[v];
         int64_t cost = sat_add(w->move, sat_mul(w->move_gib, known_or_zero(vm->memory_mib)) / 1024);

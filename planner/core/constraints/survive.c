@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/physical_memory.h"
 #include "planner/core/constraints/survive_parts.h"
 #include "proto/base/util.h"
 
@@ -45,19 +46,35 @@ static bool ask(const struct model *m, int vm, int from, int host, uint8_t *know
     return *known == 2;
 }
 
+/* The answer for the VM's shape (lower.h) leaves out resident memory, which fit_from() checks last.
+ */
+static bool shape_may_run(const struct survive *x, int vm, int host)
+{
+    enum { NOT_ASKED, NO, YES };
+
+    const struct model *m = x->l->m;
+    uint8_t **row = &x->by_class[x->l->shape_of[vm]];
+    if (*row == NULL)
+        *row = arena_array(&x->l->arena, (size_t)m->n_hosts, 1);
+    if ((*row)[host] == NOT_ASKED && m->vms[vm].home != host) {
+        enum fit_code code = fit_from(m, vm, m->vms[vm].home, host, true, NULL);
+        (*row)[host] = code == FIT_OK || code == FIT_MEMORY ? YES : NO;
+    }
+    bool fits = (*row)[host] == YES &&
+                (x->l->class_of[vm] == x->l->shape_of[vm] ||
+                 physical_check_resident(&m->vms[vm], &m->hosts[host], NULL) == FIT_OK);
+    return fits || m->vms[vm].home == host;
+}
+
 /* From where it was in the snapshot, and from where it is by then: who looks at either agrees. */
 bool survive_may_run(const struct survive *x, int vm, int host)
 {
     const struct model *m = x->l->m;
-    int at = x->s->at[vm], home = m->vms[vm].home;
-    if (!restart_rules_allow_host(x->rules, vm, host))
+    if (x->rules != NULL && !restart_rules_allow_host(x->rules, vm, host))
         return false;
-    if (x->by_class != NULL) {
-        uint8_t **row = &x->by_class[x->l->class_of[vm]];
-        if (*row == NULL)
-            *row = arena_array(&x->l->arena, (size_t)m->n_hosts, 1);
-        return home == host || ask(m, vm, home, host, &(*row)[host]);
-    }
+    if (x->by_class != NULL)
+        return shape_may_run(x, vm, host);
+    int at = x->s->at[vm], home = m->vms[vm].home;
     if (x->answers == NULL)
         return could_come(m, vm, home, host) && (at == home || could_come(m, vm, at, host));
     struct answers *a = &x->answers[vm];
@@ -74,22 +91,34 @@ bool survive_may_run(const struct survive *x, int vm, int host)
 
 static bool peers_allow(const struct survive *x, int vm, int host)
 {
+    if (x->rules == NULL)
+        return true;
     const struct restart_view view = {x->s->at, x->lost, x->restarted, x->s->n_on, x->took};
     return restart_rules_allow(x->rules, &view, vm, host);
 }
 
-bool survive_can_take(const struct survive *x, int vm, int host)
+/* Nobody can promise room for what is not known. An unknown size has no demand. */
+static bool has_known_size(const struct survive *x, int vm)
 {
     const struct model_vm *v = &x->l->m->vms[vm];
+    return (demand(x, vm, LOWER_MEMORY) > 0 || v->memory_mib != QUANTITY_UNKNOWN) &&
+           (demand(x, vm, LOWER_VCPUS) > 0 || v->vcpus != QUANTITY_UNKNOWN);
+}
+
+bool survive_would_take(const struct survive *x, int vm, int host)
+{
+    return !x->lost[host] && x->up[host] && has_known_size(x, vm) && survive_may_run(x, vm, host) &&
+           peers_allow(x, vm, host);
+}
+
+bool survive_can_take(const struct survive *x, int vm, int host)
+{
     size_t n = (size_t)x->s->in->n_resources;
-    if (x->lost[host] || !x->up[host] || v->memory_mib == QUANTITY_UNKNOWN ||
-        v->vcpus == QUANTITY_UNKNOWN) /* nobody can promise room for what is not known */
-        return false;
     for (size_t r = 0; r < n; r++)
         if (counts(x, r) && demand(x, vm, r) > 0 &&
             x->left[(size_t)host * n + r] < demand(x, vm, r))
             return false;
-    return survive_may_run(x, vm, host) && peers_allow(x, vm, host);
+    return survive_would_take(x, vm, host);
 }
 
 static void take(struct survive *x, int vm, int host, int sign)
@@ -469,11 +498,6 @@ struct survive *survive_look(struct lower *l, const struct state *s, int k)
     return look(l, s, k, true);
 }
 
-struct survive *survive_look_by_class(struct lower *l, const struct state *s)
-{
-    return look_with(l, s, 1, true, true);
-}
-
 /* Return x if the loss is survivable now. Otherwise free it and return NULL. */
 static struct survive *if_survivable(struct survive *x)
 {
@@ -494,6 +518,16 @@ struct survive *survive_new(struct lower *l, const struct state *s, int k)
     bool has_rules = x->rules != NULL;
     x = if_survivable(x);
     return x != NULL || !has_rules ? x : if_survivable(look(l, s, k, false));
+}
+
+struct survive *survive_new_by_class(struct lower *l, const struct state *s, int k)
+{
+    struct survive *x = look_with(l, s, k, true, true);
+    if (survive_step(x))
+        return x;
+    bool has_rules = x->rules != NULL;
+    survive_free(x);
+    return has_rules ? if_survivable(look_with(l, s, k, false, true)) : NULL;
 }
 
 void survive_free(struct survive *x)
@@ -550,10 +584,8 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
 static int64_t lack_on(const struct survive *x, int vm, int host)
 {
     size_t n = (size_t)x->s->in->n_resources;
-    const struct model_vm *v = &x->l->m->vms[vm];
     int64_t sum = 0;
-    if (x->lost[host] || !x->up[host] || v->memory_mib == QUANTITY_UNKNOWN ||
-        v->vcpus == QUANTITY_UNKNOWN || !survive_may_run(x, vm, host) || !peers_allow(x, vm, host))
+    if (!survive_would_take(x, vm, host))
         return NOWHERE;
     for (size_t r = 0; r < n; r++) {
         int64_t lack = counts(x, r) ? demand(x, vm, r) - x->left[(size_t)host * n + r] : 0;

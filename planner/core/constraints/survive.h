@@ -32,9 +32,9 @@ bool survive_step(struct survive *x);
 /* The same, also where their loss is not survivable now: to be asked what is missing. */
 struct survive *survive_look(struct lower *l, const struct state *s, int k);
 
-/* survive_look() for one host, which checks compatibility once for each class of VMs (lower.h).
- * This is much faster in a large cluster. It is not for plans, because the checker may disagree. */
-struct survive *survive_look_by_class(struct lower *l, const struct state *s);
+/* Like survive_new(), but checks compatibility once for each class of VMs (lower.h). This is much
+ * faster in a large cluster. It is not for plans, because the checker may disagree. */
+struct survive *survive_new_by_class(struct lower *l, const struct state *s, int k);
 
 /* How much room is missing as things stand, for all sets of k together: 0, it is survivable; less
  * is nearer to it. QUANTITY_UNKNOWN where there are too many sets to look at. */

@@ -43,7 +43,7 @@ static int64_t copies_that_fit(const struct survive *x, const int64_t *largest, 
 static bool takes_each(const struct survive *x, int lost, int host)
 {
     for (int v = x->head[lost]; v >= 0; v = x->next[v])
-        if (!survive_can_take(x, v, host))
+        if (!survive_would_take(x, v, host))
             return false;
     return true;
 }

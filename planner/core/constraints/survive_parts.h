@@ -59,6 +59,8 @@ bool survive_may_run(const struct survive *x, int vm, int host);
 
 /* With x->lost lost and x->restarted placed, can the VM restart on the host? */
 bool survive_can_take(const struct survive *x, int vm, int host);
+/* The same, if the host had enough capacity. */
+bool survive_would_take(const struct survive *x, int vm, int host);
 
 /* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
 bool survive_is_plenty(const struct survive *x);

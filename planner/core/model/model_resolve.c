@@ -266,16 +266,64 @@ static void tidy_vms(struct model_rule *r)
     r->n_vms = n;
 }
 
-static void select_vms(struct parser *p, const struct raw_rule *raw, struct model_rule *r)
+/* The VMs that have a tag with a given value, as lists that end with MODEL_NONE. */
+struct tag_index {
+    struct name_table first;
+
+    struct tag_use {
+        int vm, next;
+    } * uses; /* NULL: the index has not been built */
+};
+
+static void tag_index_done(struct tag_index *index)
 {
-    const struct model *m = p->m;
+    name_table_done(&index->first);
+    free(index->uses);
+}
+
+static int first_use(const struct model *m, struct tag_index *index, const char *value)
+{
+    if (index->uses != NULL)
+        return name_table_get(&index->first, value);
+    size_t all = 0;
+    for (int v = 0; v < m->n_vms; v++)
+        all += (size_t)m->vms[v].tags.n;
+    *index = (struct tag_index){name_table_make(all + 1), xcalloc(all + 1, sizeof *index->uses)};
+    for (int v = m->n_vms, n = 0; v-- > 0;)
+        for (int i = 0; i < m->vms[v].tags.n; i++, n++)
+            index->uses[n] = (struct tag_use){
+                v, name_table_put(&index->first, m->vms[v].tags.items[i].value, n)};
+    return name_table_get(&index->first, value);
+}
+
+/* `found` has room for all VMs. */
+static int find_selected(const struct model *m, struct tag_index *index, const struct raw_rule *raw,
+                         int *found)
+{
     int n = 0;
-    for (int v = 0; v < m->n_vms; v++)
-        n += is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags);
+    if (raw->select.n == 0) {
+        for (int v = 0; v < m->n_vms; v++)
+            if (is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags))
+                found[n++] = v;
+        return n;
+    }
+    for (int i = first_use(m, index, raw->select.items[0].value); i != MODEL_NONE;
+         i = index->uses[i].next) {
+        int v = index->uses[i].vm;
+        if ((n == 0 || found[n - 1] != v) &&
+            is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags))
+            found[n++] = v;
+    }
+    return n;
+}
+
+static void select_vms(struct parser *p, struct tag_index *index, const struct raw_rule *raw,
+                       struct model_rule *r)
+{
+    _cleanup_(freep) int *found = xrealloc(NULL, (size_t)p->m->n_vms + 1, sizeof *found);
+    int n = r->n_vms = find_selected(p->m, index, raw, found);
     r->vms = arena_array(p->c.arena, (size_t)n, sizeof *r->vms);
-    for (int v = 0; v < m->n_vms; v++)
-        if (is_selected(&m->vms[v].tags, &raw->select, &raw->without_tags))
-            r->vms[r->n_vms++] = v;
+    memcpy(r->vms, found, (size_t)n * sizeof *found);
     if (n == 0) {
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         fields_warn(&p->c, &at, "rule %s selects no VM", r->name);
@@ -330,6 +378,7 @@ static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, str
 static int resolve_rules(struct parser *p, const struct name_index *names)
 {
     struct model *m = p->m;
+    _cleanup_(tag_index_done) struct tag_index tags = {0};
     m->n_rules = (int)p->n_rules;
     m->rules = arena_array(p->c.arena, p->n_rules, sizeof *m->rules);
     for (size_t i = 0; i < p->n_rules; i++) {
@@ -338,12 +387,13 @@ static int resolve_rules(struct parser *p, const struct name_index *names)
         *r = raw->rule;
         int rc = 0;
         if (raw->has_select)
-            select_vms(p, raw, r);
+            select_vms(p, &tags, raw, r);
         else
             rc = resolve_named_vms(p, names, raw, r);
         if (rc < 0)
             return rc;
-        tidy_vms(r);
+        if (!raw->has_select)
+            tidy_vms(r);
         if (r->type == RULE_SEPARATE)
             add_second_group(p, raw, r);
         if (raw->has_select_hosts)

@@ -36,6 +36,12 @@ static int64_t apart_change(const struct state *s, int rule, bool as_other, int 
     return (counts_get(c, to) >= 1) - (counts_get(c, from) >= 2);
 }
 
+static int64_t apart_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    (void)as_other;
+    return counts_get(&s->counts[s->in->rules[rule].set], domain) > 0;
+}
+
 /* ---- together: in so many domains at most ---- */
 
 static int larger_first(const void *a, const void *b)
@@ -85,6 +91,19 @@ static int64_t together_change(const struct state *s, int rule, bool as_other, i
     return outside(r, parts, n) - s->violations[rule];
 }
 
+static int64_t together_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    const struct state_counts *c = &s->counts[r->set];
+    int slots = c->keys == NULL ? s->in->n_domains[s->in->sets[r->set].scope] : (int)c->mask + 1;
+    int64_t most = MAX(r->maximum, (int64_t)1), there = counts_get(c, domain);
+    int64_t larger = there == 0 ? c->distinct : 0; /* parts with more members than the domain */
+    (void)as_other;
+    for (int i = 0; there > 0 && i < slots && larger < most; i++)
+        larger += c->counts[i] > there;
+    return larger >= most;
+}
+
 /* One of several leaves for a domain where none of the set is, and there are enough already:
  * whoever counts domains, rather than those outside the largest, finds that worse. */
 static bool scatters(const struct state *s, const struct inst_rule *r, int from, int to)
@@ -111,6 +130,14 @@ static int64_t spread_change(const struct state *s, int rule, bool as_other, int
     return MAX(lack, 0) - MAX(lack_now, 0);
 }
 
+static int64_t spread_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    const struct state_counts *c = &s->counts[r->set];
+    (void)as_other;
+    return counts_get(c, domain) == 0 && c->distinct < r->minimum ? -1 : 0;
+}
+
 /* ---- beside ---- */
 
 static int64_t beside_count(const struct inst_rule *r, const struct kind_member *m, int n)
@@ -132,6 +159,14 @@ static int64_t beside_change(const struct state *s, int rule, bool as_other, int
            (counts_get(o, to) == 0 ? counts_get(c, to) : 0);
 }
 
+static int64_t beside_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    if (counts_get(&s->counts[r->other], domain) > 0)
+        return 0;
+    return as_other ? -counts_get(&s->counts[r->set], domain) : 1;
+}
+
 /* ---- separate ---- */
 
 static int64_t separate_count(const struct inst_rule *r, const struct kind_member *m, int n)
@@ -148,6 +183,12 @@ static int64_t separate_change(const struct state *s, int rule, bool as_other, i
     const struct inst_rule *r = &s->in->rules[rule];
     const struct state_counts *opposite = &s->counts[as_other ? r->set : r->other];
     return counts_get(opposite, to) - counts_get(opposite, from);
+}
+
+static int64_t separate_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    return counts_get(&s->counts[as_other ? r->set : r->other], domain);
 }
 
 /* Does one of the VMs come to a domain in which the opposite group is, or to which it comes? */
@@ -186,6 +227,12 @@ static int64_t alone_change(const struct state *s, int rule, bool as_other, int 
     return joins - leaves;
 }
 
+static int64_t alone_added(const struct state *s, int rule, bool as_other, int domain)
+{
+    (void)as_other;
+    return counts_get(&s->counts[s->in->rules[rule].set], domain) == 0 ? s->n_on[domain] : 0;
+}
+
 int64_t kind_change_by_stranger(const struct state *s, int rule, int from, int to)
 {
     const struct state_counts *c = &s->counts[s->in->rules[rule].set];
@@ -198,23 +245,33 @@ static const struct kind kinds[] = {
     [INST_APART] = {.both_ends = true,
                     .only_grows = true,
                     .count = apart_count,
-                    .change = apart_change},
-    [INST_TOGETHER] = {.only_grows = true, .count = together_count, .change = together_change},
-    [INST_SPREAD] = {.by_presence = true, .count = spread_count, .change = spread_change},
+                    .change = apart_change,
+                    .added = apart_added},
+    [INST_TOGETHER] = {.only_grows = true,
+                       .count = together_count,
+                       .change = together_change,
+                       .added = together_added},
+    [INST_SPREAD] = {.by_presence = true,
+                     .count = spread_count,
+                     .change = spread_change,
+                     .added = spread_added},
     [INST_BESIDE] = {.two_sets = true,
                      .by_presence = true,
                      .count = beside_count,
-                     .change = beside_change},
+                     .change = beside_change,
+                     .added = beside_added},
     [INST_SEPARATE] = {.two_sets = true,
                        .both_ends = true,
                        .only_grows = true,
                        .count = separate_count,
-                       .change = separate_change},
+                       .change = separate_change,
+                       .added = separate_added},
     [INST_ALONE] = {.of_hosts = true,
                     .both_ends = true,
                     .only_grows = true,
                     .count = alone_count,
-                    .change = alone_change},
+                    .change = alone_change,
+                    .added = alone_added},
 };
 
 const struct kind *kind_of(const struct inst_rule *r)

@@ -31,6 +31,8 @@ struct kind {
     int64_t (*count)(const struct inst_rule *r, const struct kind_member *members, int n);
     /* Their change once a VM has moved between two domains; as_other: one of `other`. */
     int64_t (*change)(const struct state *s, int rule, bool as_other, int from, int to);
+    /* Their change once a VM that is on no host has been put into the domain. */
+    int64_t (*added)(const struct state *s, int rule, bool as_other, int domain);
 };
 
 const struct kind *kind_of(const struct inst_rule *r);

@@ -163,23 +163,6 @@ static void count_even(struct state *s)
     }
 }
 
-static void recount_rule(struct state *s, int rule)
-{
-    add_violations(s, rule, count_rule(s, &s->in->rules[rule]) - s->violations[rule]);
-}
-
-/* Rules whose count the VM's being there changes: those of its sets, and all that want hosts for
- * themselves. */
-static void recount_rules(struct state *s, int vm)
-{
-    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++)
-        for (int set = s->vm_set[i], k = s->set_rule_first[set]; k < s->set_rule_first[set + 1];
-             k++)
-            recount_rule(s, s->set_rule[k] < 0 ? ~s->set_rule[k] : s->set_rule[k]);
-    for (int k = 0; k < s->n_alone_rules; k++)
-        recount_rule(s, s->alone_rules[k]);
-}
-
 /* Evenness once the host's use has become what it is from `before`. */
 static void even_host(struct state *s, int host, size_t resource, int64_t before)
 {
@@ -199,16 +182,30 @@ static void even_host(struct state *s, int host, size_t resource, int64_t before
     }
 }
 
+/* by is 1 if the VM is put on the host, and -1 if it is taken back. s->n_on excludes the VM. */
 static void count_in_sets(struct state *s, int vm, int host, int by)
 {
     const struct instance *in = s->in;
-    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++)
-        counts_add(&s->counts[s->vm_set[i]], in->domain[in->sets[s->vm_set[i]].scope][host], by);
+    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
+        int set = s->vm_set[i], domain = in->domain[in->sets[set].scope][host];
+        if (by < 0)
+            counts_add(&s->counts[set], domain, by);
+        for (int k = s->set_rule_first[set]; k < s->set_rule_first[set + 1]; k++) {
+            bool as_other = s->set_rule[k] < 0;
+            int rule = as_other ? ~s->set_rule[k] : s->set_rule[k];
+            add_violations(s, rule,
+                           by * kind_of(&in->rules[rule])->added(s, rule, as_other, domain));
+        }
+        if (by > 0)
+            counts_add(&s->counts[set], domain, by);
+    }
     for (int k = 0; k < s->n_alone_rules; k++) {
         int set = in->rules[s->alone_rules[k]].set;
         int32_t n = counts_get(&s->counts[set], host);
         if (in_set(s, vm, set))
             s->alone_on[host] += by > 0 ? n == 1 : -(n == 0);
+        else if (n > 0)
+            add_violations(s, s->alone_rules[k], by);
     }
 }
 
@@ -219,7 +216,9 @@ void state_put(struct state *s, int vm, int host)
     size_t n = (size_t)in->n_resources;
     REQUIRE((host >= 0) != (s->at[vm] >= 0));
     s->at[vm] = host;
-    s->n_on[there] += by;
+    s->n_on[there] -= by < 0;
+    count_in_sets(s, vm, there, by);
+    s->n_on[there] += by > 0;
     s->cost -= s->host_cost[there];
     for (size_t r = 0; r < n; r++) {
         int64_t before = s->use[(size_t)there * n + r];
@@ -228,8 +227,6 @@ void state_put(struct state *s, int vm, int host)
     }
     s->host_cost[there] = cost_of_host(in, there, &s->use[(size_t)there * n], s->n_on[there]);
     s->cost += s->host_cost[there];
-    count_in_sets(s, vm, there, by);
-    recount_rules(s, vm);
 }
 
 static void count_services(struct state *s)

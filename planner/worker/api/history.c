@@ -18,14 +18,74 @@
 const char *const api_host_series[] = {"cpu.util", HOST_METRICS(METRIC_SERIES) NULL};
 const char *const api_vm_series[] = {"cpu.used", NULL};
 
-/* Read when it is first asked for; an empty object where there is none. */
-static const json_t *history_of(struct api *a)
+/* ---- The history of a large cluster has megabytes, and a policy reads a few series. The canonical
+ * text is therefore parsed on demand: an integer in a->history is the offset of unparsed text. */
+
+static const char *skip_string(const char *at)
+{
+    for (at++; *at != '"'; at++)
+        at += *at == '\\';
+    return at + 1;
+}
+
+/* Returns the comma, bracket or NUL that follows the value. */
+static const char *skip_value(const char *at)
+{
+    for (int depth = 0;; at++) {
+        at += strcspn(at, depth > 0 ? "\"[]{}" : "\"[]{},");
+        if (*at == '"')
+            at = skip_string(at) - 1;
+        else if (*at == '[' || *at == '{')
+            depth++;
+        else if (depth-- == 0)
+            return at;
+    }
+}
+
+/* Never returns an integer. */
+static json_t *parse_value(const char *at, const char *end)
+{
+    size_t flags = JSON_DECODE_ANY | (*at != '{' ? JSON_DECODE_INT_AS_REAL : 0);
+    return json_loadb(at, (size_t)(end - at), flags, NULL);
+}
+
+/* The members of the object at `at`, with the offsets of their values in text. */
+static json_t *index_object(const char *text, const char *at)
+{
+    json_t *object = json_object();
+    while (*at != '}' && at[1] == '"') {
+        const char *key = at + 1, *colon = skip_string(key);
+        size_t len = (size_t)(colon - key) - 2;
+        json_t *offset = json_integer(colon + 1 - text);
+        if (memchr(key + 1, '\\', len) == NULL) {
+            json_object_setn_new_nocheck(object, key + 1, len, offset);
+        } else {
+            _cleanup_json_ json_t *decoded = parse_value(key, colon);
+            json_object_set_new(object, json_string_value(decoded), offset);
+        }
+        at = skip_value(colon + 1);
+    }
+    return object;
+}
+
+/* With `whole`, the members of an object are parsed as well. */
+static json_t *member_of(struct api *a, json_t *object, const char *key, bool whole)
+{
+    json_t *value = json_object_get(object, key);
+    if (!json_is_integer(value))
+        return value;
+    const char *text = a->model->history_json, *at = text + json_integer_value(value);
+    value = *at == '{' && !whole ? index_object(text, at) : parse_value(at, skip_value(at));
+    json_object_set_new(object, key, value);
+    return value;
+}
+
+/* NULL if the snapshot has no history. */
+static json_t *history_of(struct api *a)
 {
     const char *text = a->model->history_json;
-    if (a->history == NULL && text != NULL)
-        a->history = json_loads(text, 0, NULL);
-    if (a->history == NULL)
-        a->history = json_object();
+    if (a->history == NULL && text != NULL && text[0] == '{')
+        a->history = index_object(text, text);
     return a->history;
 }
 
@@ -72,16 +132,16 @@ int l_history(lua_State *L)
                           near != NULL ? "; did you mean '" : "", near != NULL ? near : "",
                           near != NULL ? "'?" : "");
     }
-    const json_t *all = history_of(a);
+    json_t *all = history_of(a);
     const char *id = host ? a->model->hosts[o.index].name : a->model->vms[o.index].id;
-    const json_t *one = json_object_get(json_object_get(all, host ? "hosts" : "vms"), id);
-    const json_t *every = json_object_get(all, "every_s");
-    const char *until_text = json_string_value(json_object_get(all, "until"));
+    json_t *one = member_of(a, member_of(a, all, host ? "hosts" : "vms", false), id, false);
+    const json_t *every = member_of(a, all, "every_s", true);
+    const char *until_text = json_string_value(member_of(a, all, "until", true));
     msec until = a->model->taken_at;
     struct err err;
     if (until_text != NULL && time_parse(until_text, &until, &err) < 0)
         return luaL_error(L, "the snapshot's history.until is not a time");
-    l_fill_samples(L, json_object_get(one, key));
+    l_fill_samples(L, member_of(a, one, key, true));
     lua_pushnumber(L, json_is_number(every) ? MAX(json_number_value(every), 1.0) : 60.0);
     lua_setfield(L, -2, "every");
     lua_pushnumber(L, (lua_Number)MAX(sat_sub(a->now, until), (msec)0) / 1000);
@@ -99,7 +159,7 @@ static const struct profile *week_of(struct api *a)
     if (a->week == NULL) {
         a->week = xcalloc(1, sizeof *a->week);
         profile_init(a->week);
-        profile_take(a->week, json_object_get(history_of(a), "week"));
+        profile_take(a->week, member_of(a, history_of(a), "week", true));
     }
     return a->week;
 }

@@ -10,6 +10,7 @@
 #include "planner/worker/api/prelude_lists_lua.h"
 #include "planner/worker/api/prelude_lua.h" /* generated from policies/prelude.lua */
 #include "planner/worker/api/zone.h"
+#include "planner/worker/sandbox/compiled.h"
 #include "proto/base/quantity.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"
@@ -363,6 +364,16 @@ static int l_take_declaration(lua_State *L)
             "%s: goal '%s' needs the hosts to migrate VMs from; add function P.sources(c) ... end",
             p->file, planner_mode_name(p->goal));
     return 0;
+}
+
+void policy_compile_prelude(void)
+{
+    lua_State *L = luaL_newstate();
+    if (L == NULL)
+        return;
+    compiled_load(L, (const char *)prelude_lua, prelude_lua_len, "@" SANDBOX_PRELUDE);
+    compiled_load(L, (const char *)prelude_lists_lua, prelude_lists_lua_len, "@" SANDBOX_PRELUDE);
+    lua_close(L);
 }
 
 static int run_prelude(struct policy *p, struct err *err)

@@ -114,4 +114,7 @@ int l_native_freeze(lua_State *L);
 /* A scalar of JSON pushed as Lua has it; nil for anything else. May raise. */
 void l_push_json_scalar(lua_State *L, const json_t *v);
 
+/* The fork server calls this once, so that its workers inherit the compiled prelude. */
+void policy_compile_prelude(void);
+
 #endif

@@ -84,8 +84,9 @@ int evaluation_load(struct evaluation *e, struct err *err);
 int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,
                         struct err *err);
 
-/* What its first call does beforehand: afterwards the guards and e->limits are there. */
-int evaluation_prepare_may_move(struct evaluation *e, struct err *err);
+/* What its first call does beforehand: afterwards the guards and e->limits are there.
+ * wanted: [vm] the VMs whose loads are needed, or NULL for all. */
+int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct err *err);
 
 /* Add the policy's tag rules to e->model, unless it has rules of these names already. */
 int evaluation_add_rules(struct evaluation *e, struct hooks *hooks, struct err *err);

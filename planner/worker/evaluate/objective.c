@@ -194,7 +194,7 @@ bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
 }
 
 /* Hooks may rely on what trigger and sources have stored, so these are called first. */
-int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
+int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct err *err)
 {
     char why[FIT_TEXT_MAX];
     int rc = hook_trigger(&e->hooks, &e->triggered, why, err);
@@ -209,7 +209,7 @@ int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
     /* The objective of a policy that is not triggered may fail. It then sets no limits. */
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
-        rc = evaluation_numbers(e, NULL, err);
+        rc = evaluation_numbers(e, wanted, err);
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
         for (; e->n_limits > 0; e->n_limits--)
@@ -223,7 +223,7 @@ int evaluation_prepare_may_move(struct evaluation *e, struct err *err)
 int evaluation_may_move(struct evaluation *e, int vm, int host, struct planner_verdict *ret,
                         struct err *err)
 {
-    int rc = e->is_source == NULL ? evaluation_prepare_may_move(e, err) : 0;
+    int rc = e->is_source == NULL ? evaluation_prepare_may_move(e, NULL, err) : 0;
     if (rc < 0 || evaluation_objective_refuses(e, vm, host, ret))
         return rc;
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, ret);

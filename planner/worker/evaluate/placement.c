@@ -152,10 +152,12 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
         api_set_partial(e->api);
     bool in_scope = policy_in_scope(&e->policy, &c->model.vms[c->job.first]);
     p->binding = e->policy.guards && e->policy.has[HOOK_FILTER] && in_scope;
-    if ((rc = evaluation_prepare_may_move(e, err)) < 0 || (rc = take_rules(c, p, err)) < 0)
+    _cleanup_(freep) bool *wanted = xcalloc((size_t)c->model.n_vms, sizeof *wanted);
+    wanted[c->job.first] = true;
+    if ((rc = evaluation_prepare_may_move(e, wanted, err)) < 0 || (rc = take_rules(c, p, err)) < 0)
         return rc;
     json_t *n_plus = json_object_get(c->terms, "n_plus");
-    if (e->policy.guards && e->objective.n_plus > json_integer_value(n_plus))
+    if (e->policy.shares_rules && e->objective.n_plus > json_integer_value(n_plus))
         json_integer_set(n_plus, e->objective.n_plus);
     if (!in_scope)
         return 0;

@@ -123,7 +123,7 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
     if (rc < 0 || (rc = evaluation_load(&e, err)) < 0)
         return rc;
     int first_tag_rule = e.model->n_rules;
-    if ((rc = evaluation_prepare_may_move(&e, err)) < 0)
+    if ((rc = evaluation_prepare_may_move(&e, NULL, err)) < 0)
         return rc;
     /* Like the objective, the rules of a policy that is not triggered may fail. */
     if ((rc = evaluation_add_rules(&e, &e.hooks, err)) < 0 &&

@@ -331,6 +331,10 @@ static void putting_counts_as_moving_does(void **ctx)
                 continue;
             state_move(moved, v, to);
             state_put(put, v, -1);
+            struct instance without = w.in;
+            without.initial = put->at;
+            _cleanup_(search_state_freep) struct state *counted = search_state_new(&without);
+            assert_memory_equal(put->violations, counted->violations, SETS * sizeof(int64_t));
             state_put(put, v, to);
             assert_memory_equal(put->violations, moved->violations, SETS * sizeof(int64_t));
             assert_memory_equal(put->use, moved->use, sizeof w.capacity);

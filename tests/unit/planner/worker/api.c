@@ -25,7 +25,8 @@ static const char snapshot[] =
     "\"state\":\"running\",\"vcpus\":4,\"cpu_used_cores\":0.5,\"memory_mib\":3000},"
     "{\"name\":\"c\",\"uuid\":\"00000000-0000-4000-8000-000000000003\",\"host\":\"hv2\","
     "\"state\":\"running\"}],"
-    "\"history\":{\"every_s\":60,\"until\":\"2026-11-22T01:29:30Z\",\"hosts\":{\"hv1\":{"
+    "\"history\":{\"every_s\":60,\"until\":\"2026-11-22T01:29:30Z\",\"hosts\":{"
+    "\"a \\\"}],\\\\\":{\"x\":[[],{},\"]\"]},\"b\":{},\"c\":7,\"hv1\":{" /* these are skipped */
     "\"temp.inlet\":[10,20,null,22,26,null],\"cpu.util\":[50,null,null,null]}},"
     "\"vms\":{\"00000000-0000-4000-8000-000000000001\":{\"cpu.used\":[1,2,3]}}}}";
 

@@ -69,6 +69,19 @@ static void reservations_prevent_overbooking(void **state _unused_)
     cluster_free(c);
 }
 
+/* Only two hosts could restart each other's large VM, and spread_ha requires N+1. */
+static void spread_ha_keeps_the_reserve(void **state _unused_)
+{
+    struct cluster *c = cluster_new(HOSTS, 3, 2, NULL);
+    set_vms(c, 1, 0);
+    set_vms(c, 2, 0);
+    assert_int_equal(host_for(c, "{\"vcpus\":1,\"memory_mib\":262144}"), 1);
+    assert_int_equal(host_for(c, "{\"vm\":\"vm250\",\"host\":\"hv0002\"}"), -1);
+    assert_int_equal(host_for(c, "{\"vcpus\":1,\"memory_mib\":262144}"), -1);
+    assert_int_equal(host_for(c, "{\"vcpus\":1,\"memory_mib\":262144,\"n_plus\":0}"), 2);
+    cluster_free(c);
+}
+
 /* The new leader has only an image of the replicated state, and the hosts' reports. */
 static void change_leader(struct cluster *c)
 {
@@ -249,35 +262,11 @@ static void policies_share_a_snapshot(void **state _unused_)
     cluster_free(c);
 }
 
-/* An envelope is the plain JSON of an admin's command. */
-static int verify(void *arg _unused_, const uint8_t *bytes, size_t len, msec wall,
-                  struct trust_command *ret, struct err *err)
-{
-    uint8_t hash[HASH_SIZE];
-    *ret = (struct trust_command){
-        .person = "ada", .roles = TRUST_ADMIN, .issued_at = wall, .expires_at = wall + 60000};
-    hash_sha256(bytes, len, hash);
-    hash_hex(hash, ret->digest);
-    hash_hex(hash, ret->key);
-    snprintf(ret->nonce, sizeof ret->nonce, "%.32s", ret->digest);
-    return canon_parse((const char *)bytes, len, "command", &ret->command, err);
-}
-
 static void set_setting(struct cluster *c, const char *key, const char *value)
 {
-    static const struct trust trust = {.verify = verify};
     _cleanup_(freep) char *command =
         xasprintf("{\"type\":\"config-set\",\"values\":{\"%s\":\"%s\"}}", key, value);
-    Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    struct err err = {0};
-    c->conf.trust = &trust;
-    put.has_envelope = entry.has_at_ms = 1;
-    put.envelope = (ProtobufCBinaryData){.data = (uint8_t *)command, .len = strlen(command)};
-    entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
-    entry.envelope = &put;
-    entry.at_ms = (uint64_t)c->step.now.wall;
-    assert_ok(state_apply(c->state, &entry, ++c->sequence, 1, &err), &err);
+    cluster_command(c, command);
 }
 
 static void settings_reach_the_model(void **state _unused_)
@@ -304,6 +293,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_change_counts_at_once),
         cmocka_unit_test(reservations_prevent_overbooking),
+        cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),
         cmocka_unit_test(the_model_equals_a_snapshot),
