@@ -65,6 +65,20 @@ struct node {
     struct skew skew;             /* of this host's clock against the planner's */
 };
 
+/* ---- node.c ---- */
+
+struct api_context node_api_context(const struct node *node, struct step *s);
+struct fence_context node_fence_context(const struct node *node, struct step *s);
+
+/* ---- node_frames.c ---- */
+
+void node_frame_received(struct node *node, struct step *s, const char *from,
+                         const Skein__Frame *frame);
+/* The membership's callback for a gossiped summary. arg is the node. */
+void node_news_arrived(void *arg, struct step *s, const Skein__HostSummary *summary, msec age);
+void node_set_leader(struct node *node, struct step *s, uint64_t term, const char *leader);
+void node_announce_leader(struct node *node, struct step *s, const char *to);
+
 /* ---- node_manager.c: all of it does nothing where no manager is configured ---- */
 
 void node_manager_asked(struct node *node, struct step *s, const char *from,
