@@ -1,26 +1,19 @@
 #include "agent/io/config/config.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <libconfig.h>
 #include <math.h>
 #include <stdio.h>
 
-#include "agent/core/orders/admin.h"
+#include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/config/syntax.h"
-#include "agent/io/hypervisor/power_driver.h"
-#include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/hooks.h"
-#include "agent/io/integrations/notifier.h"
-#include "agent/io/integrations/publish.h"
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
-#include "proto/base/quantity.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -407,226 +400,6 @@ static int check_needed(const struct config *c, const char *path, struct err *er
     return 0;
 }
 
-/* "A.B.C.D:PORT" or "[IPv6]:PORT". */
-static bool address_is_valid(const char *text)
-{
-    char host[64];
-    int port, n = 0;
-    unsigned char binary[16];
-    if (sscanf(text, "[%63[0-9a-fA-F:]]:%d%n", host, &port, &n) != 2 &&
-        sscanf(text, "%63[0-9.]:%d%n", host, &port, &n) != 2)
-        return false;
-    return text[n] == '\0' && port > 0 && port < 65536 &&
-           (inet_pton(AF_INET, host, binary) == 1 || inet_pton(AF_INET6, host, binary) == 1);
-}
-
-static int check_one_of(const char *key, const char *value, const char *const *choices,
-                        const char *path, struct err *err)
-{
-    for (const char *const *choice = choices; *choice != NULL; choice++)
-        if (strcmp(value, *choice) == 0)
-            return 0;
-    const char *near = nearest_word(value, choices);
-    _cleanup_(buf_done) struct buf all = {0};
-    for (const char *const *choice = choices; *choice != NULL; choice++) {
-        buf_addf(&all, "%s%s", all.len > 0 ? ", " : "", *choice);
-        if (value[0] != '\0' && strncmp(*choice, value, strlen(value)) == 0)
-            near = *choice;
-    }
-    if (near == NULL)
-        return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; use one of: %s",
-                       path, key, value, all.data);
-    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; did you mean \"%s\"?",
-                   path, key, value, near);
-}
-
-static int check_address(const char *key, const char *value, const char *path, struct err *err)
-{
-    if (address_is_valid(value))
-        return 0;
-    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not an address like 10.77.0.1:7440", path,
-                   key, value);
-}
-
-static int check_host(const char *key, const char *name, const char *path, struct err *err)
-{
-    size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
-    if (n > 0 && n <= 64 && name[n] == '\0')
-        return 0;
-    return err_set(
-        err, ERR_INVALID,
-        "%s: %s: \"%s\" must consist of 1 to 64 letters, digits, dots, dashes and underscores",
-        path, key, name);
-}
-
-/* Parameters are for the policies that the file names, and the drains', which need not be. */
-static int check_params(const struct config *c, const char *path, struct err *err)
-{
-    _cleanup_(freep) const char **names = xcalloc(c->n_policies_active + 2, sizeof *names);
-    for (size_t i = 0; i < c->n_policies_active; i++)
-        names[i] = c->policies_active[i];
-    names[c->n_policies_active] = ADMIN_DRAIN_POLICY;
-    for (size_t i = 0; i < json_array_size(c->policies_params); i++) {
-        const json_t *item = json_array_get(c->policies_params, i);
-        int rc = check_one_of("policies.params", json_string_value(json_object_get(item, "name")),
-                              names, path, err);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
-static int check_power(const struct config *c, const char *path, struct err *err)
-{
-    static const char *const drivers[] = {"off", "suspend", "command", NULL};
-    static const char *const standby[] = {"allowed", "never", NULL};
-    unsigned char address[4];
-    int rc;
-    if ((rc = check_one_of("power.driver", c->power_driver, drivers, path, err)) < 0 ||
-        (rc = check_one_of("power.standby", c->power_standby, standby, path, err)) < 0)
-        return rc;
-    bool wanted = strcmp(c->power_driver, "command") == 0 || c->power_command[0] != '\0';
-    if (wanted && c->power_command[0] != '/')
-        return err_set(err, ERR_INVALID,
-                       "%s: power.command: must be the absolute path of a program", path);
-    if (c->power_mac[0] != '\0' && power_driver_mac(c->power_mac, NULL, err) < 0)
-        return err_wrap(err, "%s: power.mac", path);
-    if (inet_pton(AF_INET, c->power_broadcast, address) != 1)
-        return err_set(err, ERR_INVALID, "%s: power.broadcast: \"%s\" is not an IPv4 address", path,
-                       c->power_broadcast);
-    return 0;
-}
-
-/* A firewall knows addresses and ports, no names. */
-static int check_firewall(const struct config *c, const char *path, struct err *err)
-{
-    unsigned char address[sizeof(struct in6_addr)];
-    int from = 0, to = 0, end = 0;
-    if (strcmp(c->firewall, "off") == 0)
-        return 0;
-    if (strncmp(c->hypervisor, "libvirt:", 8) != 0)
-        return err_set(err, ERR_INVALID,
-                       "%s: firewall: must be \"off\" unless the hypervisor is libvirt", path);
-    if (sscanf(c->migration_ports, "%5d-%5d%n", &from, &to, &end) != 2 ||
-        c->migration_ports[end] != '\0' || from < 1 || from > to || to > 65535)
-        return err_set(err, ERR_INVALID,
-                       "%s: migration.ports: \"%s\" is not a port range such as 49152-49215", path,
-                       c->migration_ports);
-    if (c->migration_address[0] != '\0' && inet_pton(AF_INET, c->migration_address, address) != 1 &&
-        inet_pton(AF_INET6, c->migration_address, address) != 1)
-        return err_set(
-            err, ERR_INVALID,
-            "%s: migration.address: \"%s\" must be an IP address when the firewall is enabled",
-            path, c->migration_address);
-    return 0;
-}
-
-/* The others are told to dial it. */
-static int check_mesh_listen(const struct config *c, const char *path, struct err *err)
-{
-    int rc = check_address("mesh.listen", c->mesh_listen, path, err);
-    bool any =
-        strncmp(c->mesh_listen, "0.0.0.0:", 8) == 0 || strncmp(c->mesh_listen, "[::]:", 5) == 0;
-    if (rc == 0 && any)
-        return err_set(err, ERR_INVALID,
-                       "%s: mesh.listen: \"%s\" is a wildcard address; specify the address at "
-                       "which the other hosts reach this host",
-                       path, c->mesh_listen);
-    return rc;
-}
-
-static int check_bmc(const struct config *c, const char *path, struct err *err)
-{
-    bool elsewhere = strcmp(c->sensors_bmc, "auto") != 0 && strcmp(c->sensors_bmc, "off") != 0;
-    if (c->sensors_bmc[0] == '\0' || strpbrk(c->sensors_bmc, " /@") != NULL)
-        return err_set(err, ERR_INVALID,
-                       "%s: sensors.bmc: \"%s\" is not \"auto\", \"off\" or ADDRESS[:PORT]", path,
-                       c->sensors_bmc);
-    if (elsewhere && (c->sensors_bmc_user[0] == '\0' || c->sensors_bmc_password_file[0] == '\0'))
-        return err_set(
-            err, ERR_INVALID,
-            "%s: sensors.bmc: a network address requires sensors.bmc_user and "
-            "sensors.bmc_password_file; \"auto\" reads the local BMC without credentials",
-            path);
-    return 0;
-}
-
-static int check_manager(const struct config *c, const char *path, struct err *err)
-{
-    const struct manager_kind *kind;
-    int rc;
-    if (c->manager_kind[0] == '\0') {
-        bool meant = c->manager_credentials[0] != '\0' || c->n_manager_holders > 0 ||
-                     strncmp(c->hypervisor, "kubevirt:", 9) == 0;
-        return meant ? err_set(err, ERR_INVALID, "%s: manager.kind is missing", path) : 0;
-    }
-    if (manager_kind_find(c->manager_kind, &kind, err) < 0)
-        return err_wrap(err, "%s: manager.kind", path);
-    if (strcmp(c->firewall, "off") != 0)
-        return err_set(err, ERR_INVALID,
-                       "%s: firewall: must be \"off\", because it would block the migrations of %s",
-                       path, kind->name);
-    for (size_t i = 0; i < c->n_manager_holders; i++)
-        if ((rc = check_host("manager.holders", c->manager_holders[i], path, err)) < 0)
-            return rc;
-    for (size_t i = 0; i < c->n_manager_hosts; i++) {
-        const char *pair = c->manager_hosts[i], *sign = strchr(pair, '=');
-        if (sign == NULL || sign == pair || sign[1] == '\0' || strpbrk(pair, " \t") != NULL)
-            return err_set(
-                err, ERR_INVALID,
-                "%s: manager.hosts: \"%s\" must have the form \"hv01=compute-1.example.org\"", path,
-                pair);
-    }
-    return 0;
-}
-
-static int check_meaning(const struct config *c, const char *path, struct err *err)
-{
-    static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
-    static const char *const firewalls[] = {"off", "nft", NULL};
-    static const char *const sources[] = {"hwmon", "none", NULL};
-    int rc;
-    if ((rc = check_host("cluster", c->cluster, path, err)) < 0 ||
-        (rc = check_host("host", c->host, path, err)) < 0 ||
-        (rc = check_mesh_listen(c, path, err)) < 0 ||
-        (rc = check_one_of("log.level", c->log_level, levels, path, err)) < 0 ||
-        (rc = check_one_of("firewall", c->firewall, firewalls, path, err)) < 0 ||
-        (rc = check_firewall(c, path, err)) < 0 ||
-        (rc = check_one_of("sensors.source", c->sensors_source, sources, path, err)) < 0 ||
-        (rc = check_bmc(c, path, err)) < 0 || (rc = check_params(c, path, err)) < 0 ||
-        (rc = check_power(c, path, err)) < 0 || (rc = check_manager(c, path, err)) < 0)
-        return rc;
-    for (size_t i = 0; i < c->n_raft_voters; i++)
-        if ((rc = check_host("raft.voters", c->raft_voters[i], path, err)) < 0)
-            return rc;
-    for (size_t i = 0; i < c->n_mesh_seeds; i++)
-        if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], path, err)) < 0)
-            return rc;
-    for (size_t i = 0; i < c->n_audit_anchors; i++)
-        if ((rc = publish_check("audit.anchors", c->audit_anchors[i], err)) < 0)
-            return err_wrap(err, "%s", path);
-    for (size_t i = 0; i < c->n_report_export; i++)
-        if ((rc = exporter_check("report.export", c->report_export[i], err)) < 0)
-            return err_wrap(err, "%s", path);
-    if (notifier_check(&c->notices, err) < 0)
-        return err_wrap(err, "%s", path);
-    for (size_t i = 0; i < c->n_raft_voters; i++)
-        for (size_t k = 0; k < i; k++)
-            if (strcmp(c->raft_voters[i], c->raft_voters[k]) == 0)
-                return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" is listed twice", path,
-                               c->raft_voters[i]);
-    if (c->n_raft_voters == 0 || c->n_raft_voters % 2 == 0 || c->n_raft_voters > 7)
-        return err_set(err, ERR_INVALID, "%s: raft.voters: must list 1, 3, 5 or 7 hosts, not %zu",
-                       path, c->n_raft_voters);
-    if (c->raft_wanted != 0 && (c->raft_replace_after_s == 0 || c->raft_wanted % 2 == 0))
-        return err_set(err, ERR_INVALID,
-                       c->raft_wanted % 2 == 0
-                           ? "%s: raft.wanted: must be 1, 3, 5 or 7"
-                           : "%s: raft.wanted requires raft.replace_after_s to be greater than 0",
-                       path);
-    return 0;
-}
-
 static int parse(config_t *file, const char *path, struct err *err)
 {
     _cleanup_(freep) char *typed = NULL, *text = NULL;
@@ -698,7 +471,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
         c->migration_ports = libvirt_migration_ports(LIBVIRT_CONF_DIRECTORY);
     lower_keywords(c);
     if (rc >= 0)
-        rc = check_meaning(c, path, err);
+        rc = config_check_values(c, path, err);
     config_destroy(&file);
     if (rc < 0) {
         config_free(c);

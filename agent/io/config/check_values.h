@@ -1,0 +1,10 @@
+/* check_values.h - checks the values of a parsed agent.conf, alone and in combination. */
+#ifndef SKEIN_AGENT_IO_CONFIG_CHECK_VALUES_H
+#define SKEIN_AGENT_IO_CONFIG_CHECK_VALUES_H
+
+#include "agent/io/config/config.h"
+
+/* path names the file in the error message. */
+int config_check_values(const struct config *c, const char *path, struct err *err);
+
+#endif
