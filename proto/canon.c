@@ -70,12 +70,13 @@ static void dump_milli(int64_t m, struct buf *out)
         buf_add(out, "-", 1);
     dump_integer((int64_t)(u / 1000), out);
     unsigned frac = (unsigned)(u % 1000);
-    if (frac % 10 != 0)
-        buf_addf(out, ".%03u", frac);
-    else if (frac % 100 != 0)
-        buf_addf(out, ".%02u", frac / 10);
-    else if (frac != 0)
-        buf_addf(out, ".%u", frac / 100);
+    const char text[] = {'.', (char)('0' + frac / 100), (char)('0' + frac / 10 % 10),
+                         (char)('0' + frac % 10)};
+    size_t len = sizeof text;
+    while (text[len - 1] == '0')
+        len--;
+    if (frac != 0)
+        buf_add(out, text, len);
 }
 
 static int dump_real(double v, struct buf *out, struct err *err)
@@ -86,6 +87,8 @@ static int dump_real(double v, struct buf *out, struct err *err)
     return 0;
 }
 
+#define FEW_MEMBERS 32
+
 struct member {
     const char *key;
     const json_t *value;
@@ -95,6 +98,27 @@ static int by_key(const void *a, const void *b)
 {
     const struct member *x = a, *y = b;
     return strcmp(x->key, y->key);
+}
+
+static bool key_is_after(const char *a, const char *b)
+{
+    return a[0] != b[0] ? (unsigned char)a[0] > (unsigned char)b[0] : strcmp(a, b) > 0;
+}
+
+/* Most objects have few members, for which an insertion sort is faster than qsort(). */
+static void sort_members(struct member *members, size_t n)
+{
+    if (n > FEW_MEMBERS) {
+        qsort(members, n, sizeof *members, by_key);
+        return;
+    }
+    for (size_t i = 1; i < n; i++) {
+        struct member m = members[i];
+        size_t at = i;
+        for (; at > 0 && key_is_after(members[at - 1].key, m.key); at--)
+            members[at] = members[at - 1];
+        members[at] = m;
+    }
 }
 
 /* ---- sets ---- */
@@ -147,11 +171,13 @@ static bool is_set(const char *const *sets, const char *key, const json_t *v)
 static int dump_object(const json_t *v, const char *const *sets, struct buf *out, struct err *err)
 {
     size_t n = json_object_size(v), i = 0;
-    _cleanup_(freep) struct member *members = xcalloc(n, sizeof *members);
+    _cleanup_(freep) struct member *many = n > FEW_MEMBERS ? xcalloc(n, sizeof *many) : NULL;
+    struct member few[FEW_MEMBERS], *members = many != NULL ? many : few;
     for (void *it = json_object_iter((json_t *)v); it != NULL;
          it = json_object_iter_next((json_t *)v, it))
         members[i++] = (struct member){json_object_iter_key(it), json_object_iter_value(it)};
-    qsort(members, n, sizeof *members, by_key);
+    n = i;
+    sort_members(members, n);
     buf_add(out, "{", 1);
     for (i = 0; i < n; i++) {
         if (i > 0)
@@ -208,6 +234,11 @@ static int dump_value(const json_t *v, struct buf *out, struct err *err)
         return 0;
     }
     return err_set(err, ERR_INTERNAL, "a JSON value has an unknown type");
+}
+
+int canon_append(const json_t *doc, struct buf *out, struct err *err)
+{
+    return dump_value(doc, out, err);
 }
 
 int canon_dump(const json_t *doc, char **ret, size_t *ret_len, struct err *err)

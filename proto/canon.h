@@ -28,6 +28,7 @@ int canon_check_size(const char *text, size_t len, const char *what, struct err 
 
 /* The canonical bytes, to be freed; ERR_INVALID for a number too large or not finite. */
 int canon_dump(const json_t *doc, char **ret, size_t *ret_len, struct err *err);
+int canon_append(const json_t *doc, struct buf *out, struct err *err);
 
 /* Likewise of an object whose lists of these names (ending with NULL) are sets: their elements come
  * in the order of their own canonical bytes, whatever their order in doc. */

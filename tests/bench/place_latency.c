@@ -7,13 +7,12 @@
  * In between, the hosts report at their real rate. Before every tenth request, one VM starts or
  * stops each second. -s runs only the scenarios whose name contains the text.
  *
- * The leader serves no request while it takes and records the snapshot for the policies'
+ * The leader serves no request while it takes the snapshot for the policies'
  * evaluations. "p99 with waits" is for requests that arrive at any moment. */
 #include <malloc.h>
 #include <sys/resource.h>
 
 #include "agent/core/leader/leader_priv.h"
-#include "planner/trace/ring.h"
 #include "tests/bench/made.h"
 #include "tests/lib/placement_cluster.h"
 
@@ -138,11 +137,8 @@ static void change_best_host(struct cluster *c, const char *request)
 /* Fills ret with the CPU time that each round of evaluations takes in the leader. */
 static void measure_pauses(struct cluster *c, double ret[ROUNDS])
 {
-    struct ring_writer recorder = {0};
-    struct err err;
     c->conf.evaluate_every = EVALUATE_MS;
-    for (int round = -2; round < ROUNDS; round++) { /* the recorder's first snapshot is no delta */
-        _cleanup_(buf_done) struct buf record = {0};
+    for (int round = 0; round < ROUNDS; round++) {
         pass_time(c, false);
         pass_time(c, false);
         effects_clear(&c->out);
@@ -150,13 +146,12 @@ static void measure_pauses(struct cluster *c, double ret[ROUNDS])
         leader_evaluate(c->leader, &c->step, c->view, c->state);
         const struct question *q = &c->leader->evaluators[0].q;
         REQUIRE(q->token != 0);
-        if (round % (RECORD_MS / EVALUATE_MS) == 0)
-            ring_pack(&recorder, c->step.now.wall, q->snapshot, q->snapshot_len, &record, &err);
-        ret[MAX(round, 0)] = 1000 * (cpu_seconds() - start);
+        bool records = round % (RECORD_MS / EVALUATE_MS) == 0; /* a thread compresses a copy */
+        _cleanup_(freep) char *copy = records ? xmemdup(q->snapshot, q->snapshot_len) : NULL;
+        ret[round] = 1000 * (cpu_seconds() - start);
         for (size_t i = 0; i < c->leader->n_evaluators; i++)
             leader_question_forget(&c->leader->evaluators[i].q);
     }
-    ring_writer_done(&recorder);
 }
 
 /* The time that 1 % of the requests exceed, if they arrive uniformly and wait for a pause to end.

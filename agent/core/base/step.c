@@ -53,11 +53,27 @@ void trust_command_done(struct trust_command *command)
     json_decref(TAKE_PTR(command->command));
 }
 
+unsigned *snapshot_share(unsigned **holders)
+{
+    if (*holders == NULL)
+        *holders = xmemdup(&(unsigned){1}, sizeof **holders);
+    ++**holders;
+    return *holders;
+}
+
+void snapshot_release(char *text, unsigned *holders)
+{
+    if (holders != NULL && --*holders > 0)
+        return;
+    free(text);
+    free(holders);
+}
+
 void evaluation_free(struct evaluation *e)
 {
     if (e == NULL)
         return;
-    free(e->snapshot);
+    snapshot_release(e->snapshot, e->snapshot_holders);
     free(e->policy);
     free(e->source);
     free(e->moves);

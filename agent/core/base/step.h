@@ -182,6 +182,7 @@ struct evaluation_move {
 struct evaluation {
     char *snapshot; /* canonical JSON */
     size_t snapshot_len;
+    unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
     char *policy; /* name of the policy; NULL for explicit moves */
     char *source; /* its text; owned */
@@ -201,6 +202,11 @@ struct evaluation {
 };
 
 void evaluation_free(struct evaluation *e);
+
+/* Evaluations and questions share the text of a snapshot, which has megabytes in a large cluster.
+ * holders counts them, and is NULL for a text that was never shared. Returns the new holder's. */
+unsigned *snapshot_share(unsigned **holders);
+void snapshot_release(char *text, unsigned *holders);
 
 struct effects {
     struct effect *items;

@@ -278,9 +278,8 @@ json_t *history_json(struct history *h, msec wall)
 
 static void write_json(const json_t *value, struct buf *out)
 {
-    _cleanup_(freep) char *text = NULL;
     struct err ignored; /* the history has no number that is out of range */
-    buf_adds(out, value != NULL && canon_dump(value, &text, NULL, &ignored) == 0 ? text : "null");
+    canon_append(value != NULL ? value : json_null(), out, &ignored);
 }
 
 /* Writes backwards from `end`, and returns the beginning. */

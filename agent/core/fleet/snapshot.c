@@ -493,8 +493,8 @@ static json_t *rules_list(const struct state *state, msec now)
     return list;
 }
 
-json_t *snapshot_begin(const struct view *view, const struct state *state, const struct step *s,
-                       uint64_t seed)
+static json_t *begin(const struct view *view, const struct state *state, const struct step *s,
+                     uint64_t seed, bool as_text)
 {
     const struct node_conf *conf = s->conf;
     char taken_at[TIME_TEXT_SIZE];
@@ -504,11 +504,13 @@ json_t *snapshot_begin(const struct view *view, const struct state *state, const
     put_text(o, "cluster", conf->cluster);
     put_text(o, "taken_at", taken_at);
     put_number(o, "seed", true, seed & SEED_MASK);
-    json_t *hosts = hosts_list(view, state, s), *vms = snapshot_vms(view, state, &s->now, NULL);
-    learn_put(state, &s->now, vms, hosts);
+    json_t *hosts = hosts_list(view, state, s);
+    learn_put(state, &s->now, NULL, hosts);
     json_object_set_new(o, "hosts", hosts);
-    json_object_set_new(o, "vms", vms);
     external_put(o, conf->external, s->now.mono);
+    _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
+    _cleanup_json_ json_t *vms =
+        snapshot_put_vms(o, view, state, s, json_array_size(links) > 0, as_text);
     json_t *rules = rules_list(state, s->now.wall);
     snapshot_add_manager_rules(rules, view, vms);
     put_list(o, "rules", rules);
@@ -522,13 +524,22 @@ json_t *snapshot_begin(const struct view *view, const struct state *state, const
     _cleanup_json_ json_t *guards = guards_list(state);
     if (json_array_size(guards) > 0)
         json_object_set(o, "guards", guards);
-    _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
-    if (json_array_size(links) > 0) {
+    if (json_array_size(links) > 0)
         json_object_set(o, "site_links", links);
-        sites_add_disk_sizes(view, vms);
-    }
     json_object_set_new(o, "limits", limits_part(conf));
     return o;
+}
+
+json_t *snapshot_begin(const struct view *view, const struct state *state, const struct step *s,
+                       uint64_t seed)
+{
+    return begin(view, state, s, seed, false);
+}
+
+json_t *snapshot_begin_for_text(const struct view *view, const struct state *state,
+                                const struct step *s, uint64_t seed)
+{
+    return begin(view, state, s, seed, true);
 }
 
 json_t *snapshot_make(const struct view *view, const struct state *state, const struct step *s,

@@ -105,6 +105,23 @@ json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c
 /* What a VM needs of a host, but for the room that it takes. */
 void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm);
 
+struct vm_batches {
+    size_t size;
+    bool any_order;                         /* instead of the order of their UUIDs */
+    void (*take)(void *arg, json_t *batch); /* the batch is borrowed */
+    void *arg;
+};
+
+/* Passes the items of snapshot_vms() to to->take(), at most to->size at a time. */
+void snapshot_vms_in_batches(const struct view *view, const struct state *state,
+                             const struct moment *now, const char *only,
+                             const struct vm_batches *to);
+
+/* snapshot_text.c: sets the document's "vms", with as_text to a list of canonical texts. Returns
+ * the "uuid" and "carrier" of the VMs that a manager carries or a running plan names. */
+json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct state *state,
+                         const struct step *s, bool with_disk_sizes, bool as_text);
+
 /* Adds the rules of other managers, as far as they name these VMs of the snapshot. */
 void snapshot_add_manager_rules(json_t *rules, const struct view *view, const json_t *vms);
 

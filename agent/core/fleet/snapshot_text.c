@@ -1,6 +1,103 @@
 #include "agent/core/fleet/snapshot_text.h"
 
-#include "proto/canon.h"
+#include "agent/core/fleet/external.h"
+#include "agent/core/fleet/learn.h"
+#include "agent/core/fleet/sites.h"
+#include "agent/core/fleet/snapshot_priv.h"
+#include "agent/core/plan/plan.h"
+#include "agent/core/state/state.h"
+
+/* The JSON objects of this many VMs fit into the CPU's cache. */
+#define BATCH_VMS 256
+
+struct vm_writer {
+    const struct view *view;
+    const struct state *state;
+    const struct step *step;
+    bool with_disk_sizes, as_text;
+    json_t *planned; /* {uuid: true} of running plans */
+    json_t *all, *notable;
+};
+
+/* A VM that cannot be written stays an object, for which snapshot_text() reports the error. */
+static json_t *text_of(json_t *vm, struct buf *text)
+{
+    struct err ignored;
+    text->len = 0;
+    return canon_append(vm, text, &ignored) == 0 ? json_stringn_nocheck(text->data, text->len)
+                                                 : json_incref(vm);
+}
+
+static void take_batch(void *arg, json_t *batch)
+{
+    const struct vm_writer *w = arg;
+    _cleanup_json_ json_t *part = json_pack("{s:O}", "vms", batch);
+    _cleanup_(buf_done) struct buf text = {0};
+    learn_put(w->state, &w->step->now, batch, NULL);
+    external_put(part, w->step->conf->external, w->step->now.mono);
+    if (w->with_disk_sizes)
+        sites_add_disk_sizes(w->view, batch);
+    for (size_t i = 0; i < json_array_size(batch); i++) {
+        json_t *vm = json_array_get(batch, i);
+        json_t *uuid = json_object_get(vm, "uuid"), *carrier = json_object_get(vm, "carrier");
+        if (carrier != NULL || json_object_get(w->planned, json_string_value(uuid)) != NULL)
+            json_array_append_new(w->notable,
+                                  json_pack("{s:O, s:O*}", "uuid", uuid, "carrier", carrier));
+        json_array_append_new(w->all, w->as_text ? text_of(vm, &text) : json_incref(vm));
+    }
+}
+
+json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct state *state,
+                         const struct step *s, bool with_disk_sizes, bool as_text)
+{
+    _cleanup_json_ json_t *planned = json_object();
+    struct vm_writer w = {view,    state,        s,           with_disk_sizes, as_text,
+                          planned, json_array(), json_array()};
+    struct plan *const *plans;
+    /* Every batch reads all settings and all plans, which must not outweigh the batch itself. */
+    size_t shared = state != NULL ? json_object_size(settings_values(state_settings(state))) : 0;
+    for (size_t i = state != NULL ? state_plans(state, &plans) : 0; i-- > 0;) {
+        shared += plans[i]->body->n_moves;
+        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
+            json_object_set_new(planned, plans[i]->items[k].move->uuid, json_true());
+    }
+    const struct vm_batches to = {.size = MAX(shared, (size_t)BATCH_VMS),
+                                  .any_order = as_text,
+                                  .take = take_batch,
+                                  .arg = &w};
+    snapshot_vms_in_batches(view, state, &s->now, NULL, &to);
+    json_object_set_new(doc, "vms", w.all);
+    return w.notable;
+}
+
+/* No JSON object's text is the beginning of another's, so this is the order of canon_dump_sets().
+ */
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static bool is_list_of_texts(const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (!json_is_string(json_array_get(list, i)))
+            return false;
+    return json_array_size(list) > 0;
+}
+
+static void add_texts(const json_t *list, struct buf *out)
+{
+    size_t n = json_array_size(list);
+    _cleanup_(freep) const char **texts = xcalloc(n, sizeof *texts);
+    for (size_t i = 0; i < n; i++)
+        texts[i] = json_string_value(json_array_get(list, i));
+    qsort(texts, n, sizeof *texts, by_text);
+    for (size_t i = 0; i < n; i++) {
+        buf_adds(out, i > 0 ? "," : "[");
+        buf_adds(out, texts[i]);
+    }
+    buf_adds(out, "]");
+}
 
 /* Appends the members of doc whose keys sort before or after "history", without braces. */
 static int add_members(json_t *doc, bool before, struct buf *out, struct err *err)
@@ -22,11 +119,17 @@ static int add_members(json_t *doc, bool before, struct buf *out, struct err *er
     return rc;
 }
 
-/* A snapshot always has members on both sides of the history: "decision_state" and "schema". */
+/* A snapshot always has members on both sides of the history: "decision_state" and "schema".
+ * "vms" is the last member. */
 int snapshot_text(json_t *doc, const struct view *view, struct moment now, char **ret,
                   size_t *ret_len, struct err *err)
 {
     _cleanup_(buf_done) struct buf out = {0};
+    _cleanup_json_ json_t *texts = NULL;
+    if (is_list_of_texts(json_object_get(doc, "vms"))) {
+        texts = json_incref(json_object_get(doc, "vms"));
+        json_object_del(doc, "vms");
+    }
     buf_adds(&out, "{");
     int rc = add_members(doc, true, &out, err);
     if (rc < 0)
@@ -36,6 +139,10 @@ int snapshot_text(json_t *doc, const struct view *view, struct moment now, char 
     buf_adds(&out, ",");
     if ((rc = add_members(doc, false, &out, err)) < 0)
         return rc;
+    if (texts != NULL) {
+        buf_adds(&out, ",\"vms\":");
+        add_texts(texts, &out);
+    }
     buf_adds(&out, "}");
     *ret_len = out.len;
     *ret = buf_take(&out);

@@ -11,8 +11,13 @@
 json_t *snapshot_begin(const struct view *view, const struct state *state, const struct step *s,
                        uint64_t seed);
 
-/* The text of a document from snapshot_begin(), with the history. Hosts, VMs and rules are sets
- * (canon_dump_sets). The caller frees the text. */
+/* The same, but each VM is already canonical text, which takes far less time and memory. The
+ * document is only for snapshot_text(). */
+json_t *snapshot_begin_for_text(const struct view *view, const struct state *state,
+                                const struct step *s, uint64_t seed);
+
+/* The text of a document from either function, with the history. Hosts, VMs and rules are sets
+ * (canon_dump_sets). doc may lose its VMs. The caller frees the text. */
 int snapshot_text(json_t *doc, const struct view *view, struct moment now, char **ret,
                   size_t *ret_len, struct err *err);
 

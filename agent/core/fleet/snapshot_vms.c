@@ -416,8 +416,27 @@ static const struct view_host *where_now(const struct view *view, const struct p
     return left ? there : vm->host;
 }
 
-json_t *snapshot_vms(const struct view *view, const struct state *state, const struct moment *now,
-                     const char *only)
+/* Reading the reports in this order causes far fewer cache misses. */
+static int by_address(const void *a, const void *b)
+{
+    uintptr_t x = (uintptr_t)((const struct placed *)a)->vm;
+    uintptr_t y = (uintptr_t)((const struct placed *)b)->vm;
+    return (x > y) - (x < y);
+}
+
+static void hand_over(const struct state *state, const struct vm_batches *to, json_t *list)
+{
+    if (state != NULL) {
+        tags_add_to_list(state_settings(state), TAG_VM, list);
+        stopped_by_add_to_list(state, list);
+    }
+    to->take(to->arg, list);
+    json_array_clear(list);
+}
+
+void snapshot_vms_in_batches(const struct view *view, const struct state *state,
+                             const struct moment *now, const char *only,
+                             const struct vm_batches *to)
 {
     struct history h = {0};
     history_make(&h, state, now);
@@ -425,7 +444,9 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
     struct obstacles obstacles = {0};
     _cleanup_(recalled_done) struct recalled recalled = {0};
     _cleanup_(freep) struct placed *vms = place_vms(view, state, &recalled, &obstacles, &n);
-    json_t *list = json_array();
+    _cleanup_json_ json_t *list = json_array();
+    if (to->any_order && n > 0)
+        qsort(vms, n, sizeof *vms, by_address);
     for (size_t i = 0; i < n; i++) {
         const struct moved *moved = history_find(&h, vms[i].vm->uuid);
         const struct view_host *host = where_now(view, &vms[i], moved, now);
@@ -434,13 +455,24 @@ json_t *snapshot_vms(const struct view *view, const struct state *state, const s
         json_t *object = vm_object(host, vms[i].vm, moved, state, now);
         put_obstacles(object, vms[i].vm, &obstacles);
         json_array_append_new(list, object);
+        if (json_array_size(list) == to->size)
+            hand_over(state, to, list);
     }
-    if (state != NULL)
-        tags_add_to_list(state_settings(state), TAG_VM, list);
-    if (state != NULL)
-        stopped_by_add_to_list(state, list);
+    hand_over(state, to, list);
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);
-    return list;
+}
+
+static void collect(void *all, json_t *batch)
+{
+    json_array_extend(all, batch);
+}
+
+json_t *snapshot_vms(const struct view *view, const struct state *state, const struct moment *now,
+                     const char *only)
+{
+    const struct vm_batches all = {.size = SIZE_MAX, .take = collect, .arg = json_array()};
+    snapshot_vms_in_batches(view, state, now, only, &all);
+    return all.arg;
 }

@@ -165,8 +165,8 @@ void leader_question_failed(const struct leader *d, struct step *s, struct quest
 }
 
 int leader_body_read(const struct step *s, const struct question *q, const char *policy,
-                     const char *digest, const struct evaluated *answer, struct plan_body **ret,
-                     struct err *err)
+                     const char *digest, const struct plan *waiting, const struct evaluated *answer,
+                     struct plan_body **ret, struct err *err)
 {
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     int rc = plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, err);
@@ -183,7 +183,8 @@ int leader_body_read(const struct step *s, const struct question *q, const char 
         return err_set(err, ERR_POLICY,
                        "the plan is from policy version %.12s, but %.12s was evaluated",
                        body->policy_digest, digest);
-    if ((rc = check_body(q, answer, moment_world(&s->now), err)) < 0)
+    bool repeats = waiting != NULL && plan_body_same_moves(waiting->body, body);
+    if (!repeats && (rc = check_body(q, answer, moment_world(&s->now), err)) < 0)
         return rc;
     *ret = TAKE_PTR(body);
     return 0;
@@ -355,7 +356,8 @@ static void hear_body(struct leader *d, struct step *s, const struct view *view,
 {
     struct err err;
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
-    if (leader_body_read(s, &e->q, e->policy, e->digest, answer, &body, &err) < 0) {
+    const struct plan *waiting = leader_find_waiting(state, e->policy);
+    if (leader_body_read(s, &e->q, e->policy, e->digest, waiting, answer, &body, &err) < 0) {
         leader_body_refused(d, s, &e->q, e->policy, &err);
         leader_policy_failed(s, e, state, err.msg);
         return;

@@ -12,7 +12,7 @@
 void leader_question_forget(struct question *q)
 {
     q->token = 0;
-    free(TAKE_PTR(q->snapshot));
+    snapshot_release(TAKE_PTR(q->snapshot), TAKE_PTR(q->snapshot_holders));
 }
 
 void leader_question_done(struct question *q)
@@ -107,7 +107,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
                   const struct state *state, const char *policy, bool asked, struct evaluation *e,
                   struct err *err)
 {
-    _cleanup_json_ json_t *doc = snapshot_begin(view, state, s, e->seed);
+    _cleanup_json_ json_t *doc = snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
     if (asked)
@@ -150,7 +150,8 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
 
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question)
 {
-    q->snapshot = xmemdup(question->snapshot, question->snapshot_len);
+    q->snapshot = question->snapshot;
+    q->snapshot_holders = snapshot_share(&question->snapshot_holders);
     q->snapshot_len = question->snapshot_len;
     q->seed = question->seed;
     memcpy(q->snapshot_digest, question->snapshot_digest, sizeof q->snapshot_digest);
@@ -158,20 +159,22 @@ void leader_question_ask(struct question *q, struct step *s, struct evaluation *
     q->token = effect_evaluate(s, OWNER_LEADER, question);
 }
 
-static bool has_alerts(const struct state *state, msec wall)
+static bool sees_alerts(const struct state *state, const char *policy, msec wall)
 {
     Skein__Alert *const *alerts;
     for (size_t i = state_alerts(state, &alerts); i-- > 0;)
-        if (state_alert_fires(alerts[i], wall))
+        if (state_alert_fires(alerts[i], wall) &&
+            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, wall))
             return true;
     return false;
 }
 
 /* A new evaluation of q's snapshot. */
-static struct evaluation *copy_question(const struct question *q, const struct step *s)
+static struct evaluation *copy_question(struct question *q, const struct step *s)
 {
     struct evaluation *question = xcalloc(1, sizeof *question);
-    *question = (struct evaluation){.snapshot = xmemdup(q->snapshot, q->snapshot_len),
+    *question = (struct evaluation){.snapshot = q->snapshot,
+                                    .snapshot_holders = snapshot_share(&q->snapshot_holders),
                                     .snapshot_len = q->snapshot_len,
                                     .class = "user",
                                     .seed = q->seed,
@@ -183,9 +186,9 @@ static struct evaluation *copy_question(const struct question *q, const struct s
 /* The policies of one tick share the snapshot *shared, because a snapshot of a large cluster delays
  * all requests. Only alerts and drains make the policies' snapshots differ. */
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
-                const struct view *view, const struct state *state, const struct question **shared)
+                const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !is_drain(e) && !has_alerts(state, s->now.wall);
+    bool shares = !is_drain(e) && !sees_alerts(state, e->policy, s->now.wall);
     struct evaluation *question =
         shares && *shared != NULL
             ? copy_question(*shared, s)
@@ -312,7 +315,7 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
 }
 
 /* The version in shadow answers the same question as the active one has just been asked. */
-static void ask_shadow(struct leader *d, struct step *s, const struct evaluator *active,
+static void ask_shadow(struct leader *d, struct step *s, struct evaluator *active,
                        const struct state *state)
 {
     struct evaluator *e = leader_shadow_of(d, active->policy);
@@ -349,7 +352,7 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
 
 static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         const struct view *view, const struct state *state,
-                        const struct question **shared)
+                        struct question **shared)
 {
     take_version(d, s, e, state);
     e->resting = e->implicit && !anything_drains(state);
@@ -390,7 +393,7 @@ static void expire(struct question *q, const struct step *s)
 void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state)
 {
-    const struct question *shared = NULL;
+    struct question *shared = NULL;
     size_t n_fresh, n_all;
     bool fresh = leader_data_fresh(d, s, view, state, &n_fresh, &n_all) && leader_time_known(d, s);
     for (size_t i = 0; i < d->n_evaluators; i++) {

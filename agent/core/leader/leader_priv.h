@@ -96,6 +96,7 @@ struct question {
     uint64_t seed;
     char *snapshot; /* owned: what was asked about */
     size_t snapshot_len;
+    unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
     unsigned failures; /* in a row */
     msec at;           /* wall, of the last outcome; 0: none yet */
@@ -377,10 +378,11 @@ struct leader_origin {
 /* Keeps the snapshot of the open question, here and at the other voters. */
 void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q);
 /* The answer's plan, where it is what was asked for (policy "": without one; digest "": any) and
- * the independent checker has nothing against it. */
+ * the independent checker has nothing against it. The checker takes seconds in a large cluster, so
+ * it skips a plan that only repeats the moves of `waiting` (or NULL). Never propose such a plan. */
 int leader_body_read(const struct step *s, const struct question *q, const char *policy,
-                     const char *digest, const struct evaluated *answer, struct plan_body **ret,
-                     struct err *err);
+                     const char *digest, const struct plan *waiting, const struct evaluated *answer,
+                     struct plan_body **ret, struct err *err);
 void leader_body_refused(const struct leader *d, struct step *s, struct question *q,
                          const char *policy, const struct err *err);
 void leader_question_failed(const struct leader *d, struct step *s, struct question *q,

@@ -285,7 +285,7 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
         q->failures = 0;
         leader_outcome(q, s, nothing);
         end(d, s, nothing);
-    } else if (leader_body_read(s, q, "", "", answer, &body, &err) < 0) {
+    } else if (leader_body_read(s, q, "", "", NULL, answer, &body, &err) < 0) {
         leader_body_refused(d, s, q, NULL, &err);
         end(d, s, err.msg);
     } else {

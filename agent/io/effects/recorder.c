@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,12 +11,24 @@
 #include "planner/trace/ring.h"
 #include "proto/base/log.h"
 
+/* Compressing a larger snapshot would delay the loop's requests by more than 10 ms. */
+#define INLINE_MAX ((size_t)1 << 20)
+
 struct recorder {
     char *directory;
     struct recorder_conf conf;
     struct ring_writer writer;
     int fd;   /* of the file that grows; -1: none */
     msec due; /* mono */
+
+    pthread_t thread;
+    bool has_thread; /* until it is joined, the thread owns writer, fd and `large` */
+
+    struct {
+        char *text;
+        size_t len;
+        msec wall;
+    } large;
 };
 
 struct recorder *recorder_new(const struct recorder_conf *conf)
@@ -33,10 +46,18 @@ static void end_file(struct recorder *r)
     ring_writer_done(&r->writer);
 }
 
+static void join(struct recorder *r)
+{
+    if (r->has_thread)
+        pthread_join(r->thread, NULL);
+    r->has_thread = false;
+}
+
 void recorder_free(struct recorder *r)
 {
     if (r == NULL)
         return;
+    join(r);
     end_file(r);
     free(r->directory);
     free(r);
@@ -104,14 +125,37 @@ static int record(struct recorder *r, msec wall, const char *text, size_t len, s
     return 0;
 }
 
-void recorder_offer(struct recorder *r, msec mono, msec wall, const char *text, size_t len)
+static void record_or_warn(struct recorder *r, msec wall, const char *text, size_t len)
 {
     struct err err;
-    if (r->conf.every == 0 || mono < r->due)
-        return;
-    r->due = mono + r->conf.every;
     if (record(r, wall, text, len, &err) == 0)
         return;
     end_file(r); /* the next one begins another */
     log_warn("cannot record a cluster snapshot for backtesting: %s", err.msg);
+}
+
+static void *record_large(void *recorder)
+{
+    struct recorder *r = recorder;
+    record_or_warn(r, r->large.wall, r->large.text, r->large.len);
+    free(TAKE_PTR(r->large.text));
+    return NULL;
+}
+
+void recorder_offer(struct recorder *r, msec mono, msec wall, const char *text, size_t len)
+{
+    if (r->conf.every == 0 || mono < r->due)
+        return;
+    r->due = mono + r->conf.every;
+    join(r);
+    if (len <= INLINE_MAX) {
+        record_or_warn(r, wall, text, len);
+        return;
+    }
+    r->large.text = xmemdup(text, len);
+    r->large.len = len;
+    r->large.wall = wall;
+    r->has_thread = pthread_create(&r->thread, NULL, record_large, r) == 0;
+    if (!r->has_thread)
+        record_large(r);
 }

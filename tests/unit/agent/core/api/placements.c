@@ -225,19 +225,30 @@ static void the_model_equals_a_snapshot(void **state _unused_)
     cluster_free(c);
 }
 
-static void the_snapshot_text_is_canonical(void **state _unused_)
+static void assert_canonical_text(struct cluster *c)
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
-    struct cluster *c = cluster_new(5, 3, 0, NULL);
+    _cleanup_json_ json_t *whole = snapshot_make(c->view, c->state, &c->step, 7);
+    _cleanup_json_ json_t *begun = snapshot_begin_for_text(c->view, c->state, &c->step, 7);
+    _cleanup_(freep) char *expected = NULL, *text = NULL;
+    struct err err = {0};
+    size_t len = 0;
+    assert_int_equal(json_array_size(json_object_get(whole, "vms")), c->n_hosts * 3);
+    assert_ok(canon_dump_sets(whole, sets, &expected, &len, &err), &err);
+    assert_ok(snapshot_text(begun, c->view, c->step.now, &text, &len, &err), &err);
+    assert_string_equal(text, expected);
+}
+
+static void the_snapshot_text_is_canonical(void **state _unused_)
+{
+    struct cluster *c = cluster_new(200, 3, 1, NULL); /* several batches of VMs */
+    assert_canonical_text(c);
+    cluster_free(c);
+    c = cluster_new(5, 3, 0, NULL);
+    for (size_t h = 0; h < c->n_hosts; h++)
+        cluster_report(c, h);
     for (int minute = 0; minute < 130; minute++) {
-        _cleanup_json_ json_t *whole = snapshot_make(c->view, c->state, &c->step, 7);
-        _cleanup_json_ json_t *begun = snapshot_begin(c->view, c->state, &c->step, 7);
-        _cleanup_(freep) char *expected = NULL, *text = NULL;
-        struct err err = {0};
-        size_t len = 0;
-        assert_ok(canon_dump_sets(whole, sets, &expected, &len, &err), &err);
-        assert_ok(snapshot_text(begun, c->view, c->step.now, &text, &len, &err), &err);
-        assert_string_equal(text, expected);
+        assert_canonical_text(c);
         size_t h = step_random(&c->step) % c->n_hosts; /* the other hosts get gaps */
         c->hosts[h].celsius = minute % 7 * 10 - 11;
         cluster_report(c, h);
@@ -256,6 +267,7 @@ static void policies_share_a_snapshot(void **state _unused_)
         const struct evaluation *e = c->out.items[i].evaluation,
                                 *first = c->out.items[0].evaluation;
         assert_string_equal(e->policy, c->names[i]);
+        assert_ptr_equal(e->snapshot, first->snapshot);
         assert_string_equal(e->snapshot_digest, first->snapshot_digest);
         assert_int_equal(e->seed, first->seed);
     }

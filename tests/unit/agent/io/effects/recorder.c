@@ -68,6 +68,20 @@ static void one_in_so_much_time(void **state)
     assert_int_equal(snapshots, 10);
 }
 
+static void large_snapshots_are_recorded_in_the_background(void **state)
+{
+    (void)state;
+    int snapshots;
+    struct recorder *r = open_recorder(60000, 1 << 20);
+    for (msec minute = 0; minute < 5; minute++) {
+        _cleanup_(freep) char *text = xasprintf("{%*s}", minute == 2 ? 1 : 2 << 20, "");
+        recorder_offer(r, minute * 60000, WALL + minute * 60000, text, strlen(text));
+    }
+    recorder_free(r);
+    assert_int_equal(take_all(&snapshots), 1);
+    assert_int_equal(snapshots, 5);
+}
+
 static void nothing_where_it_is_off(void **state)
 {
     (void)state;
@@ -132,8 +146,12 @@ static int end(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_where_it_is_off),       cmocka_unit_test(one_in_so_much_time),
-        cmocka_unit_test(the_oldest_files_go),           cmocka_unit_test(trouble_is_survived),
+        cmocka_unit_test(large_snapshots_are_recorded_in_the_background),
+        cmocka_unit_test(one_in_so_much_time),
+        cmocka_unit_test(nothing_where_it_is_off),
+        cmocka_unit_test(one_in_so_much_time),
+        cmocka_unit_test(the_oldest_files_go),
+        cmocka_unit_test(trouble_is_survived),
         cmocka_unit_test(a_new_agent_begins_a_new_file),
     };
     return cmocka_run_group_tests(tests, begin, end);
