@@ -304,7 +304,8 @@ static void finish_from_model(struct api_placements *p, struct api_context *c, j
     }
 }
 
-static int begin_model_job(struct api_placements *p, struct api_context *c, struct err *err)
+static int begin_model_job(struct api_placements *p, struct api_context *c, json_t **ret_reserved,
+                           struct err *err)
 {
     const struct placement_source from = source_of(c);
     struct model_base *base;
@@ -313,18 +314,15 @@ static int begin_model_job(struct api_placements *p, struct api_context *c, stru
         return rc;
     if (p->base == NULL)
         reservations_prune(leader_reservations(c->duty), c->view, c->step->now.mono);
-    _cleanup_json_ json_t *reserved =
-        reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
-    return begin_job(p, c, base, reserved, &p->job, err);
+    *ret_reserved = reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
+    return begin_job(p, c, base, *ret_reserved, &p->job, err);
 }
 
 static int consult_about_shortlist(struct api_placements *p, struct api_context *c,
-                                   json_t *policies, struct err *err)
+                                   json_t *reserved, json_t *policies, struct err *err)
 {
     const struct placement_source from = source_of(c);
     _cleanup_json_ json_t *names = shortlist_context(&p->queue[0].shortlist, &p->job);
-    _cleanup_json_ json_t *reserved =
-        reservations_current(leader_reservations(c->duty), c->view, c->step->now.mono);
     char *text;
     size_t len;
     int rc = placement_model_excerpt(p->model, &from, names, reserved, &text, &len, err);
@@ -339,7 +337,8 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     struct waiting *w = &p->queue[0];
     struct place_job *job = &p->job;
     struct err err = {0};
-    int rc = begin_model_job(p, c, &err);
+    _cleanup_json_ json_t *reserved = NULL;
+    int rc = begin_model_job(p, c, &reserved, &err);
     if (rc == -ERR_UNAVAILABLE && c->step->now.mono < w->caller.deadline - 1000)
         return false;
     if (rc < 0) {
@@ -354,7 +353,7 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
         w->needs_cluster = true;
     } else if (!consults || json_array_size(w->shortlist.hosts) == 0) {
         finish_from_model(p, c, place_run(job, &(struct place_policies){0}));
-    } else if (consult_about_shortlist(p, c, policies, &err) < 0) {
+    } else if (consult_about_shortlist(p, c, reserved, policies, &err) < 0) {
         fail(p, c, &err);
     }
     return true;

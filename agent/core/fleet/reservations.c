@@ -21,6 +21,9 @@ struct reservation {
     char plan[PLAN_ID_SIZE]; /* that holds the reservation, or "" */
     msec until;
     bool started, replicated;
+    /* The host's last report that was searched for the VM, by its time and its address. */
+    msec searched_mono;
+    uintptr_t searched_vms;
 };
 
 struct reservations {
@@ -116,7 +119,12 @@ static bool is_reserved_vm(const struct reservation *x, const Skein__VmDetail *v
 static void find_started(struct reservations *r, const struct view *view, struct reservation *x)
 {
     const struct view_host *host = view_find(view, x->host);
-    for (size_t i = 0; host != NULL && i < host->n_vms && !x->started; i++) {
+    if (host == NULL ||
+        (host->detail_mono == x->searched_mono && (uintptr_t)host->vms == x->searched_vms))
+        return;
+    x->searched_mono = host->detail_mono;
+    x->searched_vms = (uintptr_t)host->vms;
+    for (size_t i = 0; i < host->n_vms && !x->started; i++) {
         x->started = is_reserved_vm(x, host->vms[i]);
         for (size_t k = 0; x->started && k < r->n; k++)
             if (r->items[k].others != NULL && strcmp(r->items[k].host, x->host) == 0)
@@ -217,9 +225,12 @@ void reservations_prune(struct reservations *r, const struct view *view, msec no
 json_t *reservations_list(const struct reservations *r)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < r->n; i++)
-        json_array_append_new(
-            list, json_pack("{s:s, s:O}", "host", r->items[i].host, "vm", r->items[i].vm));
+    for (size_t i = 0; i < r->n; i++) {
+        json_t *item = json_object();
+        json_object_set_new_nocheck(item, "host", json_string(r->items[i].host));
+        json_object_set_nocheck(item, "vm", r->items[i].vm);
+        json_array_append_new(list, item);
+    }
     return list;
 }
 

@@ -121,7 +121,7 @@ bool survive_can_take(const struct survive *x, int vm, int host)
     return survive_would_take(x, vm, host);
 }
 
-static void take(struct survive *x, int vm, int host, int sign)
+void survive_take(struct survive *x, int vm, int host, int sign)
 {
     size_t n = (size_t)x->s->in->n_resources;
     for (size_t r = 0; r < n; r++)
@@ -177,7 +177,7 @@ static void take_back(struct survive *x, int n)
 {
     for (int i = 0; i < n; i++)
         if (x->placed[i] >= 0)
-            take(x, x->vms[i], x->placed[i], -1);
+            survive_take(x, x->vms[i], x->placed[i], -1);
     x->n_used = 0;
 }
 
@@ -188,7 +188,7 @@ static bool pack(struct survive *x, enum way way)
         int h = choose(x, x->vms[i], way);
         if (h < 0)
             break;
-        take(x, x->vms[i], h, 1);
+        survive_take(x, x->vms[i], h, 1);
         x->placed[i] = h;
         if (x->took[h] == 1)
             x->used[x->n_used++] = h;
@@ -224,9 +224,9 @@ static bool turn_from(struct survive *x, int i)
     if (n > 1)
         qsort_r(hosts, (size_t)n, sizeof *hosts, by_memory_left, x);
     for (int k = 0; k < n && x->turns > 0; k++, x->turns--) {
-        take(x, x->vms[i], hosts[k], 1);
+        survive_take(x, x->vms[i], hosts[k], 1);
         bool ok = turn_from(x, i + 1);
-        take(x, x->vms[i], hosts[k], -1);
+        survive_take(x, x->vms[i], hosts[k], -1);
         if (ok)
             return true;
     }
@@ -475,7 +475,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
         x->seen_at[v] = x->restarted[v] = -1;
     }
     if (k == 1)
-        x->margin = xcalloc(hosts * (MARGIN_HOSTS + 1), sizeof *x->margin);
+        x->margin = xcalloc(hosts * (PACKING_HOSTS + 1), sizeof *x->margin);
     else
         qsort_r(x->by_size, vms - 1, sizeof(int), by_size, x);
     take_stock(x);
@@ -625,7 +625,7 @@ static int64_t lack_of_lost(struct survive *x, int depth)
             sum = sat_add(sum, least_lack(x, x->vms[i]));
             continue;
         }
-        take(x, x->vms[i], h, 1);
+        survive_take(x, x->vms[i], h, 1);
         if (x->took[h] == 1)
             x->used[x->n_used++] = h;
     }
@@ -687,7 +687,7 @@ int survive_restart(struct survive *x, int host, struct planner_move *ret)
         ret[i] = (struct planner_move){x->vms[i], h < 0 ? MODEL_NONE : h};
         if (h < 0)
             continue;
-        take(x, x->vms[i], h, 1);
+        survive_take(x, x->vms[i], h, 1);
         if (x->took[h] == 1)
             x->used[x->n_used++] = h;
     }

@@ -2,7 +2,10 @@
  *
  * The margin of a host is a short list of other hosts. Each of them can run every VM of that host,
  * and together they have room for as many copies of its largest VM as it has VMs. No way of packing
- * can then get stuck, so the checker agrees. A margin holds until one of these hosts changes. */
+ * can then get stuck, so the checker agrees. A margin holds until one of these hosts changes.
+ *
+ * If the checker need not agree, any hosts that take the VMs in one way of packing are a margin.
+ * Such a margin is cheaper to find, and also exists in a nearly full cluster. */
 #include <string.h>
 
 #include "planner/core/constraints/survive_parts.h"
@@ -14,7 +17,7 @@
 /* The number of hosts, followed by the hosts. */
 static int *margin_of(const struct survive *x, int host)
 {
-    return &x->margin[(size_t)host * (MARGIN_HOSTS + 1)];
+    return &x->margin[(size_t)host * (PACKING_HOSTS + 1)];
 }
 
 void survive_margins_expire(struct survive *x)
@@ -63,6 +66,37 @@ static int hosts_with(const struct survive *x, int64_t memory)
     return low;
 }
 
+/* Keeps filling the host x->order[*at]. Each lost host starts elsewhere in the order. */
+static int next_fit(const struct survive *x, int vm, int *at)
+{
+    if (survive_can_take(x, vm, x->order[*at]))
+        return x->order[*at];
+    int roomy = hosts_with(x, demand(x, vm, LOWER_MEMORY));
+    for (int i = 1; i <= MIN(roomy, TRIES); i++)
+        if (survive_can_take(x, vm, x->order[(*at + i) % roomy])) {
+            *at = (*at + i) % roomy;
+            return x->order[*at];
+        }
+    return -1;
+}
+
+static bool find_packing(struct survive *x, int host, int *margin)
+{
+    int n = 0, at = host, v = x->head[host];
+    for (; v >= 0 && n < PACKING_HOSTS; v = x->next[v]) {
+        int to = restart_rules_order_matters(x->rules, x->s->at, v) ? -1 : next_fit(x, v, &at);
+        if (to < 0)
+            break;
+        if (x->took[to] == 0)
+            margin[++n] = to;
+        survive_take(x, v, to, 1);
+    }
+    for (int placed = x->head[host]; placed != v; placed = x->next[placed])
+        survive_take(x, placed, x->restarted[placed], -1);
+    margin[0] = v < 0 ? n : 0;
+    return v < 0;
+}
+
 bool survive_has_margin(struct survive *x, int host)
 {
     if (x->margin == NULL)
@@ -70,6 +104,8 @@ bool survive_has_margin(struct survive *x, int host)
     int *margin = margin_of(x, host);
     if (margin[0] > 0)
         return true;
+    if (x->by_class != NULL)
+        return find_packing(x, host, margin);
     int64_t largest[INSTANCE_RESOURCES_MAX] = {0}, missing = x->s->n_on[host];
     for (int v = x->head[host]; v >= 0; v = x->next[v]) {
         if (restart_rules_order_matters(x->rules, x->s->at, v))

@@ -6,6 +6,7 @@
 #include "planner/core/constraints/survive_rules.h"
 
 #define MARGIN_HOSTS 16
+#define PACKING_HOSTS 40 /* of a margin that is one packing */
 
 struct survive {
     struct lower *l;
@@ -22,7 +23,7 @@ struct survive {
     int *seen_at;     /* [vm] its host when stock was last taken */
     int *head, *next; /* [host], [vm] lists of the VMs by host; -1 ends a list */
     bool *changed;    /* [host] since its margin was last looked at */
-    int *margin;      /* [host * (MARGIN_HOSTS + 1)] see survive_margin.c; NULL: not kept */
+    int *margin;      /* [host * (PACKING_HOSTS + 1)] see survive_margin.c; NULL: not kept */
     struct restart_rules *rules; /* NULL: none count */
     int *restarted;              /* [vm] new host of a lost VM, or -1 */
     int *by_size;                /* all VMs, the largest first */
@@ -62,13 +63,17 @@ bool survive_can_take(const struct survive *x, int vm, int host);
 /* The same, if the host had enough capacity. */
 bool survive_would_take(const struct survive *x, int vm, int host);
 
+/* Restart the VM on the host (sign 1), or take that back (sign -1). */
+void survive_take(struct survive *x, int vm, int host, int sign);
+
 /* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
 bool survive_is_plenty(const struct survive *x);
 
 /* survive_margin.c: drop the margins that depend on a host in x->changed, and clear x->changed. */
 void survive_margins_expire(struct survive *x);
 
-/* With only this host lost, is every way of packing its VMs certain to succeed? */
+/* With only this host lost, is every way of packing its VMs certain to succeed? With x->by_class,
+ * one way suffices. */
 bool survive_has_margin(struct survive *x, int host);
 
 #endif

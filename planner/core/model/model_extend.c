@@ -3,6 +3,8 @@
 #include "planner/core/model/model_parser.h"
 #include "proto/canon.h"
 
+#define SPARE_VMS 256 /* until more are needed */
+
 struct model_base {
     struct model *model;
     struct model_shared shared;
@@ -89,6 +91,7 @@ int model_base_parse(const char *text, size_t len, struct model_base **ret, stru
 {
     struct model_base *b = xcalloc(1, sizeof *b);
     b->shared.strings.arena = &b->strings;
+    b->shared.spare_vms = SPARE_VMS;
     int rc = model_base_update(b, text, len, err);
     if (rc < 0)
         model_base_free(b);
@@ -115,7 +118,7 @@ struct model *model_base_model(const struct model_base *b)
 
 /* A snapshot that has only the added VMs. The parser sorts VMs by UUID, so `priority` carries each
  * VM's position in the list through the parser. */
-static char *staging_snapshot(const json_t *vms)
+static int staging_snapshot(const json_t *vms, struct buf *out, struct err *err)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(vms); i++) {
@@ -130,7 +133,7 @@ static char *staging_snapshot(const json_t *vms)
     _cleanup_json_ json_t *doc =
         json_pack("{s:s, s:[{s:s, s:s}], s:o}", "schema", "skein.snapshot/1", "hosts", "name",
                   MODEL_STAGING_HOST, "state", "maintenance", "vms", list);
-    return json_dumps(doc, JSON_COMPACT);
+    return canon_append(doc, out, err);
 }
 
 static void *grown(struct arena *a, const void *items, int n, int more, size_t size)
@@ -210,8 +213,6 @@ static void join_rules(struct model *m, const struct model *added, const int *po
 static void append_vms(struct model *m, const struct model *added, const json_t *vms, int *position)
 {
     int first = m->n_vms, staging = m->n_hosts - 1;
-    if (added->n_vms > MODEL_SPARE_VMS)
-        m->vms = grown(&m->arena, m->vms, m->n_vms, added->n_vms, sizeof *m->vms);
     m->n_vms += added->n_vms;
     for (int v = 0; v < added->n_vms; v++) {
         int i = (int)added->vms[v].priority;
@@ -228,14 +229,19 @@ static void append_vms(struct model *m, const struct model *added, const json_t 
 
 int model_extend(struct model_base *b, const json_t *vms, struct model **ret, struct err *err)
 {
-    _cleanup_(freep) char *text = staging_snapshot(vms);
+    _cleanup_(buf_done) struct buf text = {0};
     _cleanup_(model_freep) struct model *added = NULL;
-    if (text == NULL)
-        return err_set(err, ERR_INVALID, "the VM's description cannot be encoded as JSON");
-    int rc = model_parse_shared(text, strlen(text), &b->shared, &added, err);
+    int rc = staging_snapshot(vms, &text, err);
+    if (rc == 0)
+        rc = model_parse_shared(text.data, text.len, &b->shared, &added, err);
     if (rc < 0)
         return rc;
     _cleanup_(freep) int *position = xcalloc((size_t)added->n_vms + 1, sizeof *position);
+    if (added->n_vms > b->shared.spare_vms) {
+        b->shared.spare_vms = 4 * added->n_vms;
+        b->model->vms = grown(&b->model->arena, b->model->vms, b->model->n_vms, b->shared.spare_vms,
+                              sizeof *b->model->vms);
+    }
     struct model *m = xmemdup(b->model, sizeof *m);
     m->arena = added->arena;
     added->arena = (struct arena){0};

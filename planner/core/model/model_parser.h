@@ -15,15 +15,14 @@ struct member {
     char *key, *text; /* owned; text is the canonical value, NULL for the streamed ones */
 };
 
-/* A base's array of VMs has space for this many more, so that model_extend() need not copy it. */
-#define MODEL_SPARE_VMS 256
-
 /* The strings and rules that several documents have in common; see model_extend.h. */
 struct model_shared {
     struct intern strings;
     struct raw_rule *rules; /* those of the first document; owned */
     size_t n_rules;
-    bool is_base; /* the document's elements outlive its model, in the arena of the strings */
+    bool is_base;  /* the document's elements outlive its model, in the arena of the strings */
+    int spare_vms; /* free space in a base's array of VMs, so that model_extend() need not copy it
+                    */
     const struct model *previous; /* supplies the hosts that the document lacks; or NULL */
 };
 

@@ -55,7 +55,7 @@ static int sort_and_copy(struct parser *p)
     for (size_t i = 0; i < p->n_hosts; i++)
         m->hosts[i] = p->hosts[i].host;
     m->n_vms = (int)p->n_vms;
-    size_t spare = p->shared != NULL && p->shared->is_base ? MODEL_SPARE_VMS : 0;
+    size_t spare = p->shared != NULL && p->shared->is_base ? (size_t)p->shared->spare_vms : 0;
     m->vms = arena_array(p->c.arena, p->n_vms + spare, sizeof *m->vms);
     for (size_t i = 0; i < p->n_vms; i++)
         m->vms[i] = p->vms[i].vm;

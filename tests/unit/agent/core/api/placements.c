@@ -1,10 +1,11 @@
 /* Placements in a cluster that is large enough for the leader's model and for shortlists. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/snapshot_text.h"
+#include "agent/core/fleet/external.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement_model.h"
 #include "tests/lib/placement_cluster.h"
+#include "tests/lib/snapshot_text.h"
 
 #define HOSTS 120
 #define SMALL_VM "\"vcpus\":1,\"memory_mib\":1024"
@@ -66,6 +67,20 @@ static void reservations_prevent_overbooking(void **state _unused_)
     set_vms(c, 3, 1);
     assert_int_equal(host_for(c, large), 2);
     assert_int_equal(host_for(c, large), -1);
+    cluster_free(c);
+}
+
+/* Each host has capacity for three or four such VMs. */
+static void hundreds_of_reservations_count(void **state _unused_)
+{
+    static const char group[] =
+        "{\"vcpus\":1,\"memory_mib\":65536,\"count\":170,\"ignore_policies\":true}";
+    struct cluster *c = cluster_new(HOSTS, 3, 1, NULL);
+    assert_true(host_for(c, group) >= 0);
+    assert_true(host_for(c, group) >= 0);
+    set_vms(c, 7, 0);
+    assert_int_equal(host_for(c, group), -1);
+    assert_int_equal(host_for(c, "{\"like\":\"vm250\",\"host\":\"hv0007\"}"), 7);
     cluster_free(c);
 }
 
@@ -225,30 +240,29 @@ static void the_model_equals_a_snapshot(void **state _unused_)
     cluster_free(c);
 }
 
-static void assert_canonical_text(struct cluster *c)
+static void set_setting(struct cluster *c, const char *key, const char *value)
 {
-    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
-    _cleanup_json_ json_t *whole = snapshot_make(c->view, c->state, &c->step, 7);
-    _cleanup_json_ json_t *begun = snapshot_begin_for_text(c->view, c->state, &c->step, 7);
-    _cleanup_(freep) char *expected = NULL, *text = NULL;
-    struct err err = {0};
-    size_t len = 0;
-    assert_int_equal(json_array_size(json_object_get(whole, "vms")), c->n_hosts * 3);
-    assert_ok(canon_dump_sets(whole, sets, &expected, &len, &err), &err);
-    assert_ok(snapshot_text(begun, c->view, c->step.now, &text, &len, &err), &err);
-    assert_string_equal(text, expected);
+    _cleanup_(freep) char *command =
+        xasprintf("{\"type\":\"config-set\",\"values\":{\"%s\":\"%s\"}}", key, value);
+    cluster_command(c, command);
 }
 
 static void the_snapshot_text_is_canonical(void **state _unused_)
 {
     struct cluster *c = cluster_new(200, 3, 1, NULL); /* several batches of VMs */
-    assert_canonical_text(c);
+    _cleanup_json_ json_t *results =
+        json_pack("{s:{s:I, s:{s:i}}}", EXTERNAL_PREFIX "vm.latency", "expires",
+                  (json_int_t)INT64_MAX, "values", "vm599", 1500);
+    c->conf.external = results;
+    set_setting(c, "tag.vm.00000000-0000-4000-8000-000000000000/gpu", "yes");
+    set_setting(c, "links.east.west.mbps", "100");
+    assert_snapshot_text(c->view, c->state, &c->step, "\"external\":{\"latency\":1.5}");
+    assert_snapshot_text(c->view, c->state, &c->step, "\"gpu\":\"yes\"");
+    assert_snapshot_text(c->view, c->state, &c->step, "\"site_links\":[{");
     cluster_free(c);
     c = cluster_new(5, 3, 0, NULL);
-    for (size_t h = 0; h < c->n_hosts; h++)
-        cluster_report(c, h);
     for (int minute = 0; minute < 130; minute++) {
-        assert_canonical_text(c);
+        assert_snapshot_text(c->view, c->state, &c->step, "\"history\":");
         size_t h = step_random(&c->step) % c->n_hosts; /* the other hosts get gaps */
         c->hosts[h].celsius = minute % 7 * 10 - 11;
         cluster_report(c, h);
@@ -272,13 +286,6 @@ static void policies_share_a_snapshot(void **state _unused_)
         assert_int_equal(e->seed, first->seed);
     }
     cluster_free(c);
-}
-
-static void set_setting(struct cluster *c, const char *key, const char *value)
-{
-    _cleanup_(freep) char *command =
-        xasprintf("{\"type\":\"config-set\",\"values\":{\"%s\":\"%s\"}}", key, value);
-    cluster_command(c, command);
 }
 
 static void settings_reach_the_model(void **state _unused_)
@@ -305,6 +312,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_change_counts_at_once),
         cmocka_unit_test(reservations_prevent_overbooking),
+        cmocka_unit_test(hundreds_of_reservations_count),
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),

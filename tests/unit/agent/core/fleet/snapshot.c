@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/model.h"
+#include "tests/lib/snapshot_text.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
 
 static json_t *text_path(json_t *o, const char *a, const char *b)
@@ -241,6 +242,7 @@ static void time_and_moves_show(void **state)
     struct step s = step_of(&w, me, &out);
     hear_all(&w, me, s.now);
     json_t *o = snapshot_make(me->view, me->state, &s, 1);
+    assert_snapshot_text(me->view, me->state, &s, "\"in_flight\":[{");
     json_t *flights = json_object_get(o, "in_flight");
     assert_in_range(json_array_size(flights), 2, 3); /* a1, a2, a4 hold permits */
     assert_true(json_array_size(moves_in(o)) >= json_array_size(flights));
@@ -265,6 +267,7 @@ static void time_and_moves_show(void **state)
     view_detail(me->view, d, s.now, false);
     skein__host_detail__free_unpacked(d, NULL);
     o = snapshot_make(me->view, me->state, &s, 1);
+    assert_snapshot_text(me->view, me->state, &s, "\"previous_host\":");
     json_t *vm = by_name(json_object_get(o, "vms"), "vm2");
     assert_string_equal(json_string_value(json_object_get(vm, "host")), "hv3");
     assert_int_equal(json_integer_value(json_object_get(vm, "moves_24h")), 1);

@@ -8,6 +8,7 @@
 #include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "tests/lib/snapshot_text.h"
 
 #define N 3
 #define NOVA "OpenStack Nova"
@@ -116,6 +117,7 @@ static struct model *model_of(const struct cloud *c, bool stale)
         skein__host_detail__free_unpacked(detail, NULL);
         skein__manager_facts__free_unpacked(facts, NULL);
     }
+    assert_snapshot_text(view, NULL, &s, "\"vms\":");
     _cleanup_json_ json_t *snapshot = snapshot_make(view, NULL, &s, 1);
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);

@@ -149,7 +149,6 @@ int main(void)
         cmocka_unit_test(large_snapshots_are_recorded_in_the_background),
         cmocka_unit_test(one_in_so_much_time),
         cmocka_unit_test(nothing_where_it_is_off),
-        cmocka_unit_test(one_in_so_much_time),
         cmocka_unit_test(the_oldest_files_go),
         cmocka_unit_test(trouble_is_survived),
         cmocka_unit_test(a_new_agent_begins_a_new_file),
