@@ -1,22 +1,25 @@
 /* rank.c - the cost of putting a new VM on a host.
  *
- * While the cluster has plenty of capacity, the least loaded host wins. As the cluster fills,
- * packing takes over, and a placement costs the worth of the free capacity that it uses up:
+ * While the cluster has plenty of capacity, the least loaded host wins. As the cluster fills, a
+ * placement also costs the admissions that it is expected to prevent:
  *
  * - Slots. The cluster's own VMs stand for future requests, as in fragmentation gradient descent
  *   (Weng et al., USENIX ATC 2023). The capacity for one more VM of a size class is worth more if
  *   the cluster has few such slots.
- * - Gaps. Small VMs fill the medium gaps, so that large gaps stay open.
+ * - Price. In an almost full cluster, a large VM takes the capacity of several later VMs, like the
+ *   implied cost of a call in a loss network. That price is subtracted from a slot's worth. The
+ *   worth of large slots then becomes negative, and small VMs may use them up.
  * - Skew. A host that runs out of one resource strands the other.
  *
- * The weights were fitted to the workloads of tests/bench/admission.c, with seeds from 20000 on. */
+ * The weights were fitted to the workloads of tests/bench/admission.c. Never fit them with the
+ * seeds of the figures in docs/reference/performance.md. */
 #include "planner/core/rank.h"
 
 #include <math.h>
 
 #include "proto/base/util.h"
 
-/* Spreading gives way to packing while the cluster's fuller resource rises between these shares. */
+/* Packing is phased in while the cluster's fuller resource rises between these shares. */
 #define SPREAD_BELOW 0.62
 #define PACK_ABOVE 0.72
 
@@ -26,46 +29,24 @@
 #define SPREAD_BUSY 0.53 /* above this share, CPU use in a burst costs more with its square */
 #define SPREAD_BUSY_WEIGHT 8.0
 
-/* The shortage is a logistic function of the free capacity. The unit of that capacity is the
- * standard deviation of the cluster's demand if VMs come and go independently. */
-#define SHORTAGE_OFFSET 2.8
-#define SHORTAGE_SLOPE 8.2
+#define SLOT_WEIGHT 14.0  /* the worth of the last slot for a typical VM, without the price */
+#define MINOR_CLASS 0.015 /* a class with a smaller share of the used capacity is ignored */
+#define UNSEEN_SIZE 3.0   /* in typical VMs; an extra class stands for rare, large requests */
+#define UNSEEN_VMS 0.5    /* in that class */
+#define FULL_PRICE 1.1    /* the VMs that a typical VM displaces in a full cluster */
+#define SPARE_WEIGHT 1.5  /* prefers hosts with more free capacity, measured in mean hosts */
+#define SKEW_WEIGHT 24.0
+#define SKEW_TARGET 1.1 /* above 1, so the other resource should always be the less used one */
+#define PACK_BUSY 0.55  /* like SPREAD_BUSY, for a burst of all vCPUs */
+#define PACK_BUSY_WEIGHT 6.0
 
-#define PACK_UNIT 0.25 /* of the weights below, in the unit of rank_cost() */
-#define SLOT_WEIGHT 33.2
-#define SLOT_SCARCITY 14.9 /* a class of 10 VMs is half scarce with 10 / SLOT_SCARCITY slots */
-#define SLOT_COUNT_EXPONENT 1.27
-#define SLOT_SIZE_EXPONENT 0.14
-#define PARTIAL_SLOT 0.48 /* the worth of a slot that a departure will soon complete */
-#define SKEW_TARGET 0.78  /* the other resource should be less used, by up to this share */
-#define PACK_BUSY 0.55    /* like SPREAD_BUSY, for a burst of all vCPUs */
-#define PACK_BUSY_WEIGHT 25.0
-
-/* A weight without a shortage, and with the greatest shortage. */
-struct weight {
-    double ample, scarce;
+/* How a slot contributes to the gain from admitting a VM, or to the price of that VM. */
+struct slot_effect {
+    double turnover; /* the running VMs of the class that one open slot outweighs */
+    double partial;  /* the effect of an almost complete slot, which a departure will complete */
 };
 
-static const struct weight fit_weight = {0.0, 5.4}; /* of the gap that remains, in mean hosts */
-static const struct weight skew_weight = {51.1, 31.6};
-
-/* The worth of a host's free capacity, apart from its slots. Point i is at (i / GAP_SCALE)^2
- * typical VMs, which the comments give. Beyond the last point, the last slope continues. A negative
- * worth marks the gaps that are too small for large VMs, and that are therefore filled first. */
-#define GAP_SCALE 4.5
-#define GAP_END 14.9 /* about 10 typical VMs; a larger gap is worth no more */
-static const struct weight gap_worth[RANK_GAP_POINTS] = {
-    {0.0, 0.0},    /* 0 */
-    {0.3, -1.8},   /* 0.049 */
-    {-3.2, -6.3},  /* 0.2 */
-    {-3.3, -11.2}, /* 0.44 */
-    {-3.2, -10.4}, /* 0.79 */
-    {-4.7, -7.9},  /* 1.2 */
-    {-4.5, -10.0}, /* 1.8 */
-    {-2.9, -4.5},  /* 2.4 */
-    {-1.4, -2.0},  /* 3.2 */
-    {0.2, -1.9},   /* 4 */
-};
+static const struct slot_effect gain = {2.4, 0.7}, loss = {1.2, 0.4};
 
 static double square(double x)
 {
@@ -103,11 +84,6 @@ void rank_count_vm(struct rank *r, const struct rank_vm *vm)
     }
 }
 
-static double weight_now(const struct rank *r, struct weight w)
-{
-    return w.ample + r->shortage * (w.scarce - w.ample);
-}
-
 /* The number of slots in this free capacity, with a fraction. The addition of 0.01 keeps an exact
  * fit from being rounded down. */
 static double slots_in(const struct rank_slot *s, double scarce, double other)
@@ -121,17 +97,26 @@ static double whole(double slots)
     return (double)(int64_t)slots;
 }
 
-static void weigh_slots(struct rank *r, int n_hosts,
+/* From 0 to 1: how likely it is that a request will depend on one of the open slots. */
+static double scarcity(struct slot_effect effect, double vms, double open)
+{
+    return square(vms / (vms + effect.turnover * open));
+}
+
+/* A typical VM has the mean size of the VMs, weighted by their size. A full cluster refuses VMs in
+ * proportion to their size, so this is also the mean size of a refused VM. */
+static void weigh_slots(struct rank *r, double used, double typical_vm, double price, int n_hosts,
                         struct rank_host (*host_at)(const void *ctx, int i), const void *ctx)
 {
-    const struct rank_class *classes[RANK_CLASSES] = {0};
-    double open[RANK_CLASSES] = {0};
+    double vms[RANK_CLASSES + 1] = {UNSEEN_VMS}, open[RANK_CLASSES + 1] = {0};
     int n = 0;
+    r->slots[n++] =
+        (struct rank_slot){.per_scarce = 1 / (UNSEEN_SIZE * typical_vm), .per_other = 1};
     for (int k = 0; k < RANK_CLASSES; k++) {
         const struct rank_class *c = &r->classes[r->scarce][k];
-        if (c->vms < 1)
+        if (c->sum <= MINOR_CLASS * used)
             continue;
-        classes[n] = c;
+        vms[n] = c->vms;
         r->slots[n++] = (struct rank_slot){.per_scarce = 1 / c->largest,
                                            .per_other = c->vms / fmax(c->other_sum, 1)};
     }
@@ -141,9 +126,12 @@ static void weigh_slots(struct rank *r, int n_hosts,
             open[k] += whole(slots_in(&r->slots[k], h.left[r->scarce], h.left[r->other]));
     }
     for (int k = 0; k < n; k++) {
-        double demand = 10 * pow(classes[k]->vms / 10, SLOT_COUNT_EXPONENT);
-        r->slots[k].worth = SLOT_WEIGHT * square(demand / (demand + SLOT_SCARCITY * open[k])) *
-                            pow(classes[k]->largest / r->typical_vm, SLOT_SIZE_EXPONENT);
+        struct rank_slot *s = &r->slots[k];
+        double size = 1 / (s->per_scarce * typical_vm);
+        double gained = scarcity(gain, vms[k], open[k]);
+        double lost = scarcity(loss, vms[k], open[k]) * price * square(size);
+        s->worth = SLOT_WEIGHT * size * (gained - lost);
+        s->partial_worth = SLOT_WEIGHT * size * (gain.partial * gained - loss.partial * lost);
     }
     r->n_slots = n;
 }
@@ -172,13 +160,12 @@ void rank_survey(struct rank *r, int n_hosts, struct rank_host (*host_at)(const 
         sum += r->classes[r->scarce][k].sum;
         squares += r->classes[r->scarce][k].squares;
     }
-    r->typical_vm = fmax(squares, 1) / fmax(sum, 1);
-    r->mean_host = total[r->scarce] / fmax(hosts, 1);
-    double deviations = left[r->scarce] / sqrt(squares + 1);
-    r->shortage = 1 / (1 + exp(fmin(SHORTAGE_SLOPE * deviations - SHORTAGE_OFFSET, 30)));
-    for (int i = 0; i < RANK_GAP_POINTS; i++)
-        r->gap_worth[i] = weight_now(r, gap_worth[i]);
-    weigh_slots(r, n_hosts, host_at, ctx);
+    /* The price falls with the free capacity, and more slowly if the demand fluctuates more. The
+     * deviation is that of the total demand if VMs come and go independently. */
+    double typical_vm = fmax(squares, 1) / fmax(sum, 1), deviation = sqrt(squares + 1);
+    double shortage = exp(-excess(left[r->scarce], 0) / sqrt(typical_vm * deviation));
+    r->spare_worth = SPARE_WEIGHT * (1 + shortage) * hosts / total[r->scarce];
+    weigh_slots(r, sum, typical_vm, FULL_PRICE * shortage, n_hosts, host_at, ctx);
 }
 
 /* ---- one host ---- */
@@ -193,21 +180,14 @@ static double spreading_cost(const struct rank_vm *vm, const struct rank_host *h
            SPREAD_VCPU_WEIGHT * (1 - (h->left[RANK_VCPUS] - vcpus) / h->capacity[RANK_VCPUS]);
 }
 
-static double worth_of_gap(const struct rank *r, double gap)
-{
-    double at = fmin(GAP_SCALE * sqrt(excess(gap, 0) / r->typical_vm), GAP_END);
-    int i = MIN((int)at, RANK_GAP_POINTS - 2);
-    return r->gap_worth[i] + (at - i) * (r->gap_worth[i + 1] - r->gap_worth[i]);
-}
-
 /* The worth of the host if it has this much capacity left. */
 static double worth(const struct rank *r, const struct rank_host *h, double scarce, double other)
 {
     double skew = other / h->capacity[r->other] - scarce / h->capacity[r->scarce] - SKEW_TARGET;
-    double sum = worth_of_gap(r, scarce) - weight_now(r, skew_weight) * square(skew);
+    double sum = -SKEW_WEIGHT * square(skew);
     for (const struct rank_slot *s = r->slots; s < r->slots + r->n_slots; s++) {
         double n = slots_in(s, scarce, other);
-        sum += s->worth * (whole(n) + PARTIAL_SLOT * square(n - whole(n)));
+        sum += s->worth * whole(n) + s->partial_worth * square(n - whole(n));
     }
     return sum;
 }
@@ -219,12 +199,11 @@ static double packing_cost(const struct rank *r, const struct rank_vm *vm,
     double other = h->left[r->other] - (double)vm->size[r->other];
     double lost = worth(r, h, h->left[r->scarce], h->left[r->other]) - worth(r, h, scarce, other);
     double burst = (h->used_cores + (double)vm->size[RANK_VCPUS]) / h->cores;
-    return lost + PACK_BUSY_WEIGHT * square(excess(burst, PACK_BUSY)) +
-           weight_now(r, fit_weight) * excess(scarce, 0) / r->mean_host;
+    return lost + PACK_BUSY_WEIGHT * square(excess(burst, PACK_BUSY)) - r->spare_worth * scarce;
 }
 
 double rank_cost(const struct rank *r, const struct rank_vm *vm, const struct rank_host *h)
 {
     double packed = r->packing > 0 ? packing_cost(r, vm, h) : 0;
-    return (1 - r->packing) * spreading_cost(vm, h) + r->packing * PACK_UNIT * packed;
+    return spreading_cost(vm, h) + r->packing * packed;
 }

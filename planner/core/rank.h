@@ -9,7 +9,6 @@
 #include <stdint.h>
 
 #define RANK_CLASSES 64 /* of VM size, four for each power of two */
-#define RANK_GAP_POINTS 10
 
 enum rank_resource { RANK_MIB, RANK_VCPUS, RANK_RESOURCES };
 
@@ -33,7 +32,7 @@ struct rank_class {
 /* The capacity for one more VM of a class. */
 struct rank_slot {
     double per_scarce, per_other; /* slots for each unit of the resource */
-    double worth;
+    double worth, partial_worth;  /* of a whole slot, and of an almost complete one */
 };
 
 /* The fields are private to rank.c. */
@@ -41,11 +40,8 @@ struct rank {
     struct rank_class classes[RANK_RESOURCES][RANK_CLASSES];
     enum rank_resource scarce, other; /* the cluster's fuller resource, and the other one */
     double packing;                   /* from 0, spread the load, to 1, pack the hosts */
-    double shortage;                  /* from 0 to 1 as the last free capacity is used up */
-    double mean_host;                 /* in the scarce resource */
-    double typical_vm;                /* likewise; the mean of the VMs, weighted by their size */
-    double gap_worth[RANK_GAP_POINTS];
-    struct rank_slot slots[RANK_CLASSES];
+    double spare_worth;               /* of each free unit of the scarce resource */
+    struct rank_slot slots[RANK_CLASSES + 1];
     int n_slots;
 };
 

@@ -291,6 +291,9 @@ says 0 "hv2  planner    MEMORY web1 needs 500000 MiB" policy explain --snapshot 
 says 1 "parameter 'limit' is 500" plan make --snapshot "$hot" --policy "$thermal" --param limit=500
 says 1 "unknown parameter 'limt'; did you mean 'limit'?" plan make --snapshot "$hot" --policy "$thermal" --param limt=70
 says 1 "a.lua has no tests; write them in $tmp/a_test.lua" policy test "$tmp/a.lua"
+(cd "$tmp" && "$skein" policy new skeleton >/dev/null)
+says 0 "$tmp/skeleton.lua: 2 tests" policy test "$tmp/skeleton_test.lua"
+[ "$("$skein" policy test "$tmp"/skeleton*.lua 2>&1 | grep -c 'skeleton')" = 1 ] || fail "a policy and its test file run once"
 says 2 'unknown command "chek"; did you mean "check"?' policy chek
 mkdir "$tmp/day"
 cp "$hot" "$tmp/day/1.json"

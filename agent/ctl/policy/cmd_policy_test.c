@@ -22,6 +22,7 @@ static const char help[] =
     "usage: skein policy test [-o json] POLICY...\n"
     "\n"
     "Run each policy's tests, which are in NAME_test.lua in the same directory.\n"
+    "You can also give the test file instead of the policy.\n"
     "Every plan that a test makes must also pass the built-in checks: it is deterministic, safe "
     "after\n"
     "each step, idempotent, stable under measurement noise, and safe after a partial failure.\n"
@@ -38,6 +39,25 @@ static char *test_path(const char *policy)
     if (n > 4 && strcmp(policy + n - 4, ".lua") == 0)
         n -= 4;
     return xasprintf("%.*s_test.lua", (int)n, policy);
+}
+
+/* "dir/name_test.lua" -> "dir/name.lua", unless the file is a policy with tests of its own. */
+static char *policy_path(const char *operand)
+{
+    size_t n = strlen(operand), suffix = strlen("_test.lua");
+    _cleanup_(freep) char *tests = test_path(operand);
+    if (n <= suffix || strcmp(operand + n - suffix, "_test.lua") != 0 || file_exists(tests))
+        return xstrdup(operand);
+    return xasprintf("%.*s.lua", (int)(n - suffix), operand);
+}
+
+/* A pattern such as *.lua names both a policy and its test file. */
+static bool is_repeated(const struct cli *cli, int operand, const char *policy)
+{
+    for (int i = 0; i < cli->n_operands && strcmp(cli->operands[operand], policy) != 0; i++)
+        if (strcmp(cli->operands[i], policy) == 0)
+            return true;
+    return false;
 }
 
 static char *path_beside(const char *policy, const char *name)
@@ -212,7 +232,9 @@ int cmd_policy_test(int argc, char **argv)
     if (rc != CLI_GO)
         return rc;
     for (int i = 0; i < cli.n_operands; i++) {
-        const char *policy = cli.operands[i];
+        _cleanup_(freep) char *policy = policy_path(cli.operands[i]);
+        if (is_repeated(&cli, i, policy))
+            continue;
         _cleanup_json_ json_t *report = NULL;
         struct err err = {0};
         rc = run_tests(policy, &report, &err);

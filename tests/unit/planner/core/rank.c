@@ -70,17 +70,27 @@ static void a_small_vm_leaves_the_large_gap_open(void **state)
 {
     (void)state;
     for (enum rank_resource r = RANK_MIB; r < RANK_RESOURCES; r++) {
-        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {32, 12, 0, 32}}, 4), 1);
-        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {32, 0, 20, 32}}, 16), 2);
+        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {32, 12, 32, 32}}, 4), 1);
+        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {32, 32, 20, 32}}, 16), 2);
+    }
+}
+
+/* A gap of 32 units can admit one large VM or eight small ones. */
+static void an_almost_full_cluster_keeps_no_large_gap(void **state)
+{
+    (void)state;
+    for (enum rank_resource r = RANK_MIB; r < RANK_RESOURCES; r++) {
+        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {4, 32}}, 4), 1);
+        assert_int_equal(choose(&(struct fleet){.scarce = r, .left = {4, 32, 32, 32}}, 4), 0);
     }
 }
 
 static void a_closed_host_is_not_free_capacity(void **state)
 {
     (void)state;
-    struct fleet f = {.left = {32, 12, UNITS, UNITS}};
-    assert_int_equal(choose(&f, 4), 2);
-    f.closed[2] = f.closed[3] = true;
+    struct fleet f = {.left = {48, 4, 48, UNITS}};
+    assert_int_equal(choose(&f, 4), 3);
+    f.closed[3] = true;
     assert_int_equal(choose(&f, 4), 1);
 }
 
@@ -100,6 +110,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_half_empty_cluster_is_spread),
                                        cmocka_unit_test(a_small_vm_leaves_the_large_gap_open),
+                                       cmocka_unit_test(an_almost_full_cluster_keeps_no_large_gap),
                                        cmocka_unit_test(a_closed_host_is_not_free_capacity),
                                        cmocka_unit_test(packing_avoids_a_busy_host),
                                        cmocka_unit_test(an_overcommitted_cluster_has_finite_costs)};
