@@ -42,7 +42,8 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
                        conf->host);
     struct hv_job job = {.id = JOB, .kind = HV_DISK_TIDY, .move.released = r.since};
     memcpy(job.move.uuid, r.uuid, sizeof job.move.uuid);
-    memcpy(job.move.to, r.runs_on, sizeof job.move.to);
+    if (strcmp(r.runs_on, conf->host) != 0)
+        memcpy(job.move.to, r.runs_on, sizeof job.move.to);
     memcpy(job.move.left, r.path, sizeof job.move.left);
     a->release.command = r;
     record(a, "leftover.released", NULL);

@@ -1,5 +1,8 @@
 #include "planner/core/site_waves.h"
 
+#include <stdio.h>
+
+#include "planner/core/model/blocker.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
@@ -29,7 +32,9 @@ struct site_waves {
     int *sources, n_sources;
     bool *is_source, *is_destination; /* [n_hosts] */
     int wave_size;
+    const json_t *refusals; /* of the hosts; may be NULL */
     struct site_windows windows;
+    bool has_budget; /* of the link */
     int *members;
     struct group *groups; /* in the order in which they move */
     int n_groups;
@@ -51,6 +56,56 @@ static struct fit_refusal *new_obstacle(struct site_waves *w, int vm)
 const struct fit_refusal *site_waves_obstacle(const struct site_waves *w, int vm)
 {
     return w->obstacles[vm];
+}
+
+char *site_waves_explain(const struct site_waves *w, msec now, msec retry_at)
+{
+    char time[TIME_TEXT_SIZE];
+    const struct fit_refusal *why = NULL;
+    if (retry_at != QUANTITY_UNKNOWN && retry_at > now) {
+        time_format(retry_at, time);
+        return xasprintf(
+            "the link's first time window that is long enough for the next VM or group "
+            "opens at %.16s UTC",
+            time);
+    }
+    for (const struct group *g = w->groups; g < w->groups + w->n_groups; g++)
+        for (int i = 0; i < g->n_vms && (why == NULL || why->code == FIT_GROUP_STAYS); i++)
+            why = w->obstacles[g->vms[i]];
+    return xasprintf("no VM of the drained site can move now%s%s", why != NULL ? ": " : "",
+                     why != NULL ? why->message : "");
+}
+
+/* ---- the hosts' refusals ---- */
+
+static const char *refusal_of_host(const struct site_waves *w, int vm, int host)
+{
+    const char *uuid = w->base->vms[vm].uuid;
+    const json_t *by_host = uuid != NULL ? json_object_get(w->refusals, uuid) : NULL;
+    return json_string_value(json_object_get(by_host, w->base->hosts[host].name));
+}
+
+static bool host_accepts(const struct site_waves *w, int vm, int host, struct fit_refusal *why)
+{
+    struct blocker b;
+    const char *text = refusal_of_host(w, vm, host);
+    if (text == NULL)
+        return true;
+    blocker_read(text, vm_label(&w->base->vms[vm]), &b);
+    enum fit_code code = fit_code_from_name(b.code);
+    fit_relax(why, fit_refuse(why, code != FIT_COUNT ? code : FIT_STORAGE, "%s", b.said), NULL,
+              QUANTITY_UNKNOWN, NULL, "%s", b.remedy);
+    return false;
+}
+
+static void judge_pair(void *ctx, int vm, int host, struct planner_verdict *ret)
+{
+    struct fit_refusal why;
+    *ret = (struct planner_verdict){.reject = !host_accepts(ctx, vm, host, &why)};
+    if (!ret->reject)
+        return;
+    snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(why.code));
+    snprintf(ret->message, sizeof ret->message, "%s", why.message);
 }
 
 /* ---- groups ---- */
@@ -206,12 +261,14 @@ struct site_waves *site_waves_new(struct model *m, const json_t *command)
                              .is_source = xcalloc(n_hosts, sizeof(bool)),
                              .is_destination = xcalloc(n_hosts, sizeof(bool)),
                              .obstacles = xcalloc(n_vms, sizeof(struct fit_refusal *)),
+                             .refusals = json_object_get(command, "refusals"),
                              .wave_size = size > 0 ? (int)size : SITE_WAVE_SIZE};
     const char *from = mark_hosts(m, json_object_get(command, "hosts"),
                                   json_object_get(command, "site"), w->is_source);
     const char *to = mark_hosts(m, json_object_get(command, "to_hosts"),
                                 json_object_get(command, "to_site"), w->is_destination);
     const struct model_link *link = site_link(m, from, to);
+    w->has_budget = link != NULL && link->mbps != QUANTITY_UNKNOWN;
     site_windows_parse(link != NULL ? link->windows : NULL, &w->windows, &ignored);
     for (int h = 0; h < m->n_hosts; h++) {
         w->is_destination[h] = w->is_destination[h] && m->hosts[h].drain_to_site == NULL;
@@ -270,7 +327,7 @@ static int find_destination(const struct site_waves *w, int v, struct fit_refusa
         struct fit_refusal here;
         if (!w->is_destination[h])
             continue;
-        if (fit_compatible(m, v, h, true, &here) == FIT_OK) {
+        if (fit_compatible(m, v, h, true, &here) == FIT_OK && host_accepts(w, v, h, &here)) {
             if (fit_hugepages(vm) > 0 || vm->memory_mib <= free_memory_mib(m, h))
                 return h;
             fit_refuse(&here, FIT_MEMORY, "%s does not have enough free memory for %s",
@@ -314,6 +371,22 @@ static msec examine_group(struct site_waves *w, struct group *g, msec now)
     return QUANTITY_UNKNOWN;
 }
 
+/* A link with a budget idles once for each source host in each wave. A host's VMs are therefore not
+ * divided between this wave and the last one if they all fit into the last one. */
+static bool should_end_wave(const struct site_waves *w, const struct group *next, int room)
+{
+    int waiting = 0, of_host = 0;
+    for (const struct group *g = w->groups; g < w->groups + w->n_groups; g++) {
+        if (g->state == GROUP_CHOSEN && g->host == next->host)
+            return false;
+        if (g->state != GROUP_WAITING)
+            continue;
+        waiting += g->n_vms;
+        of_host += g->host == next->host ? g->n_vms : 0;
+    }
+    return of_host > room && waiting <= w->wave_size;
+}
+
 /* Returns the number of chosen VMs. *retry_at: when the next group fits into a time window. */
 static int choose_groups(struct site_waves *w, msec now, int size, bool *candidate, msec *retry_at)
 {
@@ -326,6 +399,8 @@ static int choose_groups(struct site_waves *w, msec now, int size, bool *candida
         msec duration = examine_group(w, g, now);
         if (duration == QUANTITY_UNKNOWN)
             continue;
+        if (n > 0 && w->has_budget && should_end_wave(w, g, size - n))
+            break;
         if (duration > left || left == 0) { /* later groups do not overtake this one */
             *retry_at = site_windows_next(&w->windows, now, duration);
             break;
@@ -420,6 +495,10 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
                                       .n_sources = w->n_sources,
                                       .candidate = candidate,
                                       .destination = w->is_destination,
+                                      .judge =
+                                          json_object_size(w->refusals) > 0 ? judge_pair : NULL,
+                                      .judge_only_filters = true,
+                                      .judge_ctx = w,
                                       .seed = w->base->seed};
     *ret = NULL;
     int attempts = MAX(ATTEMPTS_MIN, ATTEMPTS_TIMES_VMS / MAX(w->base->n_vms, 1));

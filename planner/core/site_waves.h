@@ -17,7 +17,8 @@
 
 struct site_waves; /* opaque */
 
-/* command: the signed order (agent/core/orders/site_drain.h). Borrows and modifies the model. */
+/* command: the signed order (agent/core/orders/site_drain.h), optionally with "refusals"
+ * (agent/core/fleet/site_refusals.h). Borrows the command, and borrows and modifies the model. */
 struct site_waves *site_waves_new(struct model *m, const json_t *command);
 void site_waves_free(struct site_waves *w);
 DEFINE_CLEANUP(struct site_waves, site_waves_free)
@@ -27,6 +28,9 @@ DEFINE_CLEANUP(struct site_waves, site_waves_free)
  * remaining VM can move. */
 int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret, msec *ret_retry_at,
                     struct err *err);
+
+/* Why site_waves_next() has returned no wave, as a sentence that the caller frees. */
+char *site_waves_explain(const struct site_waves *w, msec now, msec retry_at);
 
 /* Why a VM of the drained site cannot move; NULL if no obstacle has been found. */
 const struct fit_refusal *site_waves_obstacle(const struct site_waves *w, int vm);

@@ -6,6 +6,18 @@
 
 /* ---- whether a file can be released ---- */
 
+static bool uses_copy(const Skein__VmDetail *vm, const char *copy)
+{
+    for (size_t i = 0; i < vm->n_disks; i++) {
+        if (disk_is_copy(vm->disks[i]->path, copy))
+            return true;
+        for (size_t k = 0; k < vm->disks[i]->n_reads; k++)
+            if (disk_is_copy(vm->disks[i]->reads[k]->path, copy))
+                return true;
+    }
+    return false;
+}
+
 /* Returns the host on which the VM runs with its copy, or NULL. The file's host checks again. */
 static const char *find_copy(const struct api_context *c, const struct view_host *host,
                              const Skein__Leftover *l, const json_t *shared, struct err *why)
@@ -25,10 +37,10 @@ static const char *find_copy(const struct api_context *c, const struct view_host
     else if (sharer != NULL)
         err_set(why, ERR_CONFLICT,
                 "VM %s uses a file of that name on shared storage, which may be this file", sharer);
-    else if (!is_reachable || there == host ||
+    else if (!is_reachable || (there == host && l->copy[0] == '/') ||
              (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user))
         err_set(why, ERR_CONFLICT, "the VM is not running on another host");
-    else if (!disk_uses_path(vm, l->copy))
+    else if (!uses_copy(vm, l->copy))
         err_set(why, ERR_CONFLICT, "the VM on %s does not use the copy %s", there->name, l->copy);
     else
         return there->name;

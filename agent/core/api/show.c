@@ -7,6 +7,7 @@
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/plan_drift.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/site_refusals.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/orders/tags.h"
@@ -125,6 +126,11 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
         snapshot_make(c->view, c->state, c->step, step_random(c->step));
     if (c->state != NULL)
         snapshot_put_alerts(snapshot, c->state, NULL, &c->step->now);
+    _cleanup_(freep) char *site = api_query_text(r->query, "site");
+    _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");
+    if (site != NULL && to_site != NULL)
+        json_object_set_new(snapshot, "site_refusals",
+                            site_refusals(api_settings(c), c->view, site, to_site));
     if (api_keep_fields(r->query, &snapshot, err) < 0)
         return -(int)err->code;
     *ret = TAKE_PTR(snapshot);

@@ -50,34 +50,6 @@ static json_t *sites_json(const struct api_context *c, json_t *sites)
     return list;
 }
 
-/* Each link gets the shortest time that a reachable host reports. Two sites without settings for
- * their link are listed too. */
-static void add_round_trips(const struct api_context *c, const json_t *sites, json_t *links)
-{
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
-        const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
-        bool is_current = strcmp(h->name, c->step->conf->host) == 0 || view_reachable(h);
-        if (checks == NULL || checks->n_round_trips == 0 || !is_current)
-            continue;
-        const char *site = sites_of_host(sites, c->view, h->name);
-        for (size_t k = 0; site != NULL && k < checks->n_round_trips; k++) {
-            const Skein__SiteRoundTrip *trip = checks->round_trips[k];
-            if (trip->site == NULL || json_object_get(sites, trip->site) == NULL ||
-                strcmp(trip->site, site) == 0)
-                continue;
-            json_t *link = sites_find_link(links, site, trip->site);
-            if (link == NULL) {
-                link = json_pack("{s:s, s:s}", "a", site, "b", trip->site);
-                json_array_append_new(links, link);
-            }
-            const json_t *known = json_object_get(link, "round_trip_ms");
-            if (known == NULL || json_integer_value(known) > trip->ms)
-                json_object_set_new(link, "round_trip_ms", json_integer(trip->ms));
-        }
-    }
-}
-
 static void warn_of_unknown_hosts(const struct api_context *c, const char *site, const char *list,
                                   json_t *warnings)
 {
@@ -177,8 +149,12 @@ static json_t *drain_json(const struct api_context *c, const json_t *drain, json
     json_object_set(o, "together", json_object_get(drain, "together"));
     json_object_set_new(
         o, "since", canon_time((uint64_t)json_integer_value(json_object_get(drain, "since_ms"))));
-    if (strcmp(state, "running") == 0 && left > 0)
-        put_next_window(c, o);
+    if (strcmp(state, "running") != 0 || left == 0)
+        return o;
+    const char *obstacle = leader_site_drain_obstacle(c->duty, text_of(drain, "digest"));
+    if (obstacle != NULL && why.code == ERR_OK)
+        json_object_set_new(o, "obstacle", api_text(obstacle));
+    put_next_window(c, o);
     return o;
 }
 
@@ -192,13 +168,28 @@ static size_t count_vms_in(const struct api_context *c, const json_t *sites, con
     return sites_vms_left(drain, c->view, c->state, c->step->conf);
 }
 
+/* plans: the drain's latest wave, and the n - 1 plans after it. */
+static json_t *pause_reason(const struct api_context *c, const json_t *sites, const char *site,
+                            struct plan *const *plans, size_t n)
+{
+    for (size_t i = n; i-- > 0;) {
+        const struct plan_move *back = plans[i]->body->moves;
+        if (plan_rolls_back(plans[i]) != NULL && sites_of_host(sites, c->view, back->to) == site &&
+            sites_of_host(sites, c->view, back->from) != site)
+            return json_sprintf("a user requested a rollback of plan %s",
+                                plan_rolls_back(plans[i]));
+    }
+    return json_null();
+}
+
 /* A pause removes the order, so a paused drain is known only by its latest wave. */
 static void add_paused_drains(const struct api_context *c, const json_t *sites,
                               const json_t *drains, json_t *list)
 {
     _cleanup_json_ json_t *seen = json_copy((json_t *)drains);
     struct plan *const *plans;
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;) {
+    size_t n = state_plans(c->state, &plans);
+    for (size_t i = n; i-- > 0;) {
         const struct plan_body *body = plans[i]->body;
         if (!site_drain_is_wave(body) || body->n_moves == 0 ||
             c->step->now.wall - plans[i]->changed_at > EXPIRY_NOTICE_MS)
@@ -211,9 +202,10 @@ static void add_paused_drains(const struct api_context *c, const json_t *sites,
         json_object_set_new(seen, to_site, json_true()); /* its own drain has been reversed */
         size_t left = count_vms_in(c, sites, site);
         if (left > 0)
-            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:I, s:n}", "site", site,
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:I, s:o}", "site", site,
                                                   "to_site", to_site, "state", "paused", "vms_left",
-                                                  (json_int_t)left, "reason"));
+                                                  (json_int_t)left, "reason",
+                                                  pause_reason(c, sites, site, plans + i, n - i)));
     }
 }
 
@@ -227,7 +219,8 @@ void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
     json_object_set_new(status, "site_links", sites_links(settings));
     json_object_set_new(status, "site_warnings",
                         warnings_json(c, sites, json_object_get(status, "site_links")));
-    add_round_trips(c, sites, json_object_get(status, "site_links"));
+    sites_add_round_trips(sites, c->view, c->step->conf->host,
+                          json_object_get(status, "site_links"));
     if (!api_leads(c))
         return;
     _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall - EXPIRY_NOTICE_MS);

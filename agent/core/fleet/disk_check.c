@@ -53,6 +53,12 @@ bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
     return false;
 }
 
+bool disk_is_copy(const char *path, const char *copy)
+{
+    const char *name = strrchr(text(path), '/');
+    return name != NULL && strcmp(copy[0] == '/' ? path : name + 1, copy) == 0;
+}
+
 const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
                                           const struct migration_choice *how)
 {
@@ -289,6 +295,23 @@ static bool fits(const struct disk_move *move, const Skein__DiskImage *disk,
            file->encrypted == disk->encrypted && same_backing;
 }
 
+bool disk_must_be_saved(const struct disk_move *move, const Skein__DiskFile *file)
+{
+    return file != NULL && file->kept_for_site && !file->blank &&
+           !accepts(move, ITEM_DESTINATION_FILES);
+}
+
+int disk_check_saving(const struct disk_move *move, const Skein__HostCapability *to,
+                      struct err *err)
+{
+    _cleanup_(freep) char *offer = xasprintf(DISK_SAVING_OFFER, text(move->vm->uuid));
+    if (to == NULL || !hv_has(to->offers, to->n_offers, offer))
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE,
+                   "VM %s waits until %s has saved the VM's kept disk under another name",
+                   text(move->vm->name), move->to);
+}
+
 /* An incremental copy leaves the other clusters of its target as they are, so it needs a blank
  * target. A full copy overwrites every byte. */
 static int check_file(const struct disk_move *move, const Skein__DiskImage *disk,
@@ -311,6 +334,11 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
         *ret = DISK_REPLACE;
         return 0;
     }
+    if (disk_must_be_saved(move, file))
+        return refuse(err, FIT_DISK_NO_POOL, move, disk,
+                      "%s has kept %s, and can save that file under another name only in a storage "
+                      "pool; create a pool in that directory (virsh pool-create-as)",
+                      move->to, disk->path);
     if (may_destroy && full && fits(move, disk, file))
         return 0;
     return refuse(err, FIT_DISK_EXISTS, move, disk,

@@ -9,6 +9,9 @@
 #include "planner/core/model/site_map.h"
 #include "proto/skein.pb-c.h"
 
+/* A host's offer while it saves a kept disk of the VM with this UUID under another name. */
+#define DISK_SAVING_OFFER "saving:%s"
+
 /* One migration of one VM. */
 struct disk_move {
     const Skein__VmDetail *vm;
@@ -30,6 +33,9 @@ enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* Does the VM have path as a layer of one of its disks? */
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
+/* Is the path that of a kept disk's copy? The copy of a disk that was saved under another name is
+ * known only by its file name, because the VM may have moved again. */
+bool disk_is_copy(const char *path, const char *copy);
 /* Is the file directly in the directory? */
 bool disk_is_in_directory(const char *path, const char *directory);
 /* The backing file that the copy must have, or NULL for a self-contained copy. */
@@ -47,6 +53,11 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
 /* Refuses unless writing to the target destroys nothing but an old copy of this disk. */
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret,
+                      struct err *err);
+/* Must the file be saved under another name before the copy replaces it? */
+bool disk_must_be_saved(const struct disk_move *move, const Skein__DiskFile *file);
+/* ERR_UNAVAILABLE while the destination saves such a file. to may be NULL. */
+int disk_check_saving(const struct disk_move *move, const Skein__HostCapability *to,
                       struct err *err);
 /* For an incremental copy, refuses unless the destination offers identical backing files. */
 int disk_check_backing(const struct disk_move *move, const Skein__HostCapability *to,

@@ -262,6 +262,33 @@ json_t *sites_links(const struct settings *settings)
     return links;
 }
 
+void sites_add_round_trips(const json_t *sites, const struct view *view, const char *own_host,
+                           json_t *links)
+{
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
+        bool is_current = strcmp(h->name, own_host) == 0 || view_reachable(h);
+        if (checks == NULL || checks->n_round_trips == 0 || !is_current)
+            continue;
+        const char *site = sites_of_host(sites, view, h->name);
+        for (size_t k = 0; site != NULL && k < checks->n_round_trips; k++) {
+            const Skein__SiteRoundTrip *trip = checks->round_trips[k];
+            if (trip->site == NULL || json_object_get(sites, trip->site) == NULL ||
+                strcmp(trip->site, site) == 0)
+                continue;
+            json_t *link = sites_find_link(links, site, trip->site);
+            if (link == NULL) {
+                link = json_pack("{s:s, s:s}", "a", site, "b", trip->site);
+                json_array_append_new(links, link);
+            }
+            const json_t *known = json_object_get(link, "round_trip_ms");
+            if (known == NULL || json_integer_value(known) > trip->ms)
+                json_object_set_new(link, "round_trip_ms", json_integer(trip->ms));
+        }
+    }
+}
+
 void sites_add_disk_sizes(const struct view *view, json_t *vms)
 {
     static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
@@ -417,10 +444,8 @@ int sites_verify_waves(const json_t *drain, const struct state *state, const str
                            plan_state_name(p->state));
         if (p->changed_at < since) /* a new signature accepts the results of earlier waves */
             continue;
-        if (p->state == SKEIN__PLAN_STATE__PLAN_REJECTED ||
-            p->state == SKEIN__PLAN_STATE__PLAN_ROLLED_BACK || was_cancelled(p))
-            return err_set(err, ERR_CONFLICT, "a user rejected, cancelled or rolled back plan %s",
-                           p->body->id);
+        if (p->state == SKEIN__PLAN_STATE__PLAN_REJECTED || was_cancelled(p))
+            return err_set(err, ERR_CONFLICT, "a user rejected or cancelled plan %s", p->body->id);
         last = p;
     }
     return last != NULL ? verify_arrivals(last, view, wall, err) : 0;

@@ -34,6 +34,11 @@ json_t *sites_links(const struct settings *settings);
 /* The item of that list for two sites, or NULL. Either site may be NULL. */
 json_t *sites_find_link(const json_t *links, const char *a, const char *b);
 
+/* Adds "round_trip_ms" to the links: the shortest time that a reachable host reports. Two sites
+ * without settings for their link get an item too. */
+void sites_add_round_trips(const json_t *sites, const struct view *view, const char *own_host,
+                           json_t *links);
+
 /* Adds "site", "failover_site" and "drain_to_site" to the hosts of a snapshot or listing. state may
  * be NULL. */
 void sites_add_to_hosts(const struct settings *settings, const struct state *state, msec wall,

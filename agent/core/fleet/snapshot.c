@@ -524,8 +524,11 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     _cleanup_json_ json_t *guards = guards_list(state);
     if (json_array_size(guards) > 0)
         json_object_set(o, "guards", guards);
-    if (json_array_size(links) > 0)
+    if (json_array_size(links) > 0) {
+        _cleanup_json_ json_t *sites = sites_read(state_settings(state));
+        sites_add_round_trips(sites, view, conf->host, links);
         json_object_set(o, "site_links", links);
+    }
     json_object_set_new(o, "limits", limits_part(conf));
     return o;
 }

@@ -87,6 +87,9 @@ void leader_roll_said(struct leader *d, struct step *s, const struct state *stat
 const char *leader_roll_news(const struct leader *d, const struct step *s,
                              const struct state *state, const char *host);
 
+/* Why the site drain with this digest got no wave at the last attempt, or NULL. */
+const char *leader_site_drain_obstacle(const struct leader *d, const char *digest);
+
 /* Why nothing is happening, in one line; "" while something is. */
 const char *leader_idle_reason(const struct leader *d);
 /* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.

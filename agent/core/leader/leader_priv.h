@@ -137,6 +137,8 @@ struct requests {
     char wave_person[128];     /* or, if both are "", who signed the site drain */
     msec wave_at;              /* mono: when the next site drain is examined */
     size_t wave_turn;
+    char wave_order[HASH_HEX_SIZE];  /* the site drain that was examined last ... */
+    char wave_obstacle[ERR_MSG_MAX]; /* ... and why it got no wave, or "" */
 };
 
 /* What drives one action: read-only but for run. */

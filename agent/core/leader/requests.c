@@ -279,6 +279,9 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
     struct question *q = &d->requests.q;
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     struct err err;
+    if (d->requests.nonce[0] == '\0' && d->requests.home[0] == '\0')
+        snprintf(d->requests.wave_obstacle, sizeof d->requests.wave_obstacle, "%s",
+                 nothing != NULL ? nothing : "");
     if (failure != NULL) {
         hear_failure(d, s, failure);
     } else if (nothing != NULL) {

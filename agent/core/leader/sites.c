@@ -1,7 +1,10 @@
 /* leader/sites.c - enforces the budgets and time windows of the links between sites, and decides
  * when a site drain needs its next wave. */
-#include "agent/core/fleet/sites.h"
+#include <stdio.h>
+
 #include "agent/core/fleet/site_mapping.h"
+#include "agent/core/fleet/site_refusals.h"
+#include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/core/model/sites.h"
 
@@ -10,6 +13,13 @@
 struct crossing {
     const json_t *sites, *links, *link;
 };
+
+static json_t *measured_links(const struct drive *v, const json_t *sites)
+{
+    json_t *links = sites_links(state_settings(v->state));
+    sites_add_round_trips(sites, v->view, v->d->conf->host, links);
+    return links;
+}
 
 static bool uses_link(const struct drive *v, const struct crossing *c, const char *from,
                       const char *to)
@@ -21,11 +31,15 @@ static bool uses_link(const struct drive *v, const struct crossing *c, const cha
 /* A host that shapes its traffic keeps the budget with any number of migrations. Its next migration
  * can therefore be prepared while the data of this one still fills the link. A migration that is
  * repeated may have failed to converge, so it keeps the link to itself. */
-static bool may_overlap(const struct drive *v, const struct plan *p, const struct plan_item *o)
+static bool may_overlap(const struct drive *v, const struct crossing *c, const struct plan *p,
+                        const struct plan_item *o)
 {
     const struct plan_move *m = v->i->move;
     const struct run *r = leader_run(v->d, p->body->id, o->move->id);
-    msec after = site_overlap_after_ms(o->move->estimate_ms);
+    const json_t *round_trip = json_object_get(c->link, "round_trip_ms");
+    msec after = site_overlap_after_ms(o->move->estimate_ms, round_trip != NULL
+                                                                 ? json_integer_value(round_trip)
+                                                                 : QUANTITY_UNKNOWN);
     return leader_shares_shaper(m, o->move) && r != NULL && r->progress != NULL &&
            r->progress->shaped && o->permit != NULL && o->permit->attempt <= 1 &&
            after != QUANTITY_UNKNOWN && v->s->now.wall - (msec)o->permit->issued_at_ms >= after;
@@ -43,7 +57,7 @@ static bool link_is_busy(const struct drive *v, const struct crossing *c)
             const struct plan_item *o = &plans[i]->items[k];
             if (o != v->i && plan_item_live(o) && o->move->type == PLAN_MIGRATE &&
                 uses_link(v, c, o->move->from, o->move->to) &&
-                (++running > 1 || !may_overlap(v, plans[i], o)))
+                (++running > 1 || !may_overlap(v, c, plans[i], o)))
                 return true;
         }
     for (size_t i = 0; i < v->d->n_proposals; i++) {
@@ -66,7 +80,7 @@ bool leader_link_has_room(const struct drive *v)
     if (m->how.link_mbps == 0 || m->how.mode == MIGRATE_OFFLINE)
         return true;
     _cleanup_json_ json_t *sites = sites_read(state_settings(v->state));
-    _cleanup_json_ json_t *links = sites_links(state_settings(v->state));
+    _cleanup_json_ json_t *links = measured_links(v, sites);
     const struct crossing c = {sites, links,
                                sites_find_link(links, sites_of_host(sites, v->view, m->from),
                                                sites_of_host(sites, v->view, m->to))};
@@ -101,7 +115,7 @@ int leader_check_link(const struct drive *v, struct err *err)
                        "%s and %s were in the same site when the plan was made, but are now in "
                        "the sites %s and %s",
                        m->from, m->to, site_label(from), site_label(to));
-    _cleanup_json_ json_t *links = sites_links(state_settings(v->state));
+    _cleanup_json_ json_t *links = measured_links(v, sites);
     const struct crossing c = {sites, links, sites_find_link(links, from, to)};
     const char *times = json_string_value(json_object_get(c.link, "windows"));
     int64_t mbps = json_integer_value(json_object_get(c.link, "mbps"));
@@ -148,7 +162,22 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
     if (sites_vms_left(drain, view, state, d->conf) == 0 ||
         sites_verify_waves(drain, state, view, s->now.wall, &err) < 0)
         return NULL;
+    json_object_set_new(drain, "refusals",
+                        site_refusals(state_settings(state), view,
+                                      json_string_value(json_object_get(drain, "site")),
+                                      json_string_value(json_object_get(drain, "to_site"))));
+    const char *digest = json_string_value(json_object_get(drain, "digest"));
+    if (strcmp(r->wave_order, digest) != 0)
+        r->wave_obstacle[0] = '\0';
+    snprintf(r->wave_order, sizeof r->wave_order, "%s", digest);
     return json_incref(drain);
+}
+
+const char *leader_site_drain_obstacle(const struct leader *d, const char *digest)
+{
+    const struct requests *r = &d->requests;
+    return r->wave_obstacle[0] != '\0' && strcmp(r->wave_order, digest) == 0 ? r->wave_obstacle
+                                                                             : NULL;
 }
 
 bool leader_site_is_vacated(const struct leader *d, const struct step *s, const struct view *view,

@@ -418,6 +418,8 @@ static bool waits_for_storage(const struct drive *v)
     judge_pair(&pair, note_temporary, &why, &ignored);
     if (why.code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
         note_temporary(&why, disks.cause, disks.msg, "");
+    if (why.code == ERR_OK)
+        disk_check_saving(&(struct disk_move){vm, &m->how, m->to, m->map}, to->capability, &why);
     if (why.code != ERR_OK)
         hold_back(v, RECHECK_WAIT, why.msg);
     return why.code != ERR_OK;

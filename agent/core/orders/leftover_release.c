@@ -30,10 +30,9 @@ int leftover_release_read(const struct trust_command *c, const char *host,
     if (strcmp(named, host) != 0)
         return err_set(err, ERR_DENIED, "the command releases a file on %s, not on %s", named,
                        host);
-    if (r.since <= 0 || !uuid_is_valid(r.uuid) || strcmp(r.runs_on, host) == 0)
+    if (r.since <= 0 || !uuid_is_valid(r.uuid))
         return err_set(err, ERR_INVALID,
-                       "command: expected a positive \"since_ms\", a VM's \"uuid\", and another "
-                       "host in \"runs_on\"");
+                       "command: expected a positive \"since_ms\" and a VM's \"uuid\"");
     snprintf(r.person, sizeof r.person, "%s", c->person);
     memcpy(r.digest, c->digest, sizeof r.digest);
     *ret = r;

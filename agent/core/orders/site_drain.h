@@ -19,4 +19,7 @@ bool site_drain_is_wave(const struct plan_body *body);
 /* 0 if the order approves the plan, otherwise ERR_DENIED. */
 int site_drain_covers(const struct order *o, const struct plan_body *body, struct err *err);
 
+/* Is the order a site drain that would move the plan's VMs again after a rollback of the plan? */
+bool site_drain_repeats(const struct order *o, const struct plan *p);
+
 #endif

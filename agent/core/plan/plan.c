@@ -171,6 +171,15 @@ struct plan_item *plan_item(const struct plan *p, const char *action)
     return NULL;
 }
 
+/* Only the votes of a rollback name another plan. */
+const char *plan_rolls_back(const struct plan *p)
+{
+    for (size_t i = 0; i < p->n_votes; i++)
+        if (p->votes[i]->plan != NULL)
+            return p->votes[i]->plan;
+    return NULL;
+}
+
 Skein__ActionState plan_item_state(const struct plan_item *i)
 {
     if (i->report != NULL)

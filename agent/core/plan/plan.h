@@ -142,6 +142,8 @@ bool plan_report_allowed(Skein__ActionState from, Skein__ActionState to);
 /* What must hold of every plan after every change; 0, or ERR_INTERNAL naming what does not. */
 int plan_invariant(const struct plan *p, struct err *err);
 
+/* The ID of the plan that p rolls back, or NULL. */
+const char *plan_rolls_back(const struct plan *p);
 struct plan_item *plan_item(const struct plan *p, const char *action); /* or NULL */
 Skein__ActionState plan_item_state(const struct plan_item *i);
 /* A permit was committed and the action has not ended: it takes a place within the limits. */

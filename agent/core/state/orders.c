@@ -1,4 +1,5 @@
 /* state/orders.c - standing orders: given, taken back, and used for plans that wait. */
+#include "agent/core/orders/site_drain.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
@@ -154,6 +155,16 @@ void state_drop_order(struct state *st, const char *id)
         settings_revoke(st->settings, st->orders[i]->key, st->last.at);
     take_back(st, st->orders[i]->key);
     forget(st, i);
+}
+
+void state_pause_site_drains(struct state *st, const char *rolled_back)
+{
+    const struct plan *p = rolled_back != NULL ? state_find_plan(st, rolled_back) : NULL;
+    struct order o;
+    struct err err;
+    for (size_t i = st->n_orders; p != NULL && i-- > 0;)
+        if (state_read_order(st->orders[i], &o, &err) == 0 && site_drain_repeats(&o, p))
+            state_drop_order(st, st->orders[i]->key);
 }
 
 int state_apply_order_remove(struct state *st, const struct gate_vote *v, struct err *err)

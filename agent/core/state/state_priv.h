@@ -91,6 +91,8 @@ int state_apply_order_remove(struct state *st, const struct gate_vote *v, struct
 int state_apply_order_use(struct state *st, const Skein__OrderUse *use, struct err *err);
 void state_add_order(struct state *st, Skein__Vote *vote); /* takes vote */
 void state_drop_order(struct state *st, const char *id);   /* if there is such a one */
+/* Removes the site drains that would undo a rollback of this plan. The ID may be NULL. */
+void state_pause_site_drains(struct state *st, const char *rolled_back);
 
 /* ---- state/roll.c ---- */
 

@@ -266,6 +266,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     ARRAY_RESERVE(st->requests, st->cap_requests, st->n_requests + 1);
     st->requests[st->n_requests++] = (Skein__RequestRecord *)codec_copy(&r.base);
     skein__vote__free_unpacked(r.vote, NULL);
+    state_pause_site_drains(st, r.rolls_back);
     st->last.kind = STATE_COMMAND;
     set_text(st->last.request, sizeof st->last.request, v->nonce);
     return 0;

@@ -153,6 +153,12 @@ static void print_sites(FILE *to, const json_t *status)
         if (text_at(o, "next_window_at") != NULL)
             fprintf(to, "         the drain waits for the link's next time window, at %.16s UTC\n",
                     text_at(o, "next_window_at"));
+        if (text_at(o, "obstacle") != NULL)
+            fprintf(to, "         %s\n", text_at(o, "obstacle"));
+        if (strcmp(text_or(o, "state", ""), "paused") == 0)
+            fprintf(to, "         %s;  to resume: skein drain --site %s --to-site %s\n",
+                    text_or(o, "reason", "the drain has no signature"), text_or(o, "site", "?"),
+                    text_or(o, "to_site", "?"));
         if (strcmp(text_or(o, "state", ""), "done") == 0)
             fprintf(to,
                     "         the site takes no new VMs until you end the drain: skein drain "

@@ -10,6 +10,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
 #include "proto/canon.h"
 
@@ -56,14 +57,21 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
                     struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
-    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, err) < 0 ||
-        put_hosts(snapshot, text_at(order, "site"), order, "hosts", err) < 0 ||
-        put_hosts(snapshot, text_at(order, "to_site"), order, "to_hosts", err) < 0)
+    const char *site = text_or(order, "site", ""), *to_site = text_or(order, "to_site", "");
+    _cleanup_(freep) char *path = site_is_name(site) && site_is_name(to_site)
+                                      ? xasprintf("/v1/snapshot?site=%s&to_site=%s", site, to_site)
+                                      : xstrdup("/v1/snapshot");
+    if (cli_call(cli, path, NULL, &snapshot, err) < 0 ||
+        put_hosts(snapshot, site, order, "hosts", err) < 0 ||
+        put_hosts(snapshot, to_site, order, "to_hosts", err) < 0)
         return -(int)err->code;
     if (text_at(order, "type") != NULL && text_at(order, "together") != NULL &&
         check_tag(snapshot, text_at(order, "together"), err) < 0)
         return -(int)err->code;
-    if (site_forecast(snapshot, order, ret, err) < 0)
+    _cleanup_json_ json_t *command = json_copy(order);
+    json_object_set(command, "refusals", json_object_get(snapshot, "site_refusals"));
+    json_object_del(snapshot, "site_refusals");
+    if (site_forecast(snapshot, command, ret, err) < 0)
         return -(int)err->code;
     return with_shut_off ? site_place_shut_off(snapshot, *ret, err) : 0;
 }
@@ -206,7 +214,13 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
     if (json_is_true(json_object_get(f->status, "stale")))
         return 0; /* an election, or an outage of the link */
     const json_t *drain = find_drain(f->status, site);
-    if (drain == NULL || strcmp(text_or(drain, "state", ""), "paused") == 0)
+    bool is_paused = strcmp(text_or(drain, "state", ""), "paused") == 0;
+    if (is_paused && text_at(drain, "reason") != NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the drain is paused, because %s; to resume, run: skein drain --site %.64s "
+                       "--to-site %.64s",
+                       text_at(drain, "reason"), site, text_or(drain, "to_site", "SITE"));
+    if (drain == NULL || is_paused)
         return not_drained(site, err);
     bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
     bool is_idle = text_at(drain, "reason") == NULL && follow_now() >= f->forecast_at;

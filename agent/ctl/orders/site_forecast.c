@@ -259,9 +259,8 @@ static int mark_rolled_back(const struct cli *cli, const json_t *plan, json_t *w
 {
     for (size_t i = 0; i < json_array_size(waves); i++) {
         const json_t *wave = json_array_get(waves, i), *moves = json_object_get(wave, "moves");
-        _cleanup_(freep) char *prefix = xasprintf("rollback of plan %s,", text_at(wave, "plan"));
         _cleanup_json_ json_t *report = NULL, *returned = json_object();
-        if (strncmp(text_or(plan, "reason", ""), prefix, strlen(prefix)) != 0)
+        if (!json_equal(json_object_get(plan, "rolls_back"), json_object_get(wave, "plan")))
             continue;
         if (get_report(cli, text_or(plan, "id", ""), &report, err) < 0)
             return -(int)err->code;
@@ -299,8 +298,7 @@ int site_report(const struct cli *cli, const json_t *remaining, json_t **ret, st
         if (text_at(plan, "policy") == NULL && strcmp(text_or(plan, "reason", ""), reason) == 0 &&
             add_reported_wave(cli, text_or(plan, "id", ""), waves, err) < 0)
             return -(int)err->code;
-        if (strcmp(text_or(plan, "class", ""), "rollback") == 0 &&
-            mark_rolled_back(cli, plan, waves, err) < 0)
+        if (mark_rolled_back(cli, plan, waves, err) < 0)
             return -(int)err->code;
     }
     json_t *doc = json_deep_copy(remaining);

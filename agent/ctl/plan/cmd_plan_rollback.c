@@ -18,7 +18,8 @@ static const char help[] =
     "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
     "running, cancel it first. Requires the operator or admin role.\n\n"
     "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
-    "plan approve --rollback and that approval is still valid.\n\n" SIGN_HELP
+    "plan approve --rollback and that approval is still valid.\n\n"
+    "If VMs return to a site that is being drained, the request pauses that drain.\n\n" SIGN_HELP
     "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
     "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
     "Examples:\n"
@@ -86,6 +87,53 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
     return 0;
 }
 
+static bool lists_host(const json_t *order, const json_t *name)
+{
+    const json_t *hosts = json_object_get(order, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (json_equal(json_array_get(hosts, i), name))
+            return true;
+    return false;
+}
+
+static bool leaves_drained_site(const json_t *doc, const json_t *order)
+{
+    size_t i, k;
+    const json_t *step, *action;
+    json_array_foreach(json_at(doc, "body.steps"), i, step)
+    {
+        json_array_foreach(json_object_get(step, "actions"), k, action)
+        {
+            if (text_is_move(action) && has_succeeded(doc, text_or(action, "id", "")) &&
+                lists_host(order, json_object_get(action, "from")) &&
+                !lists_host(order, json_object_get(action, "to")))
+                return true;
+        }
+    }
+    return false;
+}
+
+static void warn_of_site_drain(const struct cli *cli, const json_t *doc)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    struct err ignored;
+    if (cli_get(cli, "/v1/orders", &answer, &ignored) < 0)
+        return;
+    text_tidy_json(&answer);
+    const json_t *orders = json_object_get(answer, "orders");
+    for (size_t i = json_array_size(orders); i-- > 0;) {
+        const json_t *order = json_array_get(orders, i);
+        const char *site = text_at(order, "site");
+        if (site == NULL || !leaves_drained_site(doc, order))
+            continue;
+        fprintf(stderr,
+                "warning: this rollback pauses the drain of site %s; to resume the drain later, "
+                "run: skein drain --site %s --to-site %s\n",
+                site, site, text_or(order, "to_site", "SITE"));
+        return;
+    }
+}
+
 /* The plan as it is named by its own body, not by who answered. */
 static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_SIZE],
                      struct err *err)
@@ -125,8 +173,10 @@ static int request(const struct cli *cli, const struct rollback_args *args, json
     char digest[HASH_HEX_SIZE];
     int rc;
     if ((rc = read_plan(cli, &doc, digest, err)) < 0 ||
-        (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0 ||
-        args->dry_run || (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
+        (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0)
+        return rc;
+    warn_of_site_drain(cli, doc);
+    if (args->dry_run || (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
     if (!args->sign.yes && !ask_person(digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");

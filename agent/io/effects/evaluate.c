@@ -225,7 +225,7 @@ static int wave_body(const struct evaluation *e, struct model *model, struct eva
     msec retry_at;
     int rc = site_waves_next(waves, e->at, &wave, &retry_at, err);
     if (rc == 0 && wave == NULL)
-        ret->nothing = xstrdup("no VM of the drained site can move now");
+        ret->nothing = site_waves_explain(waves, e->at, retry_at);
     if (rc < 0 || wave == NULL || (rc = plan_body_new(model, wave, &origin, &body, err)) < 0)
         return rc;
     return canon_dump(body, &ret->body, &ret->body_len, err);

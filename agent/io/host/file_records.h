@@ -40,7 +40,7 @@ struct file_record {
     msec obsolete_since; /* wall clock; in memory only */
     bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
     char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
-    char copy[512];      /* OLD_DISK: the path of the copy on the destination; "": unknown */
+    char copy[512];      /* OLD_DISK: the path or file name of the VM's copy; "": unknown */
     msec since;          /* wall clock */
 };
 

@@ -94,7 +94,8 @@ void leftovers_cache_done(struct leftovers_cache *cache);
 
 /* ---- leftovers_release.c ---- */
 
-/* Deletes the released file move->left, if the VM runs on move->to with its own copy. */
+/* Deletes the released file move->left, if the VM runs with its own copy on move->to, or on this
+ * host if move->to is empty. */
 int leftovers_release(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
                       struct err *err);
 

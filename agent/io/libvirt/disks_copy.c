@@ -9,6 +9,7 @@
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/kept_disks.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
@@ -173,8 +174,10 @@ struct copy {
     const Skein__DiskImage *disk;
     const struct host_pool *pool; /* NULL: none */
     enum disk_preparation preparation;
-    uint64_t freed_mib; /* occupied by the file that is at the path now */
-    bool created;       /* that file was created by Skein for this VM */
+    uint64_t freed_mib;      /* occupied by the file that is at the path now */
+    bool created;            /* that file was created by Skein for this VM */
+    bool must_save;          /* that file is kept for a site, and has no saved copy yet */
+    struct file_record kept; /* if must_save */
 };
 
 static void file_drop(Skein__DiskFile **file)
@@ -224,6 +227,9 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     copy->created = own && record.kind == FILE_KIND_DISK_COPY;
     copy->pool = leftovers_pool_of(pools, disk->path);
     copy->freed_mib = file != NULL ? file->allocated_mib : 0;
+    copy->must_save = own && disk_must_be_saved(move, file) && !kept_disks_is_saved(&record);
+    if (copy->must_save)
+        copy->kept = record;
     /* Deriving a LUKS key takes seconds, so an earlier attempt may have timed out after it created
      * the image. Creating it again would time out again. */
     if (copy->created && file->encrypted && record.version[0] == '\0' && !record.obsolete &&
@@ -250,16 +256,23 @@ static int check_space(const struct disk_move *move, const struct copy *copies, 
         if (!file_system_of(&copies[i], &fs))
             continue;
         uint64_t needed = 0, available = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-        for (size_t k = 0; k < n; k++)
-            if (file_system_of(&copies[k], &other) && other.f_fsid == fs.f_fsid) {
-                needed += disk_copy_mib(copies[k].disk, move->how);
-                available += copies[k].freed_mib;
-            }
+        bool saves = false;
+        for (const struct copy *c = copies; c < copies + n; c++) {
+            if (!file_system_of(c, &other) || other.f_fsid != fs.f_fsid)
+                continue;
+            /* A file that is being saved exists twice, and its saved copy stays. */
+            needed += MAX(disk_copy_mib(c->disk, move->how), c->must_save ? c->freed_mib : 0);
+            available += c->must_save ? 0 : c->freed_mib;
+            saves = saves || c->must_save;
+        }
         if (needed > available)
             return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
                                  "the disks of VM %s need %" PRIu64 " MiB on the file system of "
-                                 "%s, but %s has %" PRIu64 " MiB free there",
-                                 move->vm->name, needed, copies[i].disk->path, move->to, available);
+                                 "%s, but %s has %" PRIu64 " MiB free there%s",
+                                 move->vm->name, needed, copies[i].disk->path, move->to, available,
+                                 saves ? "; free some space, or release the VM's kept disks (skein "
+                                         "leftovers --release)"
+                                       : "");
     }
     return 0;
 }
@@ -358,6 +371,11 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
             return -(int)err->code;
     }
     int rc = check_space(move, copies, n, err);
+    for (size_t i = 0; i < n && rc == 0; i++)
+        if (copies[i].must_save)
+            rc = kept_disks_save(conn, copies[i].pool, &copies[i].kept, err);
+    if (rc == 0)
+        rc = kept_disks_wait(vm->uuid, err);
     if (rc == 0)
         close_earlier_records(move->vm->uuid);
     for (size_t i = 0; i < n && rc == 0; i++)
@@ -385,7 +403,9 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
     if (disk_check_source(&check, err) < 0 || disk_check_backing(&check, cap, err) < 0 ||
         leftovers_lock(err) < 0)
         return -(int)err->code;
-    int rc = prepare_all(conn, pools, &check, err);
+    int rc = kept_disks_wait(vm->uuid, err);
+    if (rc == 0)
+        rc = prepare_all(conn, pools, &check, err);
     leftovers_unlock();
     return rc;
 }

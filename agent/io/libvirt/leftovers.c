@@ -13,6 +13,7 @@
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/kept_disks.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
@@ -375,6 +376,8 @@ static const char *why_kept(const struct observation *o, const struct file_recor
 {
     if (state == FILE_MODIFIED)
         return "it was modified after the migration";
+    if (file_record_is_kept_for_site(r) && r->copy[0] != '\0' && r->copy[0] != '/')
+        return "it is the VM's disk from before a move to another site";
     if (r->keep[0] != '\0')
         return r->keep;
     if (r->kind == FILE_KIND_NVRAM || r->kind == FILE_KIND_SAVED_STATE)
@@ -432,8 +435,11 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     if (pthread_mutex_trylock(&lock) == 0) {
         bool retry = now - cache->retried_at >= RETRY_PERIOD;
         _cleanup_(freep) struct file_record *before = file_records_list(&n);
-        for (size_t i = 0; i < n; i++)
-            update_record(o, &before[i], retry);
+        for (size_t i = 0; i < n;
+             i++) /* a saved disk may have been completed since the list was made */
+            if (!kept_disks_is_writing(before[i].path) &&
+                file_record_get(before[i].path, &before[i]))
+                update_record(o, &before[i], retry);
         cache->retried_at = retry ? now : cache->retried_at;
         leftovers_unlock();
     }
@@ -495,6 +501,7 @@ void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
     cap->has_checks_disks = cap->checks_disks = 1;
     leftovers_offer_directories(pools, cap);
     report_hung_storage(cap);
+    kept_disks_offer(cap);
 }
 
 void leftovers_cache_done(struct leftovers_cache *cache)

@@ -1,6 +1,6 @@
 /* libvirt/leftovers_release.c - deletes a source disk that was kept after a move to another site.
  * This host asks the other host's libvirt itself whether the VM runs there with its own copy. */
-#include "agent/io/definition/xml_priv.h"
+#include "agent/core/fleet/disk_check.h"
 #include "agent/io/libvirt/disks.h"
 #include "proto/base/log.h"
 
@@ -34,7 +34,7 @@ static bool has_layer(virConnectPtr there, const struct disk_chain *chain, const
         _cleanup_(freep) char *volume = layer->pool != NULL && layer->volume != NULL
                                             ? host_volume_path(there, layer->pool, layer->volume)
                                             : NULL;
-        if (xml_text_is(volume != NULL ? volume : layer->path, path))
+        if (disk_is_copy(volume != NULL ? volume : layer->path, path))
             return true;
     }
     return false;
@@ -56,25 +56,35 @@ static int check_definition(virDomainPtr dom, unsigned flags, const char *host,
                    flags == 0 ? "running" : "persistent", record->vm, host, record->copy);
 }
 
-static int check_copy(struct libvirt *lv, const char *host, const struct file_record *record,
-                      struct err *err)
+static int check_copy_on(virConnectPtr there, const char *host, const struct file_record *record,
+                         struct err *err)
 {
-    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
-    _cleanup_(freep) char *key = xasprintf("release of %s", record->uuid);
     struct hv_seen seen;
-    if (libvirt_check_name("host", host, "", err) < 0 ||
-        libvirt_peer_begin(lv, host, key, LIBVIRT_PEER_LOOK, &peer, err) < 0 ||
-        libvirt_look_on(peer.conn, record->uuid, &seen, err) < 0)
+    if (libvirt_look_on(there, record->uuid, &seen, err) < 0)
         return -(int)err->code;
     if (!seen.present || seen.job ||
         (seen.state != SKEIN__VM_STATE__VM_RUNNING && !hv_paused_by_user(&seen)))
         return err_set(err, ERR_CONFLICT, "VM %s is not running on %s, or has a job in progress",
                        record->vm, host);
-    if (libvirt_domain(peer.conn, record->uuid, &dom, err) < 0 ||
+    if (libvirt_domain(there, record->uuid, &dom, err) < 0 ||
         check_definition(dom, 0, host, record, err) < 0)
         return -(int)err->code;
     return seen.persistent ? check_definition(dom, VIR_DOMAIN_XML_INACTIVE, host, record, err) : 0;
+}
+
+/* An empty name stands for this host, to which the VM has returned. */
+static int check_copy(struct libvirt *lv, virConnectPtr conn, const char *host,
+                      const struct file_record *record, struct err *err)
+{
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    _cleanup_(freep) char *key = xasprintf("release of %s", record->uuid);
+    if (host[0] == '\0')
+        return check_copy_on(conn, "the file's host", record, err);
+    if (libvirt_check_name("host", host, "", err) < 0 ||
+        libvirt_peer_begin(lv, host, key, LIBVIRT_PEER_LOOK, &peer, err) < 0)
+        return -(int)err->code;
+    return check_copy_on(peer.conn, host, record, err);
 }
 
 /* The VM may have begun to migrate back while the other host was being asked. */
@@ -97,7 +107,7 @@ int leftovers_release(struct libvirt *lv, virConnectPtr conn, const struct hv_mo
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     struct file_record record;
-    if (find_record(move, &record, err) < 0 || check_copy(lv, move->to, &record, err) < 0 ||
+    if (find_record(move, &record, err) < 0 || check_copy(lv, conn, move->to, &record, err) < 0 ||
         host_pools_read(conn, &pools, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
     int rc = delete_locked(conn, &pools, move, err);

@@ -111,7 +111,8 @@ static enum fit_code check_pools(const struct fit_crossing *x, const struct site
     char from[SITE_MAP_NAME_SIZE], to[SITE_MAP_NAME_SIZE];
     for (const char *at = map->pools; site_map_next(&at, from, to);) {
         const struct model_storage *pool = find_pool(x->to, to);
-        if (pool != NULL && pool->shared == TRI_NO)
+        /* Only the agents know which VMs have disks in a directory without a pool. */
+        if (from[0] == '/' || (pool != NULL && pool->shared == TRI_NO))
             continue;
         fit_refuse(ret, FIT_STORAGE, "%s is mapped to %s, but %s has no local pool of that name",
                    from, to, x->to->name);

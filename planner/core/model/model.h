@@ -262,8 +262,9 @@ struct model_reservation {
 /* Between two sites, for both directions together. */
 struct model_link {
     const char *a, *b;
-    int64_t mbps;        /* the budget for migrations; QUANTITY_UNKNOWN: none */
-    const char *windows; /* for site_windows_parse(); NULL: always open */
+    int64_t mbps;          /* the budget for migrations; QUANTITY_UNKNOWN: none */
+    int64_t round_trip_ms; /* as measured; or QUANTITY_UNKNOWN */
+    const char *windows;   /* for site_windows_parse(); NULL: always open */
     const char *networks, *pools, *replicated; /* from a to b (site_map.h); or NULL */
     const char *policies; /* the policies that may migrate VMs across the link; or NULL */
     bool is_open;         /* to the policy that is being evaluated (site_open_links) */

@@ -120,6 +120,7 @@ static const struct field link_fields[] = {
     {"a", FIELD_STRING, offsetof(struct model_link, a), NULL},
     {"b", FIELD_STRING, offsetof(struct model_link, b), NULL},
     {"mbps", FIELD_FLOOR, offsetof(struct model_link, mbps), NULL},
+    {"round_trip_ms", FIELD_CEIL, offsetof(struct model_link, round_trip_ms), NULL},
     {"windows", FIELD_STRING, offsetof(struct model_link, windows), NULL},
     {"networks", FIELD_STRING, offsetof(struct model_link, networks), NULL},
     {"pools", FIELD_STRING, offsetof(struct model_link, pools), NULL},
@@ -140,7 +141,7 @@ static int read_links(struct fields_ctx *c, const struct jnode *v, const struct 
         struct model_link *link = &m->links[i];
         struct site_windows windows;
         struct err why;
-        link->mbps = QUANTITY_UNKNOWN;
+        link->mbps = link->round_trip_ms = QUANTITY_UNKNOWN;
         if ((rc = fields_read(c, link_fields, v->items[i], &at, link)) < 0)
             return rc;
         if (link->a == NULL || link->b == NULL)

@@ -14,6 +14,10 @@
 #define OVERLAP_MAX_COPY_MS 60000
 /* The link also idles between a VM's disks and its memory, and the overlap should cover that. */
 #define OVERLAP_MS 2000
+/* Fitted to migrations with round-trip times of 2, 40 and 120 ms. */
+#define CHECK_ROUND_TRIPS 34
+#define SETUP_ROUND_TRIPS 73
+#define ROUND_TRIP_MAX_MS 2000
 
 bool site_is_name(const char *name)
 {
@@ -65,9 +69,26 @@ int64_t site_budget_kib_s(int64_t mbps)
     return sat_mul(mbps, bytes_s * FRAME_PAYLOAD_PERMILLE / 1000) >> 10;
 }
 
-msec site_overlap_after_ms(msec estimate_ms)
+static msec extra_round_trip_ms(int64_t round_trip_ms)
 {
-    msec copy = MAX(estimate_ms - SITE_SETUP_MS, (msec)0);
+    return round_trip_ms == QUANTITY_UNKNOWN
+               ? 0
+               : MIN(round_trip_ms, (int64_t)ROUND_TRIP_MAX_MS) - SITE_ROUND_TRIP_MS;
+}
+
+msec site_check_ms(int64_t round_trip_ms)
+{
+    return SITE_CHECK_MS + CHECK_ROUND_TRIPS * extra_round_trip_ms(round_trip_ms);
+}
+
+msec site_setup_ms(int64_t round_trip_ms)
+{
+    return SITE_SETUP_MS + SETUP_ROUND_TRIPS * extra_round_trip_ms(round_trip_ms);
+}
+
+msec site_overlap_after_ms(msec estimate_ms, int64_t round_trip_ms)
+{
+    msec copy = MAX(estimate_ms - site_setup_ms(round_trip_ms), (msec)0);
     return copy <= OVERLAP_MAX_COPY_MS ? MAX(copy - OVERLAP_MS, (msec)0) : QUANTITY_UNKNOWN;
 }
 

@@ -12,7 +12,8 @@
 #define SITE_SHAPED_PERCENT 99
 /* Between sites, the agents' and libvirt's many requests each take a round trip. The link is idle
  * while the hosts check a permit, and while libvirt starts and finishes a migration. These times
- * were measured with a round-trip time of 40 ms. */
+ * apply to a round-trip time of 40 ms, which is assumed until the agents have measured the link. */
+#define SITE_ROUND_TRIP_MS 40
 #define SITE_CHECK_MS 2000
 #define SITE_SETUP_MS 4500
 
@@ -41,10 +42,14 @@ uint32_t site_budget_mib_s(int64_t mbps);
 /* The disk data that a shaped link carries. */
 int64_t site_budget_kib_s(int64_t mbps);
 
+/* SITE_CHECK_MS and SITE_SETUP_MS for a round-trip time, which may be QUANTITY_UNKNOWN. */
+msec site_check_ms(int64_t round_trip_ms);
+msec site_setup_ms(int64_t round_trip_ms);
+
 /* How long after the permit of a migration with this predicted duration the same host may start the
  * next migration over the link, so that the next one's data follows without a gap.
  * QUANTITY_UNKNOWN: not before the first migration has ended. */
-msec site_overlap_after_ms(msec estimate_ms);
+msec site_overlap_after_ms(msec estimate_ms, int64_t round_trip_ms);
 
 /* Parses windows that are separated by semicolons. A NULL text gives no windows. */
 int site_windows_parse(const char *text, struct site_windows *ret, struct err *err);

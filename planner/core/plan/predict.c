@@ -65,11 +65,17 @@ static int64_t share_kib_s(const struct model *m, int from, int to, int64_t out,
     return MAX(MIN(a, b), 1024);
 }
 
+static int64_t round_trip_ms(const struct model *m, int from, int to)
+{
+    const struct model_link *link = site_link(m, m->hosts[from].site, m->hosts[to].site);
+    return link != NULL ? link->round_trip_ms : QUANTITY_UNKNOWN;
+}
+
 static int64_t setup_ms(const struct model *m, int from, int to)
 {
     int64_t measured = m->hosts[from].measured_setup_ms;
     if (m->hosts[from].site != m->hosts[to].site)
-        return SITE_SETUP_MS;
+        return site_setup_ms(round_trip_ms(m, from, to));
     return measured == QUANTITY_UNKNOWN ? SETUP_MS : measured;
 }
 
@@ -286,11 +292,12 @@ void predict_again(const struct model *m, int64_t out_count, int64_t in_count,
 /* The time until the link is free for the next action. */
 static int64_t link_turn_ms(const struct model *m, const struct planner_action *a, bool is_followed)
 {
-    int64_t whole = sat_add(a->estimate.ms, SITE_CHECK_MS);
+    int64_t round_trip = round_trip_ms(m, a->from, a->to);
+    int64_t whole = sat_add(a->estimate.ms, site_check_ms(round_trip));
     if (!is_followed || m->limits.outflow_per_host < 2 || m->limits.total < 2 ||
-        site_overlap_after_ms(a->estimate.ms) == QUANTITY_UNKNOWN)
+        site_overlap_after_ms(a->estimate.ms, round_trip) == QUANTITY_UNKNOWN)
         return whole;
-    return MAX(a->estimate.ms - SITE_SETUP_MS, whole / 2); /* two overlap at most */
+    return MAX(a->estimate.ms - site_setup_ms(round_trip), whole / 2); /* two overlap at most */
 }
 
 int64_t predict_links_ms(const struct model *m, const struct planner_action *step, int n)

@@ -85,9 +85,13 @@ check "the quorum follows the VMs" wait_until 120 status_has 'any(.sites[]; .nam
 
 # ---- a rollback
 wave=$(skein drain --site ams --report -o json | jq -r '.waves[] | select(any(.moves[]; .vm == "<b>wiki" and .state == "SUCCEEDED")).plan')
-check "the drain is ended" wait_until 30 skein drain --site ams --pause $(as admin)
+check "a dry run of a rollback warns of the active drain" wait_until 30 prints "pauses the drain of site ams" \
+    eval 'skein plan rollback "$wave" --dry-run 2>&1'
 check "a wave is rolled back" wait_until 30 skein plan rollback "$wave" --yes $(as operator)
-check "with an approval" approve_rollback
+check "the request pauses the drain" wait_until 30 status_has '.stale == false and all(.site_drains[]; .state == "paused")'
+check "the drain resumes before the approval" wait_until 30 skein drain --site ams --to-site fra --yes $(as admin)
+check "the rollback is approved" approve_rollback
+check "and pauses the drain again" wait_until 30 prints "rollback of plan $wave;  to resume: skein drain --site ams --to-site fra" skein status
 check "a VM with a local disk is back" eval '[[ $(guest_host "<b>wiki") == hv[12] ]]'
 check "the report marks that migration" wait_until 30 prints "SUCCEEDED, rolled back" skein drain --site ams --to-site fra --report
 
@@ -96,6 +100,9 @@ closed_day=$(LC_ALL=C date -u -d "$(skein drain --site ams --to-site fra --dry-r
 check "the link's window is three days away" wait_until 30 skein config set links.ams.fra.windows "${closed_day,,} 10:00-12:00" $(as admin)
 check "a drain starts" wait_until 30 skein drain --site ams --to-site fra --yes $(as admin)
 check "and waits for the window" wait_until 30 prints "waits for the link's next time window" skein status
+check "the window becomes too short" wait_until 30 skein config set links.ams.fra.windows "${closed_day,,} 10:00-10:01" links.ams.fra.mbps 10 $(as admin)
+check "which the status explains" wait_until 30 prints "longer than every time window" skein status
+check "the budget is restored" wait_until 30 skein config set links.ams.fra.mbps 1000 links.ams.fra.windows "${closed_day,,} 10:00-12:00" $(as admin)
 check "an operator cannot pause it" refuses "approver or admin role" skein drain --site ams --pause $(as operator)
 check "the window is removed" wait_until 30 skein config unset links.ams.fra.windows $(as admin)
 check "the report counts a VM that moves again once" wait_until 120 report_has '.vms_left == 0 and .vms == 4 and .migrations > 4'

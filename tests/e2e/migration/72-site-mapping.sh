@@ -74,8 +74,14 @@ on hv1 "truncate -s 1M $OLD/seed.iso; virsh -q pool-refresh local" >/dev/null
 virsh_on hv1 attach-device db /dev/stdin --config <<<"<disk type='volume'><source pool='local' volume='seed.iso'/><target dev='vdd' bus='virtio'/><readonly/></disk>"
 wait_until 20 needs_iso true >/dev/null
 check "a volume that is not copied cannot be mapped" prints "disk vdd of VM db" eval 'skein migrate --copy-storage --yes db hv2 $(as operator) 2>&1 || :'
+on hv2 "truncate -s 1M $OLD/seed.iso; virsh -q pool-refresh local" >/dev/null
+check "even if the destination has that volume" wait_until 30 forecast_has '[.blocked[] | [.vm, .code]] == [["db", "DISK_UNSUPPORTED"]]'
+on hv2 "virsh -q vol-delete --pool local seed.iso" >/dev/null
 virsh_on hv1 detach-disk db vdd --config
 wait_until 20 needs_iso false >/dev/null
+on hv2 "echo foreign >$NEW/web.qcow2"
+check "the forecast shows a file that is in the way" wait_until 30 forecast_has '[.blocked[] | [.vm, .code]] == [["web", "DISK_EXISTS"]]'
+on hv2 "rm $NEW/web.qcow2"
 check "all VMs can move" wait_until 20 forecast_has '.vms == 2 and .blocked == [] and .shut_off[0].to == "hv2"'
 check "the status shows the round-trip time" wait_until 30 eval 'skein status | has "link ams - fra: round trip [0-9]* ms"'
 check "the drain starts" step --include-shut-off
@@ -95,19 +101,29 @@ check "the VM inventory has the new definition" wait_until 20 prints "$NEW/web.q
 # ---- rollback
 guest_writes hv2 2 >/dev/null
 check "the source disks are kept" wait_until 20 leftovers_have '[.leftovers[] | select(.site == "ams" and .release.runs_on == "hv2")] | length == 2'
-check "the drain is paused" skein drain --site ams --pause $(as admin)
+on hv1 "cksum <$OLD/web.qcow2" >"$WORK/before"
+# Without tc, the rollback uses libvirt's bandwidth limit.
+on hv2 'mount --bind /bin/false "$(PATH=$PATH:/usr/sbin command -v tc)"'
+check "the link gets a budget" configure links.ams.fra.mbps 1000
 check "the wave is rolled back" wait_until 20 skein plan rollback "$wave" --yes $(as operator)
 check "with an approval" approve_waiting rollback
 check "the status lists the paused drain" wait_until 20 prints "ams -> fra: paused, active VMs left 2" skein status
 check "the VM is back" guest_is web hv1
 check "with its current data" holds_data hv1 $OLD 2
-check "on its old bridge" both_definitions_have hv1 db "bridge='br-ams'"
+check "the disk from before the move is kept under another name" eval 'on hv1 "cat $OLD/web.qcow2.kept-* | cksum" | cmp - "$WORK/before"'
+check "and is listed" wait_until 20 leftovers_have '[.leftovers[] | select(.host == "hv1" and .release.runs_on == "hv1")] | length == 2'
+check "until an operator releases it" release --host hv1 $(as operator)
+check "which leaves the VMs' disks" eval '[ "$(on hv1 "ls $OLD" | xargs)" = "db.img seed.iso web.qcow2" ]'
+check "the source has warned that it cannot shape" eval 'lab logs hv2 agent | has "cannot shape the migration traffic"'
+check "and has left no device" fails on hv2 "ip link show skein-1000"
+check "the VM is on its old bridge" both_definitions_have hv1 db "bridge='br-ams'"
 check "and in its old pool" both_definitions_have hv1 db "pool='local' volume='db.img'"
 check "the VMs move again" skein drain --site ams --to-site fra --yes --wait=90 $(as admin)
 check "no guest has restarted" eval 'wait_until 10 beats_on web && wait_until 10 beats_on db'
 
 # ---- release
-wait_until 20 leftovers_have '[.leftovers[] | select(.release.runs_on == "hv2")] | length == 2'
+wait_until 20 leftovers_have '[.leftovers[] | select(.release.runs_on == "hv2")] | length == 4'
+check "the new site releases the disks from before the rollback" skein leftovers --release --site fra --yes $(as operator)
 check "a dry run lists the files" prints "$OLD/web.qcow2" step --dry-run
 check "an approver cannot release" prints "no role" eval 'release --vm web $(as approver) || :'
 on hv1 "qemu-img create -q -f qcow2 -b $OLD/web.qcow2 -F qcow2 $OLD/clone"

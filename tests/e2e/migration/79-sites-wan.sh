@@ -12,7 +12,7 @@ set -eu
 # shellcheck source=tests/e2e/lib/mesh.sh
 . "$E2E/lib/mesh.sh"
 
-IMAGES=/var/lib/libvirt/images GUESTS=${GUESTS:-12} DISK_MIB=${DISK_MIB:-256} BUDGET_MBIT=100
+IMAGES=/var/lib/libvirt/images GUESTS=${GUESTS:-12} DISK_MIB=${DISK_MIB:-256} ROUND_TRIP_MS=${ROUND_TRIP_MS:-40} BUDGET_MBIT=100
 ALL_GUESTS=$((GUESTS + 4))
 agents_of_own 4
 LAB_STATE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB
@@ -20,8 +20,8 @@ read -r lab_pid _ <"$LAB_STATE/init"
 in_net() { nsenter -t "$lab_pid" -n "$@"; }
 skein() { skein_on hv3 "$@"; }
 
-# delay_network BRIDGE PORT_PREFIX: hv3 and hv4 move to a second bridge, 20 ms away. The link is not throttled, so that any
-# traffic beyond the budget shows.
+# delay_network BRIDGE PORT_PREFIX: hv3 and hv4 move to a second bridge, half a round trip away. The link is not throttled, so
+# that any traffic beyond the budget shows.
 delay_network() {
     in_net ip -batch - <<END
 link add name far-$2 up type bridge
@@ -35,7 +35,7 @@ END
     in_net vde_switch --daemon --hub --tap "near-$2" --sock "$WORK/vde-$2" --pidfile "$WORK/vde-$2.pid" </dev/null >>"$WORK/vde.log" 2>&1
     wait_until 10 test -s "$WORK/vde-$2.pid"
     at_exit kill "$(cat "$WORK/vde-$2.pid")"
-    nsenter -t "$lab_pid" -n wirefilter -v "$WORK/vde-$2:tap://tap-$2" -d 20 <&8 >>"$WORK/vde.log" 2>&1 &
+    nsenter -t "$lab_pid" -n wirefilter -v "$WORK/vde-$2:tap://tap-$2" -d $((ROUND_TRIP_MS / 2)) <&8 >>"$WORK/vde.log" 2>&1 &
     at_exit kill $!
 }
 set_link() { for prefix in mesh mig; do in_net ip link set "tap-$prefix" "$1"; done; }

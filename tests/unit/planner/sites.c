@@ -198,6 +198,15 @@ static void later_waves_count_the_capacity_of_earlier_ones(void **state _unused_
     assert_int_equal(moved, 7);
 }
 
+static void a_wave_does_not_split_a_host_needlessly(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(12);
+    struct drain by_host = drain_site(doc, 10), full = drain_site(doc, 4);
+    for (int v = 0; v < 12; v++)
+        assert_int_equal(by_host.wave_of[v], v % 2 + 1);
+    assert_int_equal(full.n_waves, 3);
+}
+
 /* The leader starts from a new snapshot each time, so one call must get past all these VMs. */
 static void pinned_vms_do_not_hold_up_the_others(void **state _unused_)
 {
@@ -229,6 +238,76 @@ static void waves_fit_into_the_time_windows(void **state _unused_)
     assert_int_equal(d.starts[1], 10 * HOUR);
     assert_int_equal(d.starts[2], 34 * HOUR);
     assert_int_equal(d.obstacle[4], FIT_DEADLINE);
+}
+
+static char *explain_next_wave(const json_t *doc)
+{
+    struct err err = {0};
+    struct planner_result *r = NULL;
+    msec retry_at;
+    _cleanup_json_ json_t *order = drain_order(10);
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    _cleanup_(site_waves_freep) struct site_waves *w = site_waves_new(m, order);
+    assert_ok(site_waves_next(w, m->taken_at, &r, &retry_at, &err), &err);
+    assert_null(r);
+    return site_waves_explain(w, m->taken_at, retry_at);
+}
+
+static void a_short_window_is_explained(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = two_sites(1);
+    update(doc, "site_links", 0, "{'windows':'11:00-12:01'}");
+    _cleanup_(freep) char *later = explain_next_wave(doc);
+    assert_non_null(strstr(later, "opens at 2026-11-24T11:00 UTC"));
+    update(doc, "site_links", 0, "{'windows':'12:00-12:01'}");
+    _cleanup_(freep) char *never = explain_next_wave(doc);
+    assert_non_null(strstr(never, "vm0 takes about 2 min, which is longer than every time window"));
+}
+
+static void a_wave_avoids_the_hosts_that_refuse_a_disk(void **state _unused_)
+{
+    struct err err = {0};
+    msec retry_at;
+    _cleanup_json_ json_t *doc = two_sites(3), *order = drain_order(10);
+    json_object_set_new(
+        order, "refusals",
+        parse("{'00000000-0000-4000-8000-000000000000':"
+              "{'b1':'DISK_IN_USE: taken; move it','b2':'DISK_IN_USE: taken; move it'},"
+              "'00000000-0000-4000-8000-000000000001':{'b1':'DISK_EXISTS: x'},"
+              "'00000000-0000-4000-8000-000000000002':{'b1':'DISK_EXISTS: x'}}"));
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    _cleanup_(site_waves_freep) struct site_waves *w = site_waves_new(m, order);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    assert_ok(site_waves_next(w, m->taken_at, &r, &retry_at, &err), &err);
+    assert_true(r != NULL && r->n_actions == 2 && r->actions[0].to == 3 && r->actions[1].to == 3);
+    _cleanup_(freep) char *finding = checked(doc, m, r, "drain");
+    assert_string_equal(finding, "");
+    assert_int_equal(site_waves_obstacle(w, 0)->code, FIT_DISK_IN_USE);
+    assert_string_equal(site_waves_obstacle(w, 0)->relax, "move it");
+}
+
+static struct planner_estimate estimate_with(const char *link, struct migration_choice *how)
+{
+    struct planner_estimate estimate;
+    _cleanup_json_ json_t *doc = two_sites(1);
+    update(doc, "site_links", 0, link);
+    for (size_t i = 0; i < 4; i++)
+        update(doc, "hosts", i, "{'migration_mbps':25000}");
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    predict_move(m, 0, 0, 2, false, 1, 1, how, &estimate);
+    return estimate;
+}
+
+static void the_parameters_suit_the_link(void **state _unused_)
+{
+    struct migration_choice how;
+    msec assumed = estimate_with("{}", &how).ms;
+    assert_true(how.xbzrle && how.parallel == 0 && how.mode == MIGRATE_PRECOPY);
+    assert_int_equal(estimate_with("{'round_trip_ms':40}", &how).ms, assumed);
+    assert_in_range(estimate_with("{'round_trip_ms':100}", &how).ms - assumed, 3000, 6000);
+    assert_in_range(assumed - estimate_with("{'round_trip_ms':0}", &how).ms, 2000, 4000);
+    estimate_with("{'mbps':20000}", &how);
+    assert_true(!how.xbzrle && how.parallel > 1);
 }
 
 /* 1,010 MiB at 11.26 MiB/s take 90 s, however the disks divide them. The rest takes 97 s. */
@@ -345,6 +424,19 @@ static void networks_and_storage_are_mapped(void **state _unused_)
     }
 }
 
+/* The hosts refuse the VMs that have disks in the directory. */
+static void a_directory_mapped_to_a_shared_pool_blocks_no_other_vm(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc =
+        differing_sites("{'networks':'br1=lan','pools':'fast=/old,nfs=/srv','replicated':'nfs'}");
+    json_array_append_new(
+        json_object_get(json_array_get(json_object_get(doc, "hosts"), 2), "offers"),
+        json_string("directory:nfs /vms"));
+    _cleanup_(model_freep) struct model *m = model_of(doc);
+    m->vms[0].reach = REACH_ANY_SITE;
+    assert_int_equal(fit_compatible(m, 0, 2, true, NULL), FIT_OK);
+}
+
 static void a_restart_does_not_map_networks(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = differing_sites("{'replicated':'nfs'}");
@@ -379,8 +471,13 @@ int main(void)
         cmocka_unit_test(goals_stay_within_a_site),
         cmocka_unit_test(a_group_moves_in_one_wave_or_not_at_all),
         cmocka_unit_test(later_waves_count_the_capacity_of_earlier_ones),
+        cmocka_unit_test(a_wave_does_not_split_a_host_needlessly),
         cmocka_unit_test(pinned_vms_do_not_hold_up_the_others),
         cmocka_unit_test(waves_fit_into_the_time_windows),
+        cmocka_unit_test(a_short_window_is_explained),
+        cmocka_unit_test(a_wave_avoids_the_hosts_that_refuse_a_disk),
+        cmocka_unit_test(the_parameters_suit_the_link),
+        cmocka_unit_test(a_directory_mapped_to_a_shared_pool_blocks_no_other_vm),
         cmocka_unit_test(networks_and_storage_are_mapped),
         cmocka_unit_test(a_restart_does_not_map_networks),
         cmocka_unit_test(a_link_is_open_only_to_its_policies),

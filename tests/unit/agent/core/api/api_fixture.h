@@ -108,6 +108,11 @@ const char *leader_idle_reason(const struct leader *d _unused_)
     return "nothing is hot";
 }
 
+const char *leader_site_drain_obstacle(const struct leader *d _unused_, const char *digest _unused_)
+{
+    return NULL;
+}
+
 const char *leader_roll_news(const struct leader *d _unused_, const struct step *s _unused_,
                              const struct state *state _unused_, const char *host _unused_)
 {

@@ -127,8 +127,28 @@ static void a_disk_kept_for_a_site_is_replaced_only_by_a_return(void **state _un
     assert_string_equal(check(&f), "DISK_EXISTS");
     f.how.between_sites = true;
     assert_int_equal(preparation(&f, true), DISK_REPLACE);
+    f.to.n_pool_directories = 0; /* the file could not be saved */
+    assert_string_equal(check(&f), "DISK_NO_POOL");
     f.file.owner = NULL; /* the file was modified */
     assert_string_equal(check(&f), "DISK_EXISTS");
+}
+
+static void a_return_waits_until_the_kept_disk_is_saved(void **state _unused_)
+{
+    struct fixture f;
+    struct err err = {0};
+    init(&f);
+    const struct disk_move move = {&f.vm, &f.how, "hv2", NULL};
+    assert_false(disk_must_be_saved(&move, &f.file));
+    f.file.kept_for_site = 1;
+    assert_true(disk_must_be_saved(&move, &f.file));
+    assert_ok(disk_check_saving(&move, &f.to, &err), &err);
+    f.offer = (char *)"saving:" UUID;
+    f.to.n_offers = 1;
+    assert_err(disk_check_saving(&move, &f.to, &err), &err, ERR_UNAVAILABLE, "until hv2 has saved");
+    assert_true(disk_is_copy(PATH, "web.qcow2"));
+    assert_false(disk_is_copy(PATH, "/other/web.qcow2"));
+    assert_false(disk_is_copy(PATH, "b.qcow2"));
 }
 
 static void a_volume_in_a_mapped_pool_must_be_copied(void **state _unused_)
@@ -343,6 +363,7 @@ int main(void)
         cmocka_unit_test(only_blank_own_or_named_files_are_overwritten),
         cmocka_unit_test(the_disk_of_another_vm_is_never_overwritten),
         cmocka_unit_test(a_disk_kept_for_a_site_is_replaced_only_by_a_return),
+        cmocka_unit_test(a_return_waits_until_the_kept_disk_is_saved),
         cmocka_unit_test(a_volume_in_a_mapped_pool_must_be_copied),
         cmocka_unit_test(the_advice_names_the_command_that_accepts_losses),
         cmocka_unit_test(the_mapped_path_is_checked),
