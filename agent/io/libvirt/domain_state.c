@@ -1,0 +1,148 @@
+/* domain_state.c - translates libvirt's state and job of a domain into the agent's terms. */
+#include "agent/io/libvirt/libvirt.h"
+
+#include <stdio.h>
+
+int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, struct err *err)
+{
+    *ret = virDomainLookupByUUIDString(conn, uuid);
+    return *ret != NULL ? 0 : libvirt_error(err, "VM %s", uuid);
+}
+
+bool libvirt_maybe_incoming(int state, int reason)
+{
+    return state == VIR_DOMAIN_PAUSED &&
+           (reason == VIR_DOMAIN_PAUSED_MIGRATION || reason == VIR_DOMAIN_PAUSED_STARTING_UP);
+}
+
+Skein__VmState libvirt_vm_state(int state, int reason, bool incoming)
+{
+    switch (state) {
+    case VIR_DOMAIN_RUNNING:
+    case VIR_DOMAIN_BLOCKED:
+    case VIR_DOMAIN_SHUTDOWN: /* on its way down, but its processor runs */
+        return SKEIN__VM_STATE__VM_RUNNING;
+    case VIR_DOMAIN_SHUTOFF:
+        return SKEIN__VM_STATE__VM_STOPPED;
+    case VIR_DOMAIN_CRASHED:
+        return SKEIN__VM_STATE__VM_CRASHED;
+    default:
+        return incoming && libvirt_maybe_incoming(state, reason) ? SKEIN__VM_STATE__VM_INCOMING
+                                                                 : SKEIN__VM_STATE__VM_PAUSED;
+    }
+}
+
+/* A VM that is reverted to a paused snapshot is paused on a user's request, too. */
+bool libvirt_paused_by_user(int state, int reason)
+{
+    return state == VIR_DOMAIN_PAUSED &&
+           (reason == VIR_DOMAIN_PAUSED_USER || reason == VIR_DOMAIN_PAUSED_FROM_SNAPSHOT);
+}
+
+static const char *reason_text(int state, int reason)
+{
+    static const struct {
+        int state, reason;
+        const char *text;
+    } texts[] = {
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_BOOTED, "booted"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_MIGRATED, "migrated"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_RESTORED, "restored"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_FROM_SNAPSHOT, "from snapshot"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_UNPAUSED, HV_REASON_UNPAUSED},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_MIGRATION_CANCELED, "migration cancelled"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_SAVE_CANCELED, "save cancelled"},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_POSTCOPY, HV_REASON_POSTCOPY},
+        {VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_POSTCOPY_FAILED, HV_REASON_POSTCOPY_FAILED},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_WATCHDOG, "watchdog"},
+        {VIR_DOMAIN_PMSUSPENDED, VIR_DOMAIN_PMSUSPENDED_UNKNOWN, "suspended by the guest"},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_MIGRATION, HV_REASON_MIGRATING},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_SAVE, "saving"},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_IOERROR, "I/O error"},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_STARTING_UP, "starting up"},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY, HV_REASON_POSTCOPY},
+        {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY_FAILED, HV_REASON_POSTCOPY_FAILED},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_SHUTDOWN, "shut down"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_DESTROYED, "destroyed"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_CRASHED, "crashed"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_MIGRATED, "migrated"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_SAVED, "saved"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_FAILED, "failed to start"},
+    };
+
+    if (libvirt_paused_by_user(state, reason))
+        return HV_REASON_USER;
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        if (texts[i].state == state && texts[i].reason == reason)
+            return texts[i].text;
+    return "";
+}
+
+bool libvirt_job_runs(int type)
+{
+    return type == VIR_DOMAIN_JOB_BOUNDED || type == VIR_DOMAIN_JOB_UNBOUNDED;
+}
+
+/* "" for a migration, or if the driver does not say. */
+static const char *job_name(int operation)
+{
+    switch (operation) {
+    case VIR_DOMAIN_JOB_OPERATION_BACKUP:
+        return HV_JOB_BACKUP;
+    case VIR_DOMAIN_JOB_OPERATION_DUMP:
+        return "dump";
+    case VIR_DOMAIN_JOB_OPERATION_SAVE:
+        return "save";
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT:
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT_REVERT:
+    case VIR_DOMAIN_JOB_OPERATION_SNAPSHOT_DELETE:
+        return "snapshot";
+    default:
+        return "";
+    }
+}
+
+/* Of a migration libvirt gives statistics on the source only; the destination's refusal is what
+ * tells it from the source. Sets seen's job_ms and job_name. */
+static bool job_of(virDomainPtr dom, bool *ret_incoming, struct hv_seen *seen)
+{
+    int type = VIR_DOMAIN_JOB_NONE, n = 0;
+    unsigned long long elapsed = 0;
+    virTypedParameterPtr params = NULL;
+    *ret_incoming = false;
+    if (virDomainGetJobStats(dom, &type, &params, &n, 0) < 0) {
+        int code = virGetLastErrorCode();
+        *ret_incoming = code == VIR_ERR_OPERATION_UNSUPPORTED || code == VIR_ERR_OPERATION_INVALID;
+        return *ret_incoming;
+    }
+    int operation = VIR_DOMAIN_JOB_OPERATION_UNKNOWN;
+    virTypedParamsGetInt(params, n, VIR_DOMAIN_JOB_OPERATION, &operation);
+    if (virTypedParamsGetULLong(params, n, VIR_DOMAIN_JOB_TIME_ELAPSED, &elapsed) > 0)
+        seen->job_ms = (msec)MIN(elapsed, (unsigned long long)INT64_MAX);
+    virTypedParamsFree(params, n);
+    snprintf(seen->job_name, sizeof seen->job_name, "%s", job_name(operation));
+    *ret_incoming = operation == VIR_DOMAIN_JOB_OPERATION_MIGRATION_IN;
+    return libvirt_job_runs(type);
+}
+
+int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
+{
+    struct hv_seen seen = {.present = true};
+    int state, reason;
+    bool incoming = false;
+    if (virDomainGetState(dom, &state, &reason, 0) < 0)
+        return libvirt_error(err, "the VM's state");
+    int persistent = virDomainIsPersistent(dom);
+    if (persistent < 0)
+        return libvirt_error(err, "whether the VM is persistent");
+    if (state != VIR_DOMAIN_SHUTOFF)
+        seen.job = job_of(dom, &incoming, &seen);
+    seen.persistent = persistent != 0;
+    int autostart = 0;
+    if (persistent != 0 && virDomainGetAutostart(dom, &autostart) == 0)
+        seen.autostart = autostart != 0;
+    seen.state = libvirt_vm_state(state, reason, incoming);
+    snprintf(seen.reason, sizeof seen.reason, "%s", reason_text(state, reason));
+    *ret = seen;
+    return 0;
+}
