@@ -1,0 +1,127 @@
+#include "planner/core/constraints/fit_storage.h"
+
+#include "planner/core/constraints/fit_sites.h"
+#include "planner/core/constraints/needs.h"
+
+static const struct model_storage *find_storage(const struct model_host *h, const char *name)
+{
+    for (int i = 0; i < h->n_storage; i++)
+        if (h->storage[i].name == name)
+            return &h->storage[i];
+    return NULL;
+}
+
+const char *fit_mount(const struct model_host *h, const char *storage)
+{
+    const struct model_storage *s = find_storage(h, storage);
+    return s != NULL ? s->mount : NULL;
+}
+
+static bool is_local(const struct model_host *h, const char *name)
+{
+    const struct model_storage *s = find_storage(h, name);
+    return s != NULL && s->shared == TRI_NO;
+}
+
+const struct model_storage *fit_copy_target(const struct model *m, const struct model_vm *vm,
+                                            const struct model_host *h)
+{
+    const struct model_host *from = vm->host != MODEL_NONE ? &m->hosts[vm->host] : h;
+    const struct model_storage *best =
+        fit_sites_copy_target(&(struct fit_crossing){m, vm, from, h, true});
+    if (best != NULL)
+        return best;
+    for (int i = 0; i < vm->storage.n; i++)
+        if (is_local(h, vm->storage.items[i]))
+            return find_storage(h, vm->storage.items[i]);
+    for (int i = 0; i < h->n_storage; i++) {
+        const struct model_storage *s = &h->storage[i];
+        if (s->shared == TRI_NO && (best == NULL || s->free_mib > best->free_mib))
+            best = s;
+    }
+    return best;
+}
+
+bool fit_has_local_disk(const struct model_vm *vm, const struct model_host *from)
+{
+    if (vm->local_disk_mib != QUANTITY_UNKNOWN && vm->local_disk_mib > 0)
+        return true;
+    for (int i = 0; i < vm->storage.n; i++)
+        if (is_local(from, vm->storage.items[i]))
+            return true;
+    return false;
+}
+
+enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm *vm,
+                                   const struct model_host *h, const struct model_host *from,
+                                   bool copy_storage, struct fit_refusal *ret)
+{
+    if (!fit_has_local_disk(vm, from))
+        return FIT_OK;
+    if (!copy_storage) {
+        enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
+        if (vm->state == VM_STOPPED)
+            return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
+                             "start the VM (virsh start --paused is enough) and use "
+                             "--copy-storage, or copy the disk and definition by hand");
+        return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
+                         "allow copying the disk of %s", vm_label(vm));
+    }
+    if (vm->local_disk_mib == QUANTITY_UNKNOWN)
+        return fit_refuse(ret, FIT_UNKNOWN_VM_SIZE, "the size of the local disk of %s is not known",
+                          vm_label(vm));
+    if (!h->storage_known)
+        return fit_refuse(ret, FIT_UNKNOWN_STORAGE, "the storage of %s is not known", h->name);
+    const struct model_storage *s = fit_copy_target(m, vm, h);
+    if (s == NULL)
+        return fit_refuse(ret, FIT_STORAGE, "%s has no local storage for the disk of %s", h->name,
+                          vm_label(vm));
+    if (s->free_mib == QUANTITY_UNKNOWN)
+        return fit_refuse(ret, FIT_UNKNOWN_STORAGE, "the free space of %s on %s is not known",
+                          s->name, h->name);
+    return FIT_OK;
+}
+
+/* The other host's storage that is the same as the one called so at from: of the same name, unless
+ * another file system is mounted there; or the same file system at the same place, whatever it is
+ * called (there may be a pool over it on one host only). */
+static const struct model_storage *find_same(const struct model_host *h,
+                                             const struct model_host *from, const char *name)
+{
+    const struct model_storage *there = find_storage(h, name);
+    const char *mount = fit_mount(from, name);
+    if (mount == NULL || (there != NULL && (there->mount == NULL || there->mount == mount)))
+        return there;
+    for (int i = 0; i < h->n_storage; i++)
+        if (h->storage[i].mount == mount)
+            return &h->storage[i];
+    return NULL;
+}
+
+enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm,
+                                const struct model_host *h, const struct model_host *from,
+                                int *item, struct fit_refusal *ret)
+{
+    if (*item < vm->storage.n && !h->storage_known) {
+        *item = vm->storage.n;
+        return fit_refuse(ret, FIT_UNKNOWN_STORAGE, "the storage of %s is not known", h->name);
+    }
+    while (*item < vm->storage.n) {
+        const char *name = vm->storage.items[(*item)++];
+        const struct model_storage *s = find_same(h, from, name);
+        if (s == NULL)
+            s = fit_sites_replica(&(struct fit_crossing){m, vm, from, h, false}, name);
+        if (s != NULL && needs_storage_hangs(h, s->name))
+            return fit_refuse(ret, FIT_STORAGE_HUNG,
+                              "storage %s, which %s needs, does not respond on %s", s->name,
+                              vm_label(vm), h->name);
+        if (is_local(from, name) || (s != NULL && s->shared != TRI_NO))
+            continue;
+        enum fit_code c =
+            fit_refuse(ret, FIT_STORAGE, "%s %s %s, which %s needs", h->name,
+                       s == NULL ? "lacks storage" : "does not share storage", name, vm_label(vm));
+        return fit_relax(ret, c, "storage", QUANTITY_UNKNOWN, name, "attach %s to %s", name,
+                         h->name);
+    }
+    return FIT_OK;
+}

@@ -1,0 +1,15 @@
+/* fit_storage.h - the part of fit.h that checks a VM's storage on the destination h. */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_STORAGE_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_STORAGE_H
+
+#include "planner/core/constraints/fit.h"
+
+/* Checks the VM's shared storage. *item is the index of the next storage to check. */
+enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm,
+                                const struct model_host *h, const struct model_host *from,
+                                int *item, struct fit_refusal *ret);
+enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm *vm,
+                                   const struct model_host *h, const struct model_host *from,
+                                   bool copy_storage, struct fit_refusal *ret);
+
+#endif
