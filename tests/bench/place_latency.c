@@ -3,12 +3,12 @@
  *
  * usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS] [-s TEXT]
  *
- * The cluster has an hour of history, and the shipped policies are active. Requests are 15 s apart.
- * In between, the hosts report at their real rate. Before every tenth request, one VM starts or
- * stops each second. -s runs only the scenarios whose name contains the text.
+ * The cluster has an hour of history, and the shipped policies are active. Requests are 15 s apart,
+ * except in a burst. In between, the hosts report at their real rate. Before every tenth request,
+ * one VM starts or stops each second. -s runs only the scenarios whose name contains the text.
  *
- * The leader serves no request while it takes the snapshot for the policies'
- * evaluations. "p99 with waits" is for requests that arrive at any moment. */
+ * The leader serves no request while it takes the snapshot for the policies' evaluations.
+ * "p99 with waits" is for requests that arrive at any moment. */
 #include <malloc.h>
 #include <sys/resource.h>
 

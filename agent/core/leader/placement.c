@@ -71,15 +71,21 @@ int leader_placement_ready(const struct leader *d, const struct step *s, const s
     return 0;
 }
 
-json_t *leader_placement_document(const struct leader *d, const struct step *s,
-                                  const struct view *view, const struct state *state)
+/* Returns snapshot. */
+static json_t *adapt(json_t *snapshot, const struct leader *d, const struct step *s,
+                     const struct view *view, const struct state *state)
 {
-    json_t *snapshot = snapshot_begin(view, state, s, 0);
     json_object_del(snapshot, "guards"); /* all active policies are consulted anyway */
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
     return snapshot;
+}
+
+json_t *leader_placement_document(const struct leader *d, const struct step *s,
+                                  const struct view *view, const struct state *state)
+{
+    return adapt(snapshot_begin(view, state, s, 0), d, s, view, state);
 }
 
 int leader_placement_snapshot(const struct leader *d, struct step *s, const struct view *view,
@@ -89,7 +95,8 @@ int leader_placement_snapshot(const struct leader *d, struct step *s, const stru
     int rc = leader_placement_ready(d, s, view, state, err);
     if (rc < 0)
         return rc;
-    _cleanup_json_ json_t *snapshot = leader_placement_document(d, s, view, state);
+    _cleanup_json_ json_t *snapshot =
+        adapt(snapshot_begin_for_text(view, state, s, 0), d, s, view, state);
     return snapshot_text(snapshot, view, s->now, ret, ret_len, err);
 }
 
