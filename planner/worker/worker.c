@@ -12,6 +12,7 @@
 
 #include "planner/worker/fork_server.h"
 #include "planner/worker/request.h"
+#include "proto/base/fd.h"
 
 /* The worker's own clock ticks no faster: to look at it more often shows nothing. */
 #define LOOK_MS 10
@@ -33,12 +34,6 @@ struct worker {
     bool told;        /* that is in its own words, which name the place */
     char name[64];    /* of the policy's file */
 };
-
-static void closep(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-}
 
 static msec now_ms(void)
 {

@@ -7,6 +7,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define KEY_FILE_MAX (1 << 20)
@@ -14,12 +15,6 @@
 static int io_error(struct err *err, const char *path)
 {
     return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
-}
-
-static void closep(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
 }
 
 static int write_all(int fd, const char *data, size_t len)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define HEADER_SIZE 8192          /* QEMU writes less than 2 KiB of header and extensions */
@@ -64,12 +65,6 @@ static uint64_t be64_at(const uint8_t *p)
 static bool read_at(int fd, void *ret, size_t size, uint64_t offset)
 {
     return offset <= INT64_MAX - size && pread(fd, ret, size, (off_t)offset) == (ssize_t)size;
-}
-
-static void close_fd(const int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
 }
 
 static void set_unsupported(struct image *image, const char *feature)
@@ -236,7 +231,7 @@ void image_read(const char *path, const char *format, unsigned flags, struct ima
     *ret = (struct image){0};
     if (stat(path, &st) < 0 || !S_ISREG(st.st_mode)) /* opening a device can have side effects */
         return;
-    _cleanup_(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool raw = format != NULL && strcmp(format, "raw") == 0;
     if (fd < 0 || (!raw && pread(fd, h, sizeof h, 0) < 0))
         return;
@@ -307,7 +302,7 @@ bool image_is_blank(const char *path, const struct image *image)
     if (!image->readable || image->format[0] == '\0' || image->unsupported[0] != '\0' ||
         image->snapshots > 0 || image->bitmaps > 0)
         return false;
-    _cleanup_(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return false;
     if (image->cluster_size != 0)

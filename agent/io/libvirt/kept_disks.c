@@ -9,6 +9,7 @@
 
 #include "agent/core/fleet/disk_check.h"
 #include "agent/io/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/log.h"
 
 #define WAIT_MS 1500 /* less than other jobs wait for the lock of the leftovers */
@@ -49,12 +50,6 @@ bool kept_disks_is_saved(const struct file_record *kept)
 }
 
 /* ---- copying ---- */
-
-static void closep(const int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-}
 
 struct source {
     int fd;
