@@ -32,7 +32,7 @@ struct candidate {
 struct ranking {
     struct candidate *list; /* the hosts that pass, the best first */
     int n;
-    json_t *rejected; /* the other hosts with their reasons, or NULL if nobody needs these */
+    json_t *rejected; /* the other hosts with their reasons, or NULL if not requested */
 };
 
 struct search {

@@ -257,8 +257,8 @@ int state_apply_change(struct state *st, const Skein__PlanChange *change, struct
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     st->last.from = p->state;
     state_set(st, p, change->state, change->reason);
-    if (p->state ==
-        SKEIN__PLAN_STATE__PLAN_ONGOING) /* a drain may have resumed since the request */
+    /* A drain may have resumed since the rollback was requested. */
+    if (p->state == SKEIN__PLAN_STATE__PLAN_ONGOING)
         state_pause_site_drains(st, plan_rolls_back(p));
     return 0;
 }

@@ -157,7 +157,7 @@ static void print_sites(FILE *to, const json_t *status)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
         if (strcmp(text_or(o, "state", ""), "paused") == 0)
             fprintf(to, "         %s;  to resume: skein drain --site %s --to-site %s\n",
-                    text_or(o, "reason", "the drain has no signature"), text_or(o, "site", "?"),
+                    text_or(o, "reason", "the drain is paused"), text_or(o, "site", "?"),
                     text_or(o, "to_site", "?"));
         if (strcmp(text_or(o, "state", ""), "done") == 0)
             fprintf(to,

@@ -435,8 +435,8 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     if (pthread_mutex_trylock(&lock) == 0) {
         bool retry = now - cache->retried_at >= RETRY_PERIOD;
         _cleanup_(freep) struct file_record *before = file_records_list(&n);
-        for (size_t i = 0; i < n;
-             i++) /* a saved disk may have been completed since the list was made */
+        /* A saved disk may have been completed since the list was made. */
+        for (size_t i = 0; i < n; i++)
             if (!kept_disks_is_writing(before[i].path) &&
                 file_record_get(before[i].path, &before[i]))
                 update_record(o, &before[i], retry);

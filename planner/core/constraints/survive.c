@@ -97,7 +97,7 @@ static bool peers_allow(const struct survive *x, int vm, int host)
     return restart_rules_allow(x->rules, &view, vm, host);
 }
 
-/* Nobody can promise room for what is not known. An unknown size has no demand. */
+/* Capacity cannot be reserved for a VM of unknown size. Such a VM has no demand. */
 static bool has_known_size(const struct survive *x, int vm)
 {
     const struct model_vm *v = &x->l->m->vms[vm];

@@ -197,6 +197,10 @@ static void whole_files_are_checked(void **state)
     assert_err(load("cluster=\"a\";host=\"b\";mesh={listen=\"nowhere\";};raft={voters=[\"b\"];};",
                     "", &c, &err),
                &err, ERR_INVALID, "\"nowhere\" is not an address");
+    assert_err(load("cluster=\"a\";host=\"b\";mesh={listen=\"1.2.3.4:4294974736\";};"
+                    "raft={voters=[\"b\"];};",
+                    "", &c, &err),
+               &err, ERR_INVALID, "is not an address"); /* 2^32 + 7440 */
     assert_err(
         load("cluster=\"a\";host=\"b/c\";mesh={listen=\"1.2.3.4:5\";};raft={voters=[\"b\"];};", "",
              &c, &err),
