@@ -250,8 +250,10 @@ static void test_large_entries_are_compacted_early(void **state _unused_)
     propose_some(w, 60);
     w->entry_bytes = 0;
     run_for(w, 2 * ELECTION_MS);
-    for (size_t i = 0; i < 3; i++)
-        assert_in_range(w->nodes[i].disk.on_disk.n_entries, 1, 8);
+    for (size_t i = 0; i < 3; i++) { /* a voter that received the snapshot has no entries */
+        assert_int_not_equal(w->nodes[i].disk.on_disk.snapshot.index, 0);
+        assert_in_range(w->nodes[i].disk.on_disk.n_entries, 0, 8);
+    }
     converge(w);
     world_free(w);
 }
