@@ -32,6 +32,11 @@ void node_manager_reply(struct node *node, struct step *s, const char *from,
     exec_holder(node->exec, member_holder(node->member));
 }
 
+char *node_manager_problem(const struct node *node, msec mono)
+{
+    return node->member != NULL ? member_problem(node->member, &node->conf->manager, mono) : NULL;
+}
+
 void node_manager_hv(struct node *node, struct step *s, const struct hv_result *result)
 {
     if (node->holder != NULL)

@@ -155,12 +155,24 @@ static char *nobody_answers(const struct node_manager *conf)
     return buf_take(&text);
 }
 
+static bool holders_are_silent(const struct member *m, const struct node_manager *conf, msec mono)
+{
+    return m->began_mono != 0 && mono - m->heard_mono > conf->every / 2 + SILENT_FOR;
+}
+
+char *member_problem(const struct member *m, const struct node_manager *conf, msec mono)
+{
+    if (holders_are_silent(m, conf, mono))
+        return nobody_answers(conf);
+    return m->problem != NULL ? xstrdup(m->problem) : NULL;
+}
+
 void member_lay_over(struct member *m, const struct step *s, Skein__HostDetail *detail)
 {
     const struct node_manager *conf = &s->conf->manager;
-    bool silent = m->began_mono != 0 && s->now.mono - m->heard_mono > conf->every / 2 + SILENT_FOR;
-    _cleanup_(freep) char *nobody = silent ? nobody_answers(conf) : NULL;
-    const struct part part = {m->facts, silent ? nobody : m->problem, silent || m->stale};
+    _cleanup_(freep) char *problem = member_problem(m, conf, s->now.mono);
+    bool stale = holders_are_silent(m, conf, s->now.mono) || m->stale;
+    const struct part part = {m->facts, problem, stale};
     if (!part_lay_over(s->conf, &part, detail))
         m->waits_since = 0;
     else if (m->waits_since == 0)

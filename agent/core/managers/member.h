@@ -28,6 +28,8 @@ bool member_reply(struct member *m, struct step *s, const char *from, const Skei
 
 /* Lays what it has heard over an observation of this host (part.h). */
 void member_lay_over(struct member *m, const struct step *s, Skein__HostDetail *detail);
+/* Returns why this host has no current data from the manager, or NULL. The caller frees it. */
+char *member_problem(const struct member *m, const struct node_manager *conf, msec mono);
 /* The holder that answered last: whom to ask for a move; "": none has. */
 const char *member_holder(const struct member *m);
 

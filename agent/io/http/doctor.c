@@ -11,6 +11,7 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
+#include "agent/io/base/clock.h"
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
@@ -185,15 +186,23 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     struct hv_findings all;
     const struct view_host *own = own_host(d);
     doctor_host(&d->conf, wall_now(), &all);
-    if (own != NULL && own->capability != NULL)
+    if (own != NULL && own->capability != NULL) {
         doctor_manager(own->capability->managed, &all);
+    } else if (d->conf.node != NULL) { /* a KubeVirt node is not observed until KubeVirt responds */
+        _cleanup_(freep) char *problem = node_manager_problem(d->conf.node, clock_mono());
+        Skein__Managed managed = SKEIN__MANAGED__INIT;
+        managed.problem = problem;
+        doctor_manager(&managed, &all);
+    }
     char mount[HV_NAME_MAX];
     for (size_t i = 0; mounts_hung(i, mount, sizeof mount); i++)
         finding_add(&all, "STORAGE_HUNG", NULL, "shared mount %s does not respond", mount);
     if (result->err.code != ERR_OK)
         finding_add(&all, "HYPERVISOR_SILENT",
-                    "check that libvirtd (or virtqemud) is running, and read its log", "%s",
-                    result->err.msg);
+                    d->conf.libvirt_directory != NULL
+                        ? "check that libvirtd (or virtqemud) is running, and read its log"
+                        : "read the agent's log",
+                    "%s", result->err.msg);
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];

@@ -72,8 +72,8 @@ kube token expired
 check "outage: an expired token is reported" wait_until 30 found "rejected the token"
 kube token valid
 kube agent kill hv1 hv3
-kube agent start hv1 hv3
 kube api stop
+kube agent start hv1 hv3
 kube fate c none
 check "outage: the VM arrives while the API server is away" wait_until 10 vm_is c hv2 1
 ! nightly || sleep 60
