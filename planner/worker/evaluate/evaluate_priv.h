@@ -31,6 +31,7 @@ int evaluation_search(struct evaluation *e, struct err *err);
 /* The same within what the policy may move this hour, and only if it is worth its moves. */
 int evaluation_plan(struct evaluation *e, struct err *err);
 milli evaluation_min_gain(const struct evaluation *e); /* 0: nothing is asked */
+bool evaluation_is_worth(const struct evaluation *e);  /* the last search saves enough */
 /* Refuse the pair from here on, and say why in the plan; the first word counts. */
 void evaluation_refuse(struct evaluation *e, const struct pair *p);
 const struct pair *evaluation_refused(const struct evaluation *e, int vm, int host); /* or NULL */

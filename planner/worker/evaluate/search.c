@@ -22,6 +22,9 @@
 /* Finding the cause of a refusal looks at every VM and undoes every move. */
 #define CAUSE_WORK_PER_MOVE 500
 #define CAUSES_WORK_MAX 20000000
+/* The effort of the short search that a waiting plan is compared with, for each of its moves. This
+ * is about a fifth of a full search. */
+#define RECHECK_EFFORT_PER_MOVE 5000
 
 const struct pair *evaluation_refused(const struct evaluation *e, int vm, int host)
 {
@@ -397,7 +400,8 @@ static int accepts_states(struct evaluation *e, struct err *err)
     return refused < 0 ? refused : refused == 0;
 }
 
-/* Instead of what the search found, what waits already, where it is as good and still allowed. */
+/* Instead of what the search found, what waits already, where it is as good and still allowed.
+ * Returns 1 if the waiting plan is kept. */
 static int keep_waiting(struct evaluation *e, struct err *err)
 {
     _cleanup_(freep) struct planner_move *moves = NULL;
@@ -426,7 +430,23 @@ static int keep_waiting(struct evaluation *e, struct err *err)
         }
     }
     planner_result_free(old);
-    return MIN(rc, 0);
+    return rc;
+}
+
+/* A plan can wait for days, and annealing is expensive. The full search therefore runs only if a
+ * short search beats the waiting plan. A policy that judges pairs always gets the full search,
+ * because both searches would share its budget. Returns 1 if the waiting plan is kept. */
+static int recheck_waiting(struct evaluation *e, struct planner_problem p, struct err *err)
+{
+    _cleanup_(freep) struct planner_move *moves = NULL;
+    bool anneals = p.mode == PLANNER_BALANCE && (p.cpu_cost != NULL || p.memory_cost != NULL);
+    if (!anneals || p.judge != NULL || e->objective.effort > 0 || e->none_moves)
+        return 0;
+    p.effort = (int64_t)RECHECK_EFFORT_PER_MOVE * waiting_moves(e, &moves);
+    if (p.effort == 0)
+        return 0;
+    int rc = run_search(e, &p, err);
+    return rc < 0 || !evaluation_is_worth(e) ? rc : keep_waiting(e, err);
 }
 
 /* The result's moves that the policy does not refuse. Packing has no use for a host that is emptied
@@ -489,9 +509,10 @@ int evaluation_search(struct evaluation *e, struct err *err)
     struct planner_problem p;
     size_t refused = e->n_refused;
     evaluation_problem(e, &p);
-    int rc = search_rounds(e, &p, err);
-    if (rc >= 0)
+    int rc = recheck_waiting(e, p, err);
+    if (rc == 0 && (rc = search_rounds(e, &p, err)) >= 0)
         rc = rc > 0 ? keep_waiting(e, err) : prune(e, err);
+    rc = MIN(rc, 0);
     if (rc >= 0 && e->lua_ran_late)
         e->result->stopped_by = "clock";
     if (rc < 0 ||

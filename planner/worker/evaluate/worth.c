@@ -22,7 +22,7 @@ static bool has_moves(const struct evaluation *e)
     return false;
 }
 
-static bool is_worth(const struct evaluation *e)
+bool evaluation_is_worth(const struct evaluation *e)
 {
     milli least = evaluation_min_gain(e);
     return least == 0 || sat_mul(e->saved, 1000) >= sat_mul(e->spent, least);
@@ -85,7 +85,7 @@ static int plan_within_bounds(struct evaluation *e, struct err *err)
     if (rc < 0 || !has_moves(e) || e->spent == 0) /* its weights may say that moves cost nothing */
         return rc;
     api_note(e->api, "gain", json_real(round(10 * gain_of(e)) / 10));
-    if (is_worth(e))
+    if (evaluation_is_worth(e))
         return 0;
     refuse_moves(e);
     say_worth(e, "its moves would", text, sizeof text);
