@@ -182,6 +182,10 @@ msec node_deadline(const struct node *node, msec now)
 static void tick(struct node *node, struct step *s)
 {
     struct api_context context = node_api_context(node, s);
+    if (s->now.mono >= node->tidy_at) {
+        node->tidy_at = s->now.mono + HA_TIDY_EVERY_MS;
+        state_tidy(node->state);
+    }
     membership_tick(node->membership, s);
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
     node_observe_and_tell(node, s);

@@ -49,6 +49,7 @@ struct node {
     msec observe_at, summary_at, detail_at; /* mono: when the next is due */
     msec look_at;          /* mono: the next look at what this host does: is it important? */
     bool changed;          /* it may be: somebody should wake for that look */
+    msec tidy_at;          /* mono: the next state_tidy() */
     uint64_t sequence;     /* of this host's summaries */
     struct news news;      /* what the others know of this host already */
     Skein__Sought *sought; /* what the planner has all hosts look for; NULL: nothing */

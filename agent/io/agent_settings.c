@@ -92,6 +92,7 @@ static bool compute(struct agent *a)
     effective_free(s->senders);
     json_decref(s->senders_values);
     s->senders = effective_new(a->config, values, &s->invalid);
+    json_array_clear(effective_shown(s->senders)); /* only s->effective is shown */
     s->senders_values = TAKE_PTR(for_senders);
     a->effective = effective_config(s->senders);
     return true;

@@ -30,4 +30,17 @@ waiting calm thermal_relief "[{vm: \"$web1\", to: \"hv2\"}]" '.hosts[0].temperat
 is calm "$moves" ""
 waiting odd thermal_relief '[{vm: 1}, "x", null]'
 is odd "$moves" "web1>hv3"
+
+# balance compares a waiting plan with a short search, and searches fully if that one is better.
+balance_with() { # NAME VM HOST
+    edit uneven "$1" ".decision_state = {waiting: [{policy: \"balance\", moves:
+        [{vm: (.vms[] | select(.name == \"$2\").uuid), to: \"$3\"}]}]}"
+    make "$1" "$policies/balance.lua" "$tmp/$1.snapshot"
+}
+make even "$policies/balance.lua" "$snapshots/uneven.json"
+balance_with good busy0 hv6
+is good "$moves" "busy0>hv6"
+balance_with poor vm03 hv6
+is poor .body.steps "$(get even .body.steps)"
+is poor .body.effort "$(get even .body.effort)"
 exit $failed

@@ -124,12 +124,8 @@ static bool decide(const struct start_gate *g, struct step *s, const struct requ
 static char *complete_list(const struct start_gate *g, const char *own)
 {
     struct buf list = {0};
-    Skein__VmRecord *const *vms;
-    size_t n = ha_vms(state_ha(g->state), &vms);
     buf_addf(&list, "%s\n", own);
-    for (size_t i = 0; i < n; i++)
-        if (vms[i]->protect)
-            buf_addf(&list, "%s\n", vms[i]->uuid);
+    ha_list_protected(state_ha(g->state), &list);
     return buf_take(&list);
 }
 

@@ -52,6 +52,7 @@ struct reporter {
     uint64_t job;             /* of HV_DEFINITION; 0: none */
     char job_uuid[UUID_SIZE];
     uint64_t job_fingerprint;
+    ProtobufCBinaryData dictionary; /* owned: for the next definition; empty: none yet */
 
     Skein__InventorySynced *synced; /* owned, its records sorted by UUID; NULL: none yet */
     bool has_foreign;               /* it was asked for the records of other hosts' VMs too */

@@ -6,6 +6,8 @@
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/metrics.h"
 
+/* A longer signature contains a renewed certificate, so the dictionary is out of date. */
+#define SHARED_SIGNATURE_MAX 256
 #define READ_AGAIN_MS 30000   /* after a definition could not be read */
 #define OFFER_AGAIN_MS 600000 /* after the inventory had no space for a definition */
 /* How long a VM waits for the start gate before it is reported as unprotected. The longer time
@@ -73,6 +75,7 @@ void reporter_vms_free(struct reporter *r)
     for (size_t i = 0; i < r->n_vms; i++)
         local_done(&r->vms[i]);
     free(r->vms);
+    free(r->dictionary.data);
 }
 
 static Skein__VmPresence presence_of(const Skein__VmDetail *vm)
@@ -194,16 +197,22 @@ void reporter_vms_read(struct reporter *r, struct step *s)
     }
 }
 
-static int sign_definition(struct local_vm *vm, const struct step *s,
+static int sign_definition(struct reporter *r, struct local_vm *vm, const struct step *s,
                            const Skein__VmDefinition *read, struct err *err)
 {
     Skein__VmDefinition definition = *read;
     definition.vm = vm->detail;
     definition.has_at_ms = 1;
     definition.at_ms = (uint64_t)s->now.wall;
-    if (host_signed_make(s->conf->trust, s->conf->host, &definition.base, s->now.wall,
-                         &vm->definition, err) < 0)
+    if (r->dictionary.data == NULL &&
+        host_signed_dictionary(s->conf->trust, s->conf->host, &definition.base, s->now.wall,
+                               &r->dictionary, err) < 0)
         return -(int)err->code;
+    if (host_signed_make_with(s->conf->trust, s->conf->host, &definition.base, r->dictionary,
+                              s->now.wall, &vm->definition, err) < 0)
+        return -(int)err->code;
+    if (vm->definition->signature.len > SHARED_SIGNATURE_MAX)
+        free(TAKE_PTR(r->dictionary.data));
     if (host_signed_size(vm->definition) <= HA_DEFINITION_BYTES_MAX)
         return 0;
     host_signed_free(TAKE_PTR(vm->definition));
@@ -225,7 +234,7 @@ static void take_definition(struct reporter *r, struct step *s, const struct hv_
     host_signed_free(TAKE_PTR(vm->definition));
     vm->read_fingerprint = vm->fingerprint;
     vm->read_obstacle = result->obstacle;
-    if (result->definition != NULL && sign_definition(vm, s, result->definition, &err) == 0)
+    if (result->definition != NULL && sign_definition(r, vm, s, result->definition, &err) == 0)
         return;
     if (err.code != ERR_UNSUPPORTED)
         effect_notice(s, "cannot record the definition of VM %s: %s", vm->detail->name, err.msg);

@@ -9,7 +9,7 @@
  *   signed before the loss or its proof is refused.
  * - Only an interrupted VM is restarted. A stopped VM needs an operator's command.
  *
- * Returned records are borrowed until the next change. */
+ * Returned records are borrowed until the next change or ha_tidy(). */
 #ifndef SKEIN_AGENT_CORE_HA_HA_H
 #define SKEIN_AGENT_CORE_HA_HA_H
 
@@ -51,6 +51,7 @@ size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret);      /* sorted
 size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interrupted or crashed */
 /* The records that name this host as their host, a holder or a former host. */
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
+void ha_list_protected(const struct ha *ha, struct buf *list); /* appends one UUID per line */
 
 const Skein__HostRecord *ha_host(const struct ha *ha, const char *host); /* or NULL */
 size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sorted by name */
@@ -106,6 +107,12 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
                       struct ha_time now);
 int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCBinaryData *envelope,
                      struct ha_time now, struct err *err);
+
+/* Compresses the VM records if none was used since the previous call. The next query unpacks them,
+ * so callers see no difference. An idle voter that does not lead rarely needs the records. */
+#define HA_TIDY_EVERY_MS 15000
+void ha_tidy(struct ha *ha);
+bool ha_is_packed(const struct ha *ha);
 
 Skein__InventoryImage *ha_image(const struct ha *ha); /* NULL if there is nothing to store */
 /* Into a new struct ha. image may be NULL. */

@@ -1,8 +1,9 @@
-/* ha_priv.h - what table.c (storage and queries), statement.c (reports and claims) and loss.c
- * (losses and signed commands) share. */
+/* ha_priv.h - what table.c (storage and queries), image.c (saving and packing), statement.c
+ * (reports and claims) and loss.c (losses and signed commands) share. */
 #ifndef SKEIN_AGENT_CORE_HA_HA_PRIV_H
 #define SKEIN_AGENT_CORE_HA_HA_PRIV_H
 
+#include "agent/core/ha/dictionaries.h"
 #include "agent/core/ha/ha.h"
 #include "proto/codec.h"
 
@@ -24,13 +25,23 @@ struct ha_host {
     struct vm_set vms; /* borrowed */
 };
 
+/* The VM records while nothing uses them. The sets of VMs and the dictionaries are then empty. */
+struct packed_vms {
+    ProtobufCBinaryData image; /* owned: a compressed InventoryImage; empty: nothing is packed */
+    size_t n;
+    char *protected_uuids; /* owned: one per line */
+};
+
 struct ha {
     struct vm_set vms;         /* owned */
     struct vm_set down;        /* borrowed */
     Skein__HostRecord **hosts; /* each is a struct ha_host; owned, sorted by name */
     size_t n_hosts, cap_hosts;
-    size_t record_bytes, definition_bytes, unprotected_bytes;
-    Skein__Vote *consent_vote; /* owned; NULL: disabled */
+    struct dictionaries dictionaries;
+    struct packed_vms packed;
+    bool was_used; /* a VM record was read or changed since the last ha_tidy() */
+    size_t record_bytes, definition_bytes, unprotected_bytes; /* the last two with dictionaries */
+    Skein__Vote *consent_vote;                                /* owned; NULL: disabled */
     struct ha_consent consent;
     uint64_t consent_revision, protected_revision;
     size_t n_protected;
@@ -39,6 +50,13 @@ struct ha {
 
 struct ha_host *ha_find_host(const struct ha *ha, const char *name); /* or NULL */
 struct ha_host *ha_add_host(struct ha *ha, const char *name);        /* or the existing one */
+
+/* Precedes every use of the sets of VMs, and unpacks the records if necessary. Queries call it too:
+ * the content of the inventory stays the same. */
+void ha_use_vms(const struct ha *ha);
+void ha_insert_vm(struct ha *ha, Skein__VmRecord *vm); /* takes the record; changes no revision */
+void ha_insert_host(struct ha *ha, const Skein__HostRecord *record);
+void ha_free_vms_and_compact(struct ha *ha); /* leaves the counters as they are */
 
 /* A record is changed between ha_edit() and ha_commit() or ha_delete(), which maintain the indexes,
  * the byte counts and the hosts' revisions. ha_edit() creates a stopped VM on host if necessary. */

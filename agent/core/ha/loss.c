@@ -161,6 +161,7 @@ static int disable(struct ha *ha, struct ha_time now, struct err *err)
         return err_set(err, ERR_CONFLICT, "high availability is already disabled");
     skein__vote__free_unpacked(TAKE_PTR(ha->consent_vote), NULL);
     ha->consent_revision = now.index;
+    ha_use_vms(ha);
     for (size_t i = 0; i < ha->vms.n; i++) {
         if (!ha->vms.items[i]->protect)
             continue;

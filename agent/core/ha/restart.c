@@ -3,7 +3,7 @@
 void ha_definition_digest(const Skein__HostSigned *definition, char ret[HASH_HEX_SIZE])
 {
     uint8_t hash[HASH_SIZE];
-    hash_domain("skein.definition/1", definition->payload.data, definition->payload.len, hash);
+    host_signed_digest(definition, "skein.definition/1", hash);
     hash_hex(hash, ret);
 }
 

@@ -1,5 +1,9 @@
 /* signed.h - messages that a host signs with its own key. Pure: struct trust does the cryptography.
- * The signature covers the message type, so a message cannot be taken for one of another type. */
+ * The signature covers the message type, so a message cannot be taken for one of another type.
+ *
+ * The VM definitions of one host are similar, and each signature contains the host's certificate.
+ * A host therefore compresses its definitions against a dictionary, which voters store only once.
+ * Each message still carries its dictionary, and the signature covers the dictionary. */
 #ifndef SKEIN_AGENT_CORE_HA_SIGNED_H
 #define SKEIN_AGENT_CORE_HA_SIGNED_H
 
@@ -11,6 +15,13 @@
 
 int host_signed_make(const struct trust *trust, const char *host, const ProtobufCMessage *message,
                      msec wall, Skein__HostSigned **ret, struct err *err);
+/* Makes a dictionary for messages that resemble the sample. The caller frees ret->data. */
+int host_signed_dictionary(const struct trust *trust, const char *host,
+                           const ProtobufCMessage *sample, msec wall, ProtobufCBinaryData *ret,
+                           struct err *err);
+int host_signed_make_with(const struct trust *trust, const char *host,
+                          const ProtobufCMessage *message, ProtobufCBinaryData dictionary,
+                          msec wall, Skein__HostSigned **ret, struct err *err);
 /* Verifies that m->host signed the message, and decodes it. m may be NULL, which is an error. */
 int host_signed_open(const struct trust *trust, const Skein__HostSigned *m,
                      const ProtobufCMessageDescriptor *type, msec wall, ProtobufCMessage **ret,
@@ -18,7 +29,9 @@ int host_signed_open(const struct trust *trust, const Skein__HostSigned *m,
 /* Decodes the message without verifying it, for display and planning. */
 int host_signed_peek(const Skein__HostSigned *m, const ProtobufCMessageDescriptor *type,
                      ProtobufCMessage **ret, struct err *err);
-size_t host_signed_size(const Skein__HostSigned *m); /* 0 for NULL */
+/* Identifies the content, whatever its signature is. */
+void host_signed_digest(const Skein__HostSigned *m, const char *domain, uint8_t ret[HASH_SIZE]);
+size_t host_signed_size(const Skein__HostSigned *m); /* with its dictionary; 0 for NULL */
 
 static inline void host_signed_free(Skein__HostSigned *m)
 {

@@ -1,6 +1,5 @@
-/* table.c - how records are stored, indexed, queried and saved. */
+/* table.c - how records are stored, indexed and queried. */
 #include "agent/core/ha/ha_priv.h"
-#include "proto/canon.h"
 
 /* ---- sets of VMs ---- */
 
@@ -53,12 +52,18 @@ struct ha_host *ha_find_host(const struct ha *ha, const char *name)
     return found ? (struct ha_host *)ha->hosts[at] : NULL;
 }
 
-/* Takes the record. */
-static struct ha_host *insert_host(struct ha *ha, ProtobufCMessage *record)
+/* Both take the record. */
+static struct ha_host *host_of(ProtobufCMessage *record)
 {
     struct ha_host *host = xrealloc(record, 1, sizeof *host);
-    size_t at = host_position(ha, host->record.host);
     host->vms = (struct vm_set){0};
+    return host;
+}
+
+static struct ha_host *insert_host(struct ha *ha, ProtobufCMessage *record)
+{
+    struct ha_host *host = host_of(record);
+    size_t at = host_position(ha, host->record.host);
     ARRAY_RESERVE(ha->hosts, ha->cap_hosts, ha->n_hosts + 1);
     memmove(&ha->hosts[at + 1], &ha->hosts[at], (ha->n_hosts++ - at) * sizeof(Skein__HostRecord *));
     ha->hosts[at] = &host->record;
@@ -73,24 +78,62 @@ struct ha_host *ha_add_host(struct ha *ha, const char *name)
     return host != NULL ? host : insert_host(ha, codec_copy(&record.base));
 }
 
+void ha_insert_host(struct ha *ha, const Skein__HostRecord *record)
+{
+    insert_host(ha, codec_copy(&record->base));
+}
+
 struct ha *ha_new(void)
 {
     return xcalloc(1, sizeof(struct ha));
+}
+
+static void set_done(struct vm_set *set)
+{
+    free(set->items);
+    *set = (struct vm_set){0};
+}
+
+static void free_vms(struct ha *ha)
+{
+    for (size_t i = 0; i < ha->vms.n; i++) {
+        Skein__VmRecord *vm = ha->vms.items[i];
+        if (dictionaries_number(&ha->dictionaries, vm) != 0)
+            vm->definition->dictionary = (ProtobufCBinaryData){0};
+        skein__vm_record__free_unpacked(vm, NULL);
+    }
+    for (size_t i = 0; i < ha->n_hosts; i++)
+        set_done(&((struct ha_host *)ha->hosts[i])->vms);
+    set_done(&ha->vms);
+    set_done(&ha->down);
+    dictionaries_done(&ha->dictionaries);
+}
+
+/* Each host's record was allocated between the records of its VMs, and would keep their pages in
+ * memory. The copies are made first, so that they do not land in the same pages. */
+void ha_free_vms_and_compact(struct ha *ha)
+{
+    size_t n = ha->n_hosts;
+    _cleanup_(freep) Skein__HostRecord **copies = xcalloc(n + 1, sizeof(Skein__HostRecord *));
+    for (size_t i = 0; i < n; i++)
+        copies[i] = &host_of(codec_copy(&ha->hosts[i]->base))->record;
+    free_vms(ha);
+    for (size_t i = 0; i < n; i++) {
+        skein__host_record__free_unpacked(ha->hosts[i], NULL);
+        ha->hosts[i] = copies[i];
+    }
 }
 
 void ha_free(struct ha *ha)
 {
     if (ha == NULL)
         return;
-    for (size_t i = 0; i < ha->vms.n; i++)
-        skein__vm_record__free_unpacked(ha->vms.items[i], NULL);
-    for (size_t i = 0; i < ha->n_hosts; i++) {
-        free(((struct ha_host *)ha->hosts[i])->vms.items);
+    free_vms(ha);
+    for (size_t i = 0; i < ha->n_hosts; i++)
         skein__host_record__free_unpacked(ha->hosts[i], NULL);
-    }
     skein__vote__free_unpacked(ha->consent_vote, NULL);
-    free(ha->vms.items);
-    free(ha->down.items);
+    free(ha->packed.image.data);
+    free(ha->packed.protected_uuids);
     free(ha->hosts);
     free(ha);
 }
@@ -105,9 +148,29 @@ static void index_on_host(struct ha *ha, const char *name, Skein__VmRecord *vm, 
     HA_SET(&host->record, revision, MAX(host->record.revision, revision));
 }
 
+static void count_bytes(struct ha *ha, Skein__VmRecord *vm, bool included)
+{
+    size_t bytes = host_signed_size(vm->definition);
+    size_t rest = skein__vm_record__get_packed_size(vm) - bytes;
+    bytes -= vm->definition != NULL ? vm->definition->dictionary.len : 0;
+    size_t unprotected = vm->protect ? 0 : bytes;
+    ha->record_bytes = included ? ha->record_bytes + rest : ha->record_bytes - rest;
+    ha->definition_bytes = included ? ha->definition_bytes + bytes : ha->definition_bytes - bytes;
+    ha->unprotected_bytes =
+        included ? ha->unprotected_bytes + unprotected : ha->unprotected_bytes - unprotected;
+
+    ha->definition_bytes -= ha->dictionaries.bytes;
+    ha->unprotected_bytes -= ha->dictionaries.unprotected_bytes;
+    if (included)
+        dictionaries_share(&ha->dictionaries, vm);
+    else
+        dictionaries_unshare(&ha->dictionaries, vm);
+    ha->definition_bytes += ha->dictionaries.bytes;
+    ha->unprotected_bytes += ha->dictionaries.unprotected_bytes;
+}
+
 static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t revision)
 {
-    size_t bytes = host_signed_size(vm->definition), unprotected = vm->protect ? 0 : bytes;
     index_on_host(ha, vm->host, vm, included, revision);
     for (size_t i = 0; i < vm->n_holders; i++)
         index_on_host(ha, vm->holders[i]->host, vm, included, revision);
@@ -117,11 +180,13 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         set_include(&ha->down, vm, included);
     if (vm->protect)
         ha->n_protected = included ? ha->n_protected + 1 : ha->n_protected - 1;
-    size_t rest = skein__vm_record__get_packed_size(vm) - bytes;
-    ha->record_bytes = included ? ha->record_bytes + rest : ha->record_bytes - rest;
-    ha->definition_bytes = included ? ha->definition_bytes + bytes : ha->definition_bytes - bytes;
-    ha->unprotected_bytes =
-        included ? ha->unprotected_bytes + unprotected : ha->unprotected_bytes - unprotected;
+    count_bytes(ha, vm, included);
+}
+
+void ha_insert_vm(struct ha *ha, Skein__VmRecord *vm)
+{
+    set_include(&ha->vms, vm, true);
+    index_vm(ha, vm, true, 0);
 }
 
 Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
@@ -199,27 +264,39 @@ const Skein__Vote *ha_consent_vote(const struct ha *ha)
 const Skein__VmRecord *ha_vm(const struct ha *ha, const char *uuid)
 {
     bool found;
+    ha_use_vms(ha);
     size_t at = set_position(&ha->vms, uuid, &found);
     return found ? ha->vms.items[at] : NULL;
 }
 
 size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret)
 {
+    ha_use_vms(ha);
     *ret = ha->vms.items;
     return ha->vms.n;
 }
 
 size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret)
 {
-    *ret = ha->down.items;
+    *ret = ha->down.items; /* the records are not packed while a VM is down */
     return ha->down.n;
 }
 
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret)
 {
     const struct ha_host *h = ha_find_host(ha, host);
+    ha_use_vms(ha);
     *ret = h != NULL ? h->vms.items : NULL;
     return h != NULL ? h->vms.n : 0;
+}
+
+void ha_list_protected(const struct ha *ha, struct buf *list)
+{
+    if (ha->packed.protected_uuids != NULL)
+        buf_adds(list, ha->packed.protected_uuids);
+    for (size_t i = 0; i < ha->vms.n; i++)
+        if (ha->vms.items[i]->protect)
+            buf_addf(list, "%s\n", ha->vms.items[i]->uuid);
 }
 
 const Skein__HostRecord *ha_host(const struct ha *ha, const char *host)
@@ -246,7 +323,7 @@ uint64_t ha_revision(const struct ha *ha, const char *host)
 
 bool ha_is_full(const struct ha *ha)
 {
-    return ha->vms.n >= HA_VMS_MAX || ha->record_bytes >= HA_RECORDS_BYTES;
+    return ha->vms.n + ha->packed.n >= HA_VMS_MAX || ha->record_bytes >= HA_RECORDS_BYTES;
 }
 
 size_t ha_definition_bytes(const struct ha *ha)
@@ -323,6 +400,7 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
     Skein__InventorySynced *m = xmalloc(sizeof *m);
     if (h == NULL)
         h = &none;
+    ha_use_vms(ha);
     skein__inventory_synced__init(m);
     m->host = (Skein__HostRecord *)codec_copy(&h->record.base);
     if (ha->consent_vote != NULL)
@@ -345,23 +423,6 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
     return m;
 }
 
-/* ---- the image ---- */
-
-Skein__InventoryImage *ha_image(const struct ha *ha)
-{
-    Skein__InventoryImage m = SKEIN__INVENTORY_IMAGE__INIT;
-    if (!ha_is_in_use(ha))
-        return NULL;
-    m.hosts = ha->hosts;
-    m.n_hosts = ha->n_hosts;
-    m.vms = ha->vms.items;
-    m.n_vms = ha->vms.n;
-    m.consent = ha->consent_vote;
-    HA_SET(&m, consent_revision, ha->consent_revision);
-    HA_SET(&m, protected_revision, ha->protected_revision);
-    return (Skein__InventoryImage *)codec_copy(&m.base);
-}
-
 bool ha_record_is_complete(const Skein__VmRecord *vm)
 {
     for (size_t i = 0; i < vm->n_holders; i++)
@@ -371,38 +432,4 @@ bool ha_record_is_complete(const Skein__VmRecord *vm)
         if (vm->interruptions[i]->host == NULL)
             return false;
     return vm->uuid != NULL && vm->name != NULL && vm->host != NULL;
-}
-
-static int restore_consent(struct ha *ha, const Skein__Vote *vote, struct err *err)
-{
-    _cleanup_json_ json_t *command = NULL;
-    if (vote->person == NULL || !vote->has_command)
-        return err_set(err, ERR_INVALID, "inventory: the consent is incomplete");
-    if (canon_parse((const char *)vote->command.data, vote->command.len, "consent", &command, err) <
-            0 ||
-        ha_consent_read(command, &ha->consent, err) < 0)
-        return err_wrap(err, "inventory");
-    ha->consent_vote = (Skein__Vote *)codec_copy(&vote->base);
-    return 0;
-}
-
-int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *err)
-{
-    if (image == NULL)
-        return 0;
-    for (size_t i = 0; i < image->n_hosts; i++) {
-        if (image->hosts[i]->host == NULL || ha_find_host(ha, image->hosts[i]->host) != NULL)
-            return err_set(err, ERR_INVALID, "inventory: hosts[%zu] is invalid", i);
-        insert_host(ha, codec_copy(&image->hosts[i]->base));
-    }
-    for (size_t i = 0; i < image->n_vms; i++) {
-        if (!ha_record_is_complete(image->vms[i]) || ha_vm(ha, image->vms[i]->uuid) != NULL)
-            return err_set(err, ERR_INVALID, "inventory: vms[%zu] is invalid", i);
-        Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&image->vms[i]->base);
-        set_include(&ha->vms, vm, true);
-        index_vm(ha, vm, true, 0);
-    }
-    ha->consent_revision = image->consent_revision;
-    ha->protected_revision = image->protected_revision;
-    return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
 }

@@ -6,6 +6,11 @@ const struct ha *state_ha(const struct state *st)
     return st->ha;
 }
 
+void state_tidy(struct state *st)
+{
+    ha_tidy(st->ha);
+}
+
 struct ha_time state_ha_time(const struct state *st)
 {
     return (struct ha_time){st->index, st->last.at};

@@ -121,6 +121,7 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
 
 /* The VM inventory, holders and losses; never NULL, and empty on an agent that does not vote. */
 const struct ha *state_ha(const struct state *st);
+void state_tidy(struct state *st); /* saves memory and changes no content; see ha_tidy() */
 
 /* The policies and their stages; never NULL. */
 const struct library *state_library(const struct state *st);

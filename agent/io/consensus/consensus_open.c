@@ -16,7 +16,7 @@
 #define SNAPSHOT_TRAILING_LEAST 32
 #define SNAPSHOT_TRAILING_MOST 256
 /* Entries with VM definitions are much larger, so the log also has a limit in bytes. */
-#define LOG_BYTES_MIN ((size_t)128 << 10)
+#define LOG_BYTES_MIN ((size_t)64 << 10)
 #define LOG_SHARE_OF_STATE 4 /* the log may grow to a quarter of the state's size */
 #define LARGE_TRAILING_MIN 4
 

@@ -12,6 +12,9 @@
 
 /* Far more than passes between two evaluations while this agent plans. */
 #define STEM_IDLE_MS (10 * 60000)
+/* Nobody waits for an optimising policy, so its fork server does not stay in memory between two
+ * rounds of evaluations. */
+#define PATIENT_STEM_IDLE_MS 2000
 
 struct pending {
     uint64_t token;
@@ -548,8 +551,9 @@ static void begin_next(struct lane *l)
         else if (start_worker(l, &l->queue[0], &err) < 0)
             answer(l, &err, NULL);
     }
+    uint64_t idle = l == &l->ev->lanes[PATIENT] ? PATIENT_STEM_IDLE_MS : STEM_IDLE_MS;
     if (l->worker == NULL && !l->ev->closing && fork_server_pid(l->stem) != 0)
-        uv_timer_start(&l->timer, on_timer, STEM_IDLE_MS, 0);
+        uv_timer_start(&l->timer, on_timer, idle, 0);
 }
 
 /* ---- the whole ---- */

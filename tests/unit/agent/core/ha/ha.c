@@ -1,5 +1,5 @@
 /* The rules of the VM inventory: holders, losses, proofs and limits. After every change, the state
- * is replaced by its own image, so each test also covers snapshots. */
+ * is replaced by its own image, and is then packed, so each test also covers both. */
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -9,6 +9,8 @@
 #include "proto/codec.h"
 
 #define DB1 "00000001-0000-4000-8000-000000000000"
+#define DB2 "00000002-0000-4000-8000-000000000000"
+#define DB3 "00000003-0000-4000-8000-000000000000"
 #define FINGERPRINT 77
 #define MINUTE ((msec)60000)
 
@@ -17,9 +19,16 @@ struct fixture {
     struct ha_time now;
     uint64_t boot; /* of the next statement */
     size_t definition_bytes;
-    bool keeps_state; /* no snapshot after each change */
+    const char *dictionary; /* of the next definition; NULL: none */
+    bool keeps_state;       /* no snapshot after each change */
     struct err err;
 };
+
+static void leave_unused(struct fixture *f)
+{
+    ha_tidy(f->ha);
+    ha_tidy(f->ha);
+}
 
 static struct ha_time next_entry(struct fixture *f)
 {
@@ -29,6 +38,8 @@ static struct ha_time next_entry(struct fixture *f)
     skein__inventory_image__free_unpacked(image, NULL);
     ha_free(f->keeps_state ? restored : f->ha);
     f->ha = f->keeps_state ? f->ha : restored;
+    if (!f->keeps_state)
+        leave_unused(f);
     f->now.index++;
     return f->now;
 }
@@ -74,6 +85,10 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
     definition.host = (char *)host;
     definition.has_payload = r.has_fingerprint = 1;
     definition.payload = (ProtobufCBinaryData){f->definition_bytes, payload};
+    definition.has_dictionary = f->dictionary != NULL;
+    if (f->dictionary != NULL)
+        definition.dictionary =
+            (ProtobufCBinaryData){strlen(f->dictionary), (uint8_t *)f->dictionary};
     r.uuid = (char *)uuid;
     r.name = (char *)"db1";
     r.presence = presence;
@@ -405,6 +420,54 @@ static void unprotected_vms_leave_space_for_protected_ones(void **arg)
     assert_string_equal(ha_vm(f->ha, uuid)->obstacle, HA_OBSTACLE_NO_SPACE);
 }
 
+static void assert_dictionary(const struct fixture *f, const char *uuid, const char *expected)
+{
+    const Skein__HostSigned *definition = ha_vm(f->ha, uuid)->definition;
+    assert_int_equal(definition->dictionary.len, strlen(expected));
+    assert_memory_equal(definition->dictionary.data, expected, strlen(expected));
+}
+
+static void a_dictionary_is_stored_once_while_it_is_used(void **arg)
+{
+    struct fixture *f = *arg;
+    const size_t each = f->definition_bytes;
+    f->dictionary = "first";
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), true);
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    assert_int_equal(ha_definition_bytes(f->ha), 2 * each + strlen("first"));
+    f->dictionary = "second";
+    report_vm(f, "hv1", DB3, HA_PRESENCE(RUNS), true);
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), true);
+    next_entry(f);
+    assert_int_equal(ha_definition_bytes(f->ha), 3 * each + strlen("first") + strlen("second"));
+    assert_dictionary(f, DB1, "second");
+    assert_dictionary(f, DB2, "first");
+    assert_dictionary(f, DB3, "second");
+    report_vm(f, "hv1", DB2, HA_PRESENCE(REMOVED), false);
+    assert_int_equal(ha_definition_bytes(f->ha), 2 * each + strlen("second"));
+}
+
+static void only_unused_records_are_packed(void **arg)
+{
+    struct fixture *f = *arg;
+    _cleanup_(buf_done) struct buf list = {0};
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    ha_tidy(f->ha);
+    assert_false(ha_is_packed(f->ha));
+    uint64_t revision = ha_revision(f->ha, "hv1");
+    ha_tidy(f->ha);
+    ha_list_protected(f->ha, &list);
+    assert_string_equal(list.data, DB1 "\n");
+    assert_true(ha_is_packed(f->ha));
+    assert_non_null(ha_holder(db1(f), "hv1"));
+    assert_int_equal(ha_revision(f->ha, "hv1"), revision);
+
+    Skein__VmRecord *const *down;
+    fence(f, "hv1");
+    leave_unused(f);
+    assert_int_equal(ha_down_vms(f->ha, &down), 2);
+}
+
 static void tags_select_vms(void **arg _unused_)
 {
     struct ha_consent consent = {.tags = {"tier=gold", "ha"}, .n_tags = 2};
@@ -448,6 +511,8 @@ int main(void)
         TEST(a_vm_that_may_kill_hosts_waits),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
+        TEST(a_dictionary_is_stored_once_while_it_is_used),
+        TEST(only_unused_records_are_packed),
         cmocka_unit_test(tags_select_vms),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

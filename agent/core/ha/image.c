@@ -1,0 +1,166 @@
+/* image.c - the inventory as a message: for Raft snapshots, and to keep unused records small. */
+#include <zstd.h>
+
+#include "agent/core/ha/ha_priv.h"
+#include "proto/canon.h"
+
+/* Larger inventories are not packed, because unpacking them would delay a new leader. */
+#define PACKED_BYTES_MAX (4u << 20)
+#define PACKED_LEVEL 1
+
+/* ---- VM records ---- */
+
+static Skein__VmRecord *copy_without_dictionary(const Skein__VmRecord *vm)
+{
+    Skein__VmRecord record = *vm;
+    Skein__HostSigned definition = *vm->definition;
+    definition.has_dictionary = 0;
+    record.definition = &definition;
+    return (Skein__VmRecord *)codec_copy(&record.base);
+}
+
+static void save_vms(const struct ha *ha, Skein__InventoryImage *m)
+{
+    const struct dictionaries *all = &ha->dictionaries;
+    m->n_dictionaries = all->n;
+    m->dictionaries = xcalloc(all->n + 1, sizeof *m->dictionaries);
+    for (size_t i = 0; i < all->n; i++) {
+        const ProtobufCBinaryData *bytes = &all->items[i].bytes;
+        m->dictionaries[i] = (ProtobufCBinaryData){bytes->len, xmemdup(bytes->data, bytes->len)};
+    }
+    m->n_vms = m->n_dictionary_of_vm = ha->vms.n;
+    m->vms = xcalloc(ha->vms.n + 1, sizeof(Skein__VmRecord *));
+    m->dictionary_of_vm = xcalloc(ha->vms.n + 1, sizeof *m->dictionary_of_vm);
+    for (size_t i = 0; i < ha->vms.n; i++) {
+        const Skein__VmRecord *vm = ha->vms.items[i];
+        m->dictionary_of_vm[i] = (uint32_t)dictionaries_number(all, vm);
+        m->vms[i] = m->dictionary_of_vm[i] != 0 ? copy_without_dictionary(vm)
+                                                : (Skein__VmRecord *)codec_copy(&vm->base);
+    }
+}
+
+static int restore_vms(struct ha *ha, const Skein__InventoryImage *m, struct err *err)
+{
+    for (size_t i = 0; i < m->n_vms; i++) {
+        Skein__VmRecord record = *m->vms[i];
+        Skein__HostSigned definition;
+        size_t number = i < m->n_dictionary_of_vm ? m->dictionary_of_vm[i] : 0;
+        if (!ha_record_is_complete(&record) || ha_vm(ha, record.uuid) != NULL ||
+            number > m->n_dictionaries || (number != 0 && record.definition == NULL))
+            return err_set(err, ERR_INVALID, "inventory: vms[%zu] is invalid", i);
+        if (number != 0) {
+            definition = *record.definition;
+            definition.has_dictionary = 1;
+            definition.dictionary = m->dictionaries[number - 1];
+            record.definition = &definition;
+        }
+        ha_insert_vm(ha, (Skein__VmRecord *)codec_copy(&record.base));
+    }
+    return 0;
+}
+
+/* ---- packing ---- */
+
+static void pack(struct ha *ha)
+{
+    size_t len;
+    struct buf uuids = {0};
+    Skein__InventoryImage *m = xmalloc(sizeof *m);
+    skein__inventory_image__init(m);
+    save_vms(ha, m);
+    _cleanup_(freep) uint8_t *bytes = codec_pack(&m->base, &len);
+    skein__inventory_image__free_unpacked(m, NULL);
+    size_t capacity = ZSTD_compressBound(len), n = ha->vms.n;
+    _cleanup_(freep) uint8_t *compressed = xmalloc(capacity);
+    size_t size = ZSTD_compress(compressed, capacity, bytes, len, PACKED_LEVEL);
+    REQUIRE(!ZSTD_isError(size));
+    ha_list_protected(ha, &uuids);
+    ha_free_vms_and_compact(ha);
+    ha->packed = (struct packed_vms){{size, xmemdup(compressed, size)}, n, buf_take(&uuids)};
+}
+
+static void unpack(struct ha *ha)
+{
+    struct err err;
+    _cleanup_(freep) uint8_t *compressed = ha->packed.image.data;
+    size_t size = ha->packed.image.len, len = (size_t)ZSTD_getFrameContentSize(compressed, size);
+    _cleanup_(freep) uint8_t *bytes = xmalloc(len);
+    size_t found = ZSTD_decompress(bytes, len, compressed, size);
+    REQUIRE(found == len);
+    Skein__InventoryImage *m = skein__inventory_image__unpack(NULL, len, bytes);
+    REQUIRE(m != NULL);
+    free(ha->packed.protected_uuids);
+    ha->packed = (struct packed_vms){0};
+    ha->record_bytes = ha->definition_bytes = ha->unprotected_bytes = ha->n_protected = 0;
+    int rc = restore_vms(ha, m, &err);
+    REQUIRE(rc == 0);
+    skein__inventory_image__free_unpacked(m, NULL);
+}
+
+bool ha_is_packed(const struct ha *ha)
+{
+    return ha->packed.n > 0;
+}
+
+void ha_use_vms(const struct ha *ha)
+{
+    struct ha *changed = (struct ha *)ha;
+    changed->was_used = true;
+    if (ha_is_packed(ha))
+        unpack(changed);
+}
+
+void ha_tidy(struct ha *ha)
+{
+    if (!ha->was_used && ha->vms.n > 0 && ha->down.n == 0 &&
+        ha->record_bytes + ha->definition_bytes <= PACKED_BYTES_MAX)
+        pack(ha);
+    ha->was_used = false;
+}
+
+/* ---- snapshots ---- */
+
+Skein__InventoryImage *ha_image(const struct ha *ha)
+{
+    Skein__InventoryImage m = SKEIN__INVENTORY_IMAGE__INIT;
+    if (!ha_is_in_use(ha))
+        return NULL;
+    ha_use_vms(ha);
+    m.hosts = ha->hosts;
+    m.n_hosts = ha->n_hosts;
+    m.consent = ha->consent_vote;
+    HA_SET(&m, consent_revision, ha->consent_revision);
+    HA_SET(&m, protected_revision, ha->protected_revision);
+    Skein__InventoryImage *image = (Skein__InventoryImage *)codec_copy(&m.base);
+    save_vms(ha, image);
+    return image;
+}
+
+static int restore_consent(struct ha *ha, const Skein__Vote *vote, struct err *err)
+{
+    _cleanup_json_ json_t *command = NULL;
+    if (vote->person == NULL || !vote->has_command)
+        return err_set(err, ERR_INVALID, "inventory: the consent is incomplete");
+    if (canon_parse((const char *)vote->command.data, vote->command.len, "consent", &command, err) <
+            0 ||
+        ha_consent_read(command, &ha->consent, err) < 0)
+        return err_wrap(err, "inventory");
+    ha->consent_vote = (Skein__Vote *)codec_copy(&vote->base);
+    return 0;
+}
+
+int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *err)
+{
+    if (image == NULL)
+        return 0;
+    for (size_t i = 0; i < image->n_hosts; i++) {
+        if (image->hosts[i]->host == NULL || ha_find_host(ha, image->hosts[i]->host) != NULL)
+            return err_set(err, ERR_INVALID, "inventory: hosts[%zu] is invalid", i);
+        ha_insert_host(ha, image->hosts[i]);
+    }
+    if (restore_vms(ha, image, err) < 0)
+        return -(int)err->code;
+    ha->consent_revision = image->consent_revision;
+    ha->protected_revision = image->protected_revision;
+    return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
+}
