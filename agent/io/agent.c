@@ -550,6 +550,7 @@ int agent_run(const struct config *config, struct err *err)
     mallopt(M_ARENA_MAX,
             1); /* one loop does nearly all of it: an arena a thread is 0.3 MB for nothing */
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK); /* fixed: large blocks leave no holes in the heap */
+    mallopt(M_MXFAST, 0); /* merging freed JSON values later, in bulk, causes cache misses */
     signal(SIGPIPE, SIG_IGN);
     umask(0077); /* what it writes is for root alone */
     uv_loop_init(&a.loop);

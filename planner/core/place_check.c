@@ -142,14 +142,13 @@ bool place_rejects(struct placing *x, int vm, int host, struct planner_verdict *
 {
     struct fit_refusal storage;
     struct fit_refusal *why = ret != NULL ? &storage : NULL;
-    char code[64];
     enum fit_code c = FIT_OK;
     if (x->job->kind == PLACE_START)
         c = check_relocation(x->job, host, why);
     else if (x->job->kind == PLACE_NEW)
         c = check_new(x, vm, host, why);
     if (c == FIT_OK)
-        c = lower_explain(x->l, x->s, vm, host, code, why);
+        c = lower_explain(x->l, x->s, vm, host, NULL, why);
     if (c == FIT_OK)
         c = check_arrivals(x, vm, host, why);
     if (c == FIT_OK)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/processor.h"
+#include "planner/core/model/prefetch.h"
 #include "planner/core/place_priv.h"
 #include "proto/canon.h"
 
@@ -43,11 +44,16 @@ static int find_vm(const struct model *m, const char *name, int *ret, struct err
 static milli use_of_one_vcpu(const struct model *m)
 {
     int64_t used = 0, vcpus = 0;
-    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++)
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        PREFETCH_FIELD(m, v, state);
+        PREFETCH_FIELD(m, v, cpu_used_cores);
+        PREFETCH_FIELD(m, v, vcpus);
         if (vm->state == VM_RUNNING && vm->cpu_used_cores != QUANTITY_UNKNOWN && vm->vcpus > 0) {
             used = sat_add(used, vm->cpu_used_cores);
             vcpus = sat_add(vcpus, vm->vcpus);
         }
+    }
     return vcpus > 0 ? MAX(used / vcpus, (milli)VCPU_USE_LEAST) : VCPU_USE_DEFAULT;
 }
 
@@ -106,9 +112,9 @@ static void describe_storage(struct place_job *job, const json_t *request, json_
 }
 
 /* The VM in the snapshot's format. */
-static int describe(struct place_job *job, const json_t *request, const struct model_vm *like,
-                    json_t *vm, struct err *err)
+static int describe(struct place_job *job, const json_t *request, json_t *vm, struct err *err)
 {
+    const struct model_vm *like = job->like != MODEL_NONE ? &job->base->vms[job->like] : NULL;
     json_object_set_new(vm, "tags", json_object());
     if (like != NULL)
         describe_like(like, vm);
@@ -349,9 +355,8 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
         rc = find_vm(ret->base, text_of(request, "like"), &like, err);
     }
     ret->like = like;
-    const struct model_vm *template = like != MODEL_NONE ? &ret->base->vms[like] : NULL;
     _cleanup_json_ json_t *vm = json_object(), *added = json_array();
-    if (rc < 0 || (rc = describe(ret, request, template, vm, err)) < 0)
+    if (rc < 0 || (rc = describe(ret, request, vm, err)) < 0)
         return rc;
     list_vms(ret, vm);
     if (ret->kind == PLACE_NEW && (rc = find_created(ret, err)) < 0)
@@ -366,7 +371,7 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
     if ((rc = model_extend(base, added, &ret->model, err)) < 0)
         return rc;
     ret->first = ret->kind == PLACE_MIGRATE ? ret->existing : ret->base->n_vms + ret->n_reserved;
-    stage(ret, ret->kind != PLACE_MIGRATE ? template : NULL);
+    stage(ret, ret->kind != PLACE_MIGRATE && like != MODEL_NONE ? &ret->base->vms[like] : NULL);
     return 0;
 }
 

@@ -2,6 +2,7 @@
  * policy worker, so any field may be missing or wrong. */
 #include <stdio.h>
 
+#include "planner/core/model/prefetch.h"
 #include "planner/core/place_priv.h"
 
 static const char *text_of(const json_t *object, const char *key)
@@ -27,6 +28,7 @@ static void add_rule(struct model *m, const json_t *term)
                              .minimum = QUANTITY_UNKNOWN,
                              .maximum = QUANTITY_UNKNOWN};
     for (int v = 0; v < m->n_vms; v++) {
+        prefetch_tags(m, v);
         const char *has = model_tag(&m->vms[v].tags, tag);
         if (has != NULL && strcmp(has, value) == 0)
             r->vms[r->n_vms++] = v;
@@ -78,8 +80,10 @@ void place_terms_index(struct placing *x)
 
 bool place_terms_veto(const struct placing *x, int host, struct planner_verdict *ret)
 {
+    if (x->term_index[host] < 0)
+        return false;
     const json_t *list = json_object_get(x->policies->terms, "vetoes");
-    for (size_t i = 0; x->term_index[host] >= 0 && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *term = json_array_get(list, i);
         if (json_integer_value(json_object_get(term, "host")) != x->term_index[host])
             continue;
@@ -123,11 +127,11 @@ static bool exceeds_limit(const struct placing *x, const json_t *term, int vm, i
 
 int place_terms_object(const struct placing *x, int vm, int host, struct planner_verdict *ret)
 {
+    if (x->term_index[host] < 0)
+        return 0;
     const json_t *objections = json_object_get(x->policies->terms, "objections");
     const json_t *limits = json_object_get(x->policies->terms, "limits");
     int n = 0;
-    if (x->term_index[host] < 0)
-        return 0;
     for (int i = x->first_objection[x->term_index[host]]; i >= 0; i = x->next_objection[i]) {
         const json_t *term = json_array_get(objections, (size_t)i);
         if (n++ == 0 && ret != NULL)

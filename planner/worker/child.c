@@ -181,11 +181,19 @@ static pid_t fork_sibling(void)
     return (pid_t)syscall(SYS_clone, CLONE_PARENT | SIGCHLD, NULL, NULL, NULL, NULL);
 }
 
+static bool asks_for_placement(void)
+{
+    struct request_header h;
+    return pread(WORKER_FD_REQUEST, &h, sizeof h, 0) == (ssize_t)sizeof h && h.task == WORKER_PLACE;
+}
+
 static _Noreturn void stem_main(void)
 {
     warm_up();
     policy_compile_prelude();
-    while (receive_files()) {
+    for (bool has_placed = false; receive_files();) {
+        if (!has_placed && (has_placed = asks_for_placement()))
+            policy_compile_shipped(); /* only a placement is short enough for this to matter */
         tzdata_refresh();
         pid_t pid = fork_sibling();
         if (pid == 0)

@@ -8,11 +8,14 @@
  * one VM starts or stops each second. -s runs only the scenarios whose name contains the text.
  *
  * The leader serves no request while it takes the snapshot for the policies' evaluations.
- * "p99 with waits" is for requests that arrive at any moment. */
+ * "p99 with waits" is for requests that arrive at any moment.
+ * "answers" is a hash of all responses. The requests are seeded, so an optimisation must leave the
+ * hash unchanged. */
 #include <malloc.h>
 #include <sys/resource.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/placement_watch.h"
 #include "tests/bench/made.h"
 #include "tests/lib/placement_cluster.h"
 
@@ -179,6 +182,7 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
     struct cluster *c =
         cluster_new((size_t)size->n_hosts, (size_t)(size->n_vms / size->n_hosts), 60, s->policy);
     _cleanup_(freep) double *ms = xcalloc((size_t)n, sizeof *ms);
+    uint64_t answers = PLACEMENT_HASH_START;
     bool placed = true;
     int busy_periods = (n + 9) / 10;
     if (s->has_rules)
@@ -197,6 +201,7 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
         start = all_cpu_ms();
         const struct effect *answer = cluster_place(c, request);
         ms[i] = all_cpu_ms() - start;
+        placement_hash(&answers, answer->data, answer->len);
         placed = memmem(answer->data, answer->len, "\"hosts\":[\"hv", 12) != NULL;
         if (!placed)
             fprintf(stderr, "place_latency: %s: %.600s\n", request, (const char *)answer->data);
@@ -204,9 +209,10 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
     qsort(ms, (size_t)n, sizeof *ms, ascending);
     double pauses[ROUNDS];
     measure_pauses(c, pauses);
-    printf("%-28s %8d %6.1f %6.1f %14.0f %4.0f, %3.0f %5.0f %6.2f %10.1f\n", s->name, n, ms[n / 2],
-           ms[(n * 99 + 99) / 100 - 1], p99_with_waits(ms, n, pauses), pauses[ROUNDS - 1],
-           pauses[ROUNDS - 2], build, idle, busy / busy_periods);
+    printf("%-28s %8d %6.1f %6.1f %14.0f %4.0f, %3.0f %5.0f %6.2f %10.1f %08x\n", s->name, n,
+           ms[n / 2], ms[(n * 99 + 99) / 100 - 1], p99_with_waits(ms, n, pauses),
+           pauses[ROUNDS - 1], pauses[ROUNDS - 2], build, idle, busy / busy_periods,
+           (uint32_t)answers);
     fflush(stdout);
     cluster_free(c);
     return placed;
@@ -225,8 +231,8 @@ int main(int argc, char **argv)
     const char *only = "";
     bool valid = true;
     worker_main_if_asked(argc, argv);
-    mallopt(M_MMAP_THRESHOLD,
-            (128 << 10)); /* as in the agent, where large blocks cost page faults */
+    mallopt(M_MMAP_THRESHOLD, 128 << 10); /* both as in the agent */
+    mallopt(M_MXFAST, 0);
     for (int c; (c = getopt(argc, argv, "h:v:n:s:")) != -1;)
         if (c == 'n')
             n = strtol(optarg, NULL, 10);
@@ -242,8 +248,9 @@ int main(int argc, char **argv)
                 CLUSTER_VMS_MAX);
         return 2;
     }
-    printf("%-28s requests median    p99 p99 with waits    pauses build idle/s changing/s\n",
-           "CPU time in ms");
+    printf(
+        "%-28s requests median    p99 p99 with waits    pauses build idle/s changing/s  answers\n",
+        "CPU time in ms");
     for (size_t i = 0; i < ARRAY_SIZE(scenarios) && valid; i++)
         if (strstr(scenarios[i].name, only) != NULL)
             valid = measure(&size, &scenarios[i], requests_of(&scenarios[i], (int)n));

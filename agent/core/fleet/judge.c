@@ -8,8 +8,8 @@
 static json_t *host_object(const char *name, const Skein__HostCapability *c)
 {
     json_t *o = json_pack("{s:s, s:s}", "name", name, "state", "up");
-    json_object_set_new(o, "cpu", snapshot_cpu(NULL, c));
-    snapshot_put_capability(o, c);
+    json_object_set_new(o, "cpu", snapshot_cpu(NULL, c, NULL));
+    snapshot_put_capability(o, c, NULL);
     return o;
 }
 
@@ -33,7 +33,7 @@ static json_t *vm_object(const struct judge_pair *pair)
     put_text(o, "name", vm->name);
     put_number(o, "vcpus", vm->has_vcpus, vm->vcpus);
     put_number(o, "memory_mib", vm->has_memory_mib, vm->memory_mib);
-    snapshot_put_needs(o, vm);
+    snapshot_put_needs(o, vm, NULL);
     if (pair->from == NULL && processor_is_hosts(vm->cpu_model))
         json_object_del(o, "cpu_model"); /* the planner has compared the two */
     return o;

@@ -77,7 +77,7 @@ static json_t *vm_object(json_t *hosts, const struct restart_vm *r)
     put_number(o, "memory_mib", true, vm->memory_mib);
     put_number(o, "memory_used_mib", true, vm->memory_mib);
     put_milli(o, "cpu_used_cores", true, vm->cpu_used_millicores);
-    snapshot_put_needs(o, vm);
+    snapshot_put_needs(o, vm, NULL);
     json_object_del(o, "managed_save");
     if (takes_host_cpu(r->definition)) {
         json_object_del(o, "cpu_model");

@@ -42,7 +42,8 @@ static const char *host_state_text(const Skein__HostSummary *s)
     return NULL; /* a newer agent's word: unknown */
 }
 
-json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c)
+json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c,
+                     const json_t *like)
 {
     json_t *o = json_object();
     if (s != NULL) {
@@ -51,8 +52,8 @@ json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c
     }
     if (c != NULL) {
         put_text(o, "model", c->cpu_model);
-        put_texts(o, "features", c->cpu_features, c->n_cpu_features);
-        put_texts(o, "usable_models", c->usable_models, c->n_usable_models);
+        share_texts(o, like, "features", c->cpu_features, c->n_cpu_features);
+        share_texts(o, like, "usable_models", c->usable_models, c->n_usable_models);
     }
     return o;
 }
@@ -186,7 +187,7 @@ static void put_storage(json_t *o, const Skein__HostCapability *c)
     json_decref(list);
 }
 
-void snapshot_put_capability(json_t *o, const Skein__HostCapability *c)
+void snapshot_put_capability(json_t *o, const Skein__HostCapability *c, const json_t *like)
 {
     put_text(o, "failure_domain", c->failure_domain);
     put_tags(o, c->tags, c->n_tags);
@@ -196,10 +197,10 @@ void snapshot_put_capability(json_t *o, const Skein__HostCapability *c)
     put_numa(o, c);
     put_storage(o, c);
     put_networks(o, c);
-    put_texts(o, "offers", c->offers, c->n_offers);
+    share_texts(o, like, "offers", c->offers, c->n_offers);
     put_number(o, "migration_mbps", c->has_migration_mbps, c->migration_mbps);
     put_text(o, "arch", c->arch);
-    put_texts(o, "machines", c->machines, c->n_machines);
+    share_texts(o, like, "machines", c->machines, c->n_machines);
     put_text(o, "qemu", c->qemu);
     put_text(o, "libvirt", c->libvirt);
     put_text(o, "host_uuid", c->hypervisor_uuid);
@@ -251,7 +252,8 @@ static const char *state_text(const struct view_host *host, const struct state *
     return text != NULL && strcmp(text, "up") == 0 && host->summary->closed ? "cordoned" : text;
 }
 
-json_t *snapshot_host(const struct view_host *host, const struct state *state, const struct step *s)
+static json_t *host_like(const struct view_host *host, const json_t *like,
+                         const struct state *state, const struct step *s)
 {
     const Skein__HostPower *sleep = state != NULL ? state_power(state, host->name) : NULL;
     const Skein__HostDetail *kept = sleep != NULL && sleep->asleep ? sleep->detail : NULL;
@@ -267,7 +269,7 @@ json_t *snapshot_host(const struct view_host *host, const struct state *state, c
         state != NULL ? admin_host(state_admin(state), host->name) : NULL;
     if (order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING)
         put_text(o, "drain_fallback", order->fallback);
-    put_part(o, "cpu", snapshot_cpu(summary, capability));
+    put_part(o, "cpu", snapshot_cpu(summary, capability, json_object_get(like, "cpu")));
     json_t *power = power_part(capability);
     put_wake(power, capability, sleep, &s->now);
     put_part(o, "power", power);
@@ -279,21 +281,26 @@ json_t *snapshot_host(const struct view_host *host, const struct state *state, c
         put_metrics(o, summary);
     }
     if (capability != NULL)
-        snapshot_put_capability(o, capability);
+        snapshot_put_capability(o, capability, like);
     else
         put_text(o, "failure_domain", host->failure_domain);
     return o;
+}
+
+json_t *snapshot_host(const struct view_host *host, const struct state *state, const struct step *s)
+{
+    return host_like(host, NULL, state, s);
 }
 
 /* ---- the whole ---- */
 
 static json_t *hosts_list(const struct view *view, const struct state *state, const struct step *s)
 {
-    json_t *list = json_array();
+    json_t *list = json_array(), *last = NULL;
     Skein__HostPower *const *powers;
     for (size_t i = 0; i < view_count(view); i++)
         if (view_at(view, i)->summary == NULL || !view_at(view, i)->summary->witness)
-            json_array_append_new(list, snapshot_host(view_at(view, i), state, s));
+            json_array_append_new(list, last = host_like(view_at(view, i), last, state, s));
     /* Those that sleep since before this agent knew anybody. */
     for (size_t i = state != NULL ? state_powers(state, &powers) : 0; i-- > 0;) {
         const struct view_host unseen = {.name = powers[i]->host};

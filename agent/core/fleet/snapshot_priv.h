@@ -12,7 +12,7 @@
 static inline void put_number(json_t *o, const char *key, bool has, uint64_t value)
 {
     if (has && value <= QUANTITY_MAX)
-        json_object_set_new(o, key, json_integer((json_int_t)value));
+        json_object_set_new_nocheck(o, key, json_integer((json_int_t)value));
 }
 
 static inline void put_milli(json_t *o, const char *key, bool has, int64_t thousandths)
@@ -32,13 +32,13 @@ static inline void put_metric(json_t *o, const char *group, const char *key, int
             json_object_set_new(o, group, json_object());
         o = json_object_get(o, group);
     }
-    json_object_set_new(o, key, scale == 1 ? json_integer(value) : canon_milli(value));
+    json_object_set_new_nocheck(o, key, scale == 1 ? json_integer(value) : canon_milli(value));
 }
 
 static inline void put_bool(json_t *o, const char *key, bool has, bool value)
 {
     if (has)
-        json_object_set_new(o, key, json_boolean(value));
+        json_object_set_new_nocheck(o, key, json_boolean(value));
 }
 
 static inline void put_text(json_t *o, const char *key, const char *value)
@@ -73,6 +73,21 @@ static inline void put_texts(json_t *o, const char *key, char *const *values, si
     json_object_set_new(o, key, list);
 }
 
+/* Like put_texts(), but shares the list of the object `like` (or NULL) if that list is equal. Most
+ * hosts and VMs repeat the lists of their predecessor. Nobody may change such a list. */
+static inline void share_texts(json_t *o, const json_t *like, const char *key, char *const *values,
+                               size_t n)
+{
+    json_t *list = n > 0 ? json_object_get(like, key) : NULL;
+    bool equal = list != NULL && json_array_size(list) == n;
+    for (size_t i = 0; equal && i < n; i++)
+        equal = strcmp(json_string_value(json_array_get(list, i)), values[i]) == 0;
+    if (equal)
+        json_object_set_nocheck(o, key, list);
+    else
+        put_texts(o, key, values, n);
+}
+
 static inline void put_tags(json_t *o, Skein__Tag *const *tags, size_t n)
 {
     json_t *object = json_object();
@@ -99,11 +114,22 @@ static inline void put_part(json_t *o, const char *key, json_t *part)
     json_decref(part);
 }
 
-/* What a host has; cpu is a part of its own. Either may be NULL there. */
-void snapshot_put_capability(json_t *o, const Skein__HostCapability *c);
-json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c);
+/* The first eight bytes as a number, so that a sort rarely reads the scattered texts. */
+static inline uint64_t sort_prefix(const char *text)
+{
+    uint64_t prefix = 0;
+    for (size_t i = 0; i < sizeof prefix; i++, text += *text != '\0')
+        prefix = prefix << 8 | (unsigned char)*text;
+    return prefix;
+}
+
+/* What a host has; cpu is a part of its own. Either may be NULL there.
+ * For `like`, see share_texts(). */
+void snapshot_put_capability(json_t *o, const Skein__HostCapability *c, const json_t *like);
+json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c,
+                     const json_t *like);
 /* What a VM needs of a host, but for the room that it takes. */
-void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm);
+void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm, const json_t *like);
 
 struct vm_batches {
     size_t size;

@@ -47,21 +47,21 @@ static void put_devices(json_t *o, const Skein__VmDetail *vm)
     json_object_set_new(o, "devices", list);
 }
 
-void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm)
+void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm, const json_t *like)
 {
     put_text(o, "carrier", vm->carried ? vm->manager : NULL);
-    put_texts(o, "storage", vm->storage, vm->n_storage);
+    share_texts(o, like, "storage", vm->storage, vm->n_storage);
     put_number(o, "local_disk_mib", vm->has_local_disk_mib, vm->local_disk_mib);
-    put_texts(o, "networks", vm->networks, vm->n_networks);
+    share_texts(o, like, "networks", vm->networks, vm->n_networks);
     put_texts(o, "needs", vm->needs, vm->n_needs);
     put_bool(o, "managed_save",
              hv_has(vm->state_items, vm->n_state_items, inventory_name(ITEM_MANAGED_SAVE)), true);
     put_text(o, "machine", vm->machine);
     put_text(o, "cpu_model", vm->cpu_model);
-    put_texts(o, "cpu_features", vm->cpu_features, vm->n_cpu_features);
+    share_texts(o, like, "cpu_features", vm->cpu_features, vm->n_cpu_features);
     if (vm->cpu_compared) /* none is an answer, too */
         json_object_set_new(o, "cpu_without", json_array());
-    put_texts(o, "cpu_without", vm->cpu_without, vm->n_cpu_without);
+    share_texts(o, like, "cpu_without", vm->cpu_without, vm->n_cpu_without);
     put_number(o, "hugepages_kib", vm->has_hugepages_kib, vm->hugepages_kib);
     put_devices(o, vm);
     put_number(o, "max_downtime_ms", vm->has_max_downtime_ms, vm->max_downtime_ms);
@@ -210,7 +210,7 @@ static void put_fallback(json_t *o, const char *host, const Skein__VmDetail *vm,
 }
 
 static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm,
-                         const struct moved *moved, const struct state *state,
+                         const struct moved *moved, const json_t *like, const struct state *state,
                          const struct moment *now)
 {
     json_t *o = json_object();
@@ -226,7 +226,7 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     put_bool(o, "persistent", vm->has_persistent, vm->persistent);
     put_bool(o, "autostart", vm->has_autostart, vm->autostart);
     put_load(o, vm);
-    snapshot_put_needs(o, vm);
+    snapshot_put_needs(o, vm, like);
     put_blockers(o, vm, state, now);
     uint64_t last = vm->has_last_move_ms ? vm->last_move_ms : 0;
     put_time(o, "last_move", true, moved != NULL ? MAX(last, moved->last_ms) : last);
@@ -244,6 +244,7 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
 struct placed {
     const struct view_host *host;
     const Skein__VmDetail *vm;
+    uint64_t prefix; /* sort_prefix() of its UUID */
 };
 
 /* Definitions that may be in the way of a VM. Both lists are usually short. */
@@ -319,6 +320,8 @@ static void put_obstacles(json_t *object, const Skein__VmDetail *vm, const struc
 static int by_vm_uuid(const void *a, const void *b)
 {
     const struct placed *x = a, *y = b;
+    if (x->prefix != y->prefix)
+        return x->prefix < y->prefix ? -1 : 1;
     int order = strcmp(x->vm->uuid, y->vm->uuid);
     return order != 0 ? order : strcmp(x->host->name, y->host->name);
 }
@@ -375,21 +378,23 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
             recall_vms(view, state_ha(state), host, recalled);
         ARRAY_RESERVE(all, cap, n + recalled->n - first);
         for (size_t k = first; k < recalled->n; k++)
-            all[n++] = (struct placed){host, recalled->items[k]};
+            all[n++] =
+                (struct placed){host, recalled->items[k], sort_prefix(recalled->items[k]->uuid)};
         for (size_t k = 0; k < host->n_vms; k++) {
             const Skein__VmDetail *vm = host->vms[k];
             if (vm->uuid == NULL || !uuid_is_valid(vm->uuid) || !view_counts(vm) ||
                 (away && is_outdated(state_ha(state), host, vm)))
                 continue;
             ARRAY_RESERVE(all, cap, n + 1);
-            all[n++] = (struct placed){host, vm};
+            all[n++] = (struct placed){host, vm, sort_prefix(vm->uuid)};
         }
     }
     if (n > 0)
         qsort(all, n, sizeof *all, by_vm_uuid);
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
-        bool again = kept > 0 && strcmp(all[kept - 1].vm->uuid, all[i].vm->uuid) == 0;
+        bool again = kept > 0 && all[kept - 1].prefix == all[i].prefix &&
+                     strcmp(all[kept - 1].vm->uuid, all[i].vm->uuid) == 0;
         if (!again) {
             all[kept++] = all[i];
         } else if (view_prefers(all[i].vm, all[i].host, all[kept - 1].vm, all[kept - 1].host)) {
@@ -452,7 +457,8 @@ void snapshot_vms_in_batches(const struct view *view, const struct state *state,
         const struct view_host *host = where_now(view, &vms[i], moved, now);
         if (only != NULL && strcmp(host->name, only) != 0)
             continue;
-        json_t *object = vm_object(host, vms[i].vm, moved, state, now);
+        const json_t *last = json_array_get(list, json_array_size(list) - 1); /* or NULL */
+        json_t *object = vm_object(host, vms[i].vm, moved, last, state, now);
         put_obstacles(object, vms[i].vm, &obstacles);
         json_array_append_new(list, object);
         if (json_array_size(list) == to->size)

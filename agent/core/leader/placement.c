@@ -3,6 +3,7 @@
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_plan.h"
+#include "planner/core/model/shipped.h"
 
 struct reservations *leader_reservations(const struct leader *d)
 {
@@ -105,10 +106,15 @@ json_t *leader_placement_policies(const struct leader *d, const struct state *st
     json_t *list = json_array();
     for (const struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {
         char digest[HASH_HEX_SIZE];
-        size_t len;
+        size_t len, shipped_len;
         const char *source =
             e->in_shadow || e->implicit ? NULL : leader_source(d, e, state, &len, digest);
-        if (source != NULL)
+        if (source == NULL)
+            continue;
+        const char *shipped = shipped_policy(e->policy, &shipped_len);
+        if (shipped != NULL && len == shipped_len && memcmp(source, shipped, len) == 0)
+            json_array_append_new(list, json_pack("{s:s}", "name", e->policy));
+        else
             json_array_append_new(
                 list, json_pack("{s:s, s:s%}", "name", e->policy, "source", source, len));
     }

@@ -32,7 +32,8 @@ int leader_placement_snapshot(const struct leader *d, struct step *s, const stru
                               const struct state *state, char **ret, size_t *ret_len,
                               struct err *err);
 
-/* The active policies as [{"name", "source"}]; a new reference. */
+/* The active policies as [{"name", "source"}]; a new reference. An unmodified shipped policy
+ * has no "source", because the worker contains that policy. */
 json_t *leader_placement_policies(const struct leader *d, const struct state *state);
 
 #endif

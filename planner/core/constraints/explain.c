@@ -205,10 +205,12 @@ enum fit_code lower_explain(struct lower *l, const struct state *s, int vm, int 
     if (v != NULL && v->reject) {
         bool steps = strcmp(v->code, fit_code_name(FIT_N_PLUS)) == 0; /* see verdicts_close() */
         c = fit_refuse(ret, steps ? FIT_N_PLUS : FIT_POLICY, "%s", v->message);
-        snprintf(code_text, 64, "%s", v->code[0] != '\0' ? v->code : fit_code_name(c));
+        if (code_text != NULL)
+            snprintf(code_text, 64, "%s", v->code[0] != '\0' ? v->code : fit_code_name(c));
         return c;
     }
-    snprintf(code_text, 64, "%s", code_of(l, s, vm, host, c));
+    if (code_text != NULL)
+        snprintf(code_text, 64, "%s", code_of(l, s, vm, host, c));
     return c;
 }
 

@@ -447,7 +447,7 @@ static enum fit_code check_versions(const struct model_host *h, const struct mod
     if (from->qemu == NULL)
         return FIT_OK;
     int64_t have = h->qemu == NULL ? -1 : version_number(h->qemu);
-    int64_t want = version_number(from->qemu);
+    int64_t want = from->qemu == h->qemu ? have : version_number(from->qemu);
     if (have < 0 || want < 0)
         return fit_refuse(ret, FIT_UNKNOWN_VERSION, "the QEMU version of %s is not known",
                           have < 0 ? h->name : from->name);

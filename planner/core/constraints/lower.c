@@ -4,7 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "planner/core/constraints/physical_memory.h"
+#include "planner/core/constraints/lower_classes.h"
+#include "planner/core/model/prefetch.h"
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
 
@@ -39,14 +40,13 @@ static int64_t used_cores(const struct model_vm *vm)
     return vm->vcpus == QUANTITY_UNKNOWN ? 0 : sat_mul(vm->vcpus, 1000);
 }
 
+/* Only notes a page size, which widen_demands() then adds. */
 static void set_demand(struct lower *l, int v)
 {
     const struct model_vm *vm = &l->m->vms[v];
-    int64_t *d = &l->in.demand[(size_t)v * (size_t)l->in.n_resources];
-    if (!takes_part(vm))
-        return;
+    int64_t *d = &l->in.demand[(size_t)v * LOWER_PAGES];
     if (fit_hugepages(vm) > 0)
-        d[page_resource(l, vm->hugepages_kib)] = fit_hugepages(vm);
+        page_resource(l, vm->hugepages_kib);
     else if (vm->memory_mib != QUANTITY_UNKNOWN)
         d[LOWER_MEMORY] = vm->memory_mib;
     d[LOWER_VCPUS] = MAX(vm->vcpus, 0);
@@ -85,26 +85,66 @@ static void add_disk_kind(struct lower *l, int v)
         l->disk_kinds[l->n_disk_kinds++] = v;
 }
 
-/* Finds the page sizes, the kinds of disks and the VMs with NUMA nodes in one pass, because a large
- * cluster's VMs do not fit into the CPU's cache. */
+/* What ran on a lost host is nowhere. */
+static bool is_lost(const struct planner_problem *p, int vm)
+{
+    for (int i = 0; p->mode == PLANNER_RESTART && i < p->n_sources; i++)
+        if (p->model->vms[vm].host == p->sources[i])
+            return true;
+    return false;
+}
+
+/* Makes room for the page sizes and the limits, and sets the demands for huge pages. */
+static void widen_demands(struct lower *l)
+{
+    struct instance *in = &l->in;
+    const int64_t *narrow = in->demand;
+    size_t n = (size_t)in->n_resources;
+    in->demand = arena_array(&l->arena, (size_t)in->n_vms * n, sizeof *in->demand);
+    for (int v = 0; v < in->n_vms; v++) {
+        const struct model_vm *vm = &l->m->vms[v];
+        int64_t *d = &in->demand[(size_t)v * n];
+        memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
+        if (l->runs[v] && d[LOWER_MEMORY] == 0 && fit_hugepages(vm) > 0)
+            d[page_resource(l, vm->hugepages_kib)] = fit_hugepages(vm);
+    }
+}
+
+/* Reads each VM only once, because a large cluster's VMs do not fit into the CPU's cache. */
 static void survey_vms(struct lower *l)
 {
     const struct model *m = l->m;
-    l->in.n_resources = LOWER_PAGES;
-    l->disk_kinds = arena_array(&l->arena, (size_t)m->n_vms, sizeof *l->disk_kinds);
-    l->numa_vms = arena_array(&l->arena, (size_t)m->n_vms, sizeof *l->numa_vms);
+    struct instance *in = &l->in;
+    size_t n = (size_t)m->n_vms;
+    struct class_table classes;
+    in->n_resources = LOWER_PAGES;
+    in->demand = arena_array(&l->arena, n * LOWER_PAGES, sizeof *in->demand);
+    in->initial = arena_array(&l->arena, n, sizeof *in->initial);
+    l->runs = arena_array(&l->arena, n, sizeof *l->runs);
+    l->arrives = arena_array(&l->arena, n, sizeof *l->arrives);
+    l->disk_kinds = arena_array(&l->arena, n, sizeof *l->disk_kinds);
+    l->numa_vms = arena_array(&l->arena, n, sizeof *l->numa_vms);
+    lower_classes_begin(l, &classes);
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
-        if (!takes_part(vm))
+        prefetch_vm(m, v);
+        l->runs[v] = takes_part(vm);
+        in->initial[v] = l->runs[v] && !is_lost(l->p, v) ? vm->host : -1;
+        if (!l->runs[v])
             continue;
-        if (fit_hugepages(vm) > 0)
-            page_resource(l, vm->hugepages_kib);
+        l->arrives[v] =
+            vm->in_flight && vm->in_flight_to != MODEL_NONE && vm->in_flight_to != vm->host;
+        set_demand(l, v);
         add_disk_kind(l, v);
+        lower_classes_add(l, &classes, v);
         if (vm->numa_nodes > 0)
             l->numa_vms[l->n_numa_vms++] = v;
     }
-    l->first_limit = l->in.n_resources;
-    l->in.n_resources += l->p->n_limits;
+    lower_classes_end(l, &classes);
+    l->first_limit = in->n_resources;
+    in->n_resources += l->p->n_limits;
+    if (in->n_resources > LOWER_PAGES)
+        widen_demands(l);
 }
 
 /* The least of the storages that disks would be copied to: enough for whichever it is. */
@@ -171,12 +211,9 @@ static void subtract_promises(struct lower *l)
     const struct model *m = l->m;
     size_t n = (size_t)l->in.n_resources;
     for (int v = 0; v < m->n_vms; v++) {
-        int to = m->vms[v].in_flight_to;
-        if (!m->vms[v].in_flight || to == MODEL_NONE || to == m->vms[v].host)
-            continue;
-        for (size_t r = 0; r < n; r++)
+        for (size_t r = 0; l->arrives[v] && r < n; r++)
             if (r != LOWER_CPU)
-                promise(l, to, r, l->in.demand[(size_t)v * n + r]);
+                promise(l, m->vms[v].in_flight_to, r, l->in.demand[(size_t)v * n + r]);
     }
     for (int i = 0; i < m->n_reservations; i++) {
         const struct model_reservation *x = &m->reservations[i];
@@ -276,7 +313,7 @@ static int add_set(struct lower *l, const int *vms, int n, int scope)
     int *members = arena_array(&l->arena, (size_t)n, sizeof *members);
     int count = 0;
     for (int i = 0; i < n; i++)
-        if (takes_part(&l->m->vms[vms[i]]))
+        if (l->runs[vms[i]])
             members[count++] = vms[i];
     in->sets[in->n_sets] = (struct inst_set){.members = members, .n = count, .scope = scope};
     return in->n_sets++;
@@ -404,152 +441,6 @@ int lower_place_rule(const struct lower *l, int vm, int host)
     return MODEL_NONE;
 }
 
-/* ---- classes of VMs that fit the same hosts ---- */
-
-static void add_pointer(struct buf *b, const void *p)
-{
-    buf_add(b, &p, sizeof p);
-}
-
-static void add_strings(struct buf *b, const struct model_strings *s)
-{
-    buf_add(b, s->items, (size_t)s->n * sizeof *s->items);
-    add_pointer(b, NULL);
-}
-
-/* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
-static void shape_key(const struct lower *l, int v, struct buf *b)
-{
-    const struct model_vm *vm = &l->m->vms[v];
-    const struct model_host *from = &l->m->hosts[vm->host];
-    const char *const names[] = {
-        from->arch,          from->qemu,  from->carrier, from->site,
-        from->failover_site, vm->manager, vm->machine,   vm->n_namesakes > 0 ? vm->id : NULL,
-        vm->cpu_model};
-    b->len = 0;
-    buf_add(b, names, sizeof names);
-    if (vm->cpu_model != NULL)
-        add_pointer(b, from->cpu_model);
-    add_strings(b, &vm->cpu_features);
-    add_strings(b, &vm->cpu_without);
-    add_strings(b, &vm->storage);
-    add_strings(b, &vm->networks);
-    for (int i = 0; i < vm->n_needs; i++)
-        add_pointer(b, vm->needs[i].offer);
-    bool wide = sat_mul(vm->vcpus, 1000) > l->m->fewest_cores; /* for some hosts */
-    int64_t at_home = vm->home != MODEL_NONE ? l->m->hosts[vm->home].cores : 0;
-    int64_t numbers[] = {wide ? vm->vcpus : 0,
-                         fit_has_local_disk(vm, from),
-                         vm->local_disk_mib == QUANTITY_UNKNOWN,
-                         fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
-                         vm->numa_nodes,
-                         vm->reach,
-                         vm->cpu_model != NULL ? from->cpu_class : MODEL_NONE,
-                         vm->cpu_without.known ? l->m->hosts[vm->home].cpu_class : MODEL_NONE,
-                         wide ? MIN(at_home, sat_mul(vm->vcpus, 1000)) : 0};
-    buf_add(b, numbers, sizeof numbers);
-    if (vm->numa_nodes > 0) {
-        buf_add(b, &vm->memory_mib, sizeof vm->memory_mib);
-        buf_add(b, &vm->vcpus, sizeof vm->vcpus);
-    }
-    if (numbers[1] != 0)
-        add_pointer(b, from->name); /* which storages are local is the source's matter */
-    for (int i = 0; i < vm->storage.n; i++)
-        add_pointer(b, fit_mount(from, vm->storage.items[i]));
-    for (int i = l->place_rule_first[v]; i < l->place_rule_first[v + 1]; i++)
-        buf_add(b, &(int64_t){l->place_rule[i]}, sizeof(int64_t));
-}
-
-struct class_slot {
-    const char *key; /* NULL: free */
-    size_t len;
-    int number;
-};
-
-struct class_table {
-    struct arena keys;
-    struct class_slot *slots;
-    size_t n_slots; /* a power of two */
-    int n;
-};
-
-static struct class_slot *class_slot(const struct class_table *t, const char *key, size_t len)
-{
-    const uint64_t golden = 0x9E3779B97F4A7C15U;
-    uint64_t h = 0, word;
-    for (size_t i = 0; i + sizeof word <= len; i += sizeof word) { /* keys are made of words */
-        memcpy(&word, key + i, sizeof word);
-        h = (h << 7 | h >> 57) + word * golden;
-    }
-    size_t at = (h * golden >> 32) & (t->n_slots - 1);
-    while (t->slots[at].key != NULL &&
-           (t->slots[at].len != len || memcmp(t->slots[at].key, key, len) != 0))
-        at = (at + 1) & (t->n_slots - 1);
-    return &t->slots[at];
-}
-
-static void grow_classes(struct class_table *t)
-{
-    struct class_slot *old = t->slots;
-    size_t n = t->n_slots;
-    t->n_slots = n == 0 ? 256 : 2 * n;
-    t->slots = xcalloc(t->n_slots, sizeof *t->slots);
-    for (size_t i = 0; i < n; i++)
-        if (old[i].key != NULL)
-            *class_slot(t, old[i].key, old[i].len) = old[i];
-    free(old);
-}
-
-static int class_number(struct class_table *t, const struct buf *key)
-{
-    if (2 * ((size_t)t->n + 1) > t->n_slots)
-        grow_classes(t);
-    struct class_slot *slot = class_slot(t, key->data, key->len);
-    if (slot->key == NULL)
-        *slot = (struct class_slot){arena_copy(&t->keys, key->data, key->len), key->len, t->n++};
-    return slot->number;
-}
-
-static void find_classes(struct lower *l)
-{
-    struct class_table t = {0};
-    _cleanup_(buf_done) struct buf key = {0};
-    int64_t least_available_mib = physical_least_available_mib(l->m);
-    l->class_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->class_of);
-    l->shape_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->shape_of);
-    for (int v = 0; v < l->m->n_vms; v++) {
-        const struct model_vm *vm = &l->m->vms[v];
-        if (!takes_part(vm))
-            continue;
-        shape_key(l, v, &key);
-        l->class_of[v] = l->shape_of[v] = class_number(&t, &key);
-        const int64_t sized[] = {l->shape_of[v], MIN(vm->memory_used_mib, vm->memory_mib)};
-        if (sized[1] <= least_available_mib)
-            continue;
-        key.len = 0;
-        buf_add(&key, sized, sizeof sized);
-        l->class_of[v] = class_number(&t, &key);
-    }
-    l->n_classes = t.n;
-    l->class_row = arena_array(&l->arena, (size_t)t.n, sizeof *l->class_row);
-    free(t.slots);
-    arena_done(&t.keys);
-}
-
-static bool class_allows(struct lower *l, int vm, int host)
-{
-    uint8_t **row = &l->class_row[l->class_of[vm]];
-    if (*row == NULL)
-        *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
-    if ((*row)[host] == 0) {
-        enum fit_code c = fit_compatible(l->m, vm, host, l->p->copy_storage, NULL);
-        if (c == FIT_HOST_IS_SOURCE) /* says nothing about others of its class */
-            return false;
-        (*row)[host] = c == FIT_OK && lower_place_rule(l, vm, host) == MODEL_NONE ? 1 : 2;
-    }
-    return (*row)[host] == 1;
-}
-
 /* ---- is the pair allowed, and what does it cost? ---- */
 
 const struct planner_verdict *lower_judge(struct lower *l, int vm, int host)
@@ -568,9 +459,9 @@ static bool load_is_known(const struct lower *l, int vm, int host)
 static bool allowed(void *ctx, int vm, int host)
 {
     struct lower *l = ctx;
-    if (l->movable[vm] != FIT_OK || !load_is_known(l, vm, host) || !class_allows(l, vm, host) ||
-        lower_unknown_limit(l->p, vm, host) != NULL || lower_kept_wish(l, vm, host) != MODEL_NONE ||
-        lower_is_return(l, vm, host))
+    if (l->movable[vm] != FIT_OK || !load_is_known(l, vm, host) ||
+        !lower_class_allows(l, vm, host) || lower_unknown_limit(l->p, vm, host) != NULL ||
+        lower_kept_wish(l, vm, host) != MODEL_NONE || lower_is_return(l, vm, host))
         return false;
     const struct planner_verdict *v = lower_judge(l, vm, host);
     return v == NULL || !v->reject;
@@ -657,21 +548,10 @@ static void allocate(struct lower *l)
     in->capacity = arena_array(&l->arena, hosts * n, sizeof(int64_t));
     l->promised = arena_array(&l->arena, hosts * n, sizeof(int64_t));
     in->safety = arena_array(&l->arena, hosts * n, sizeof(int64_t));
-    in->demand = arena_array(&l->arena, vms * n, sizeof(int64_t));
-    in->initial = arena_array(&l->arena, vms, sizeof(int));
     in->fixed = arena_array(&l->arena, vms, sizeof(bool));
     in->joined = arena_array(&l->arena, vms, sizeof(bool));
     in->closed = arena_array(&l->arena, hosts, sizeof(bool));
     in->move_cost = arena_array(&l->arena, vms, sizeof(int64_t));
-}
-
-/* What ran on a lost host is nowhere. */
-static bool is_lost(const struct planner_problem *p, int vm)
-{
-    for (int i = 0; p->mode == PLANNER_RESTART && i < p->n_sources; i++)
-        if (p->model->vms[vm].host == p->sources[i])
-            return true;
-    return false;
 }
 
 struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdicts)
@@ -680,15 +560,13 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
     l->p = p;
     l->verdicts = verdicts;
     l->m = p->model;
+    index_place_rules(l, true, &l->place_rule_first, &l->place_rule);
+    index_place_rules(l, false, &l->wish_rule_first, &l->wish_rule);
     allocate(l);
     struct instance *in = &l->in;
     struct planner_weights w = lower_weights(p);
     if (p->should == PLANNER_SHOULD_LAST_RESORT)
         w.soft_rule = lower_default_weights(p->mode).soft_rule * LAST_RESORT;
-    for (int v = 0; v < in->n_vms; v++) {
-        in->initial[v] = takes_part(&l->m->vms[v]) && !is_lost(p, v) ? l->m->vms[v].host : -1;
-        set_demand(l, v);
-    }
     for (int h = 0; h < in->n_hosts; h++)
         set_capacity(l, h);
     lower_limits(l);
@@ -696,9 +574,6 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
     set_safety(l, &w);
     lower_rules(l, w.soft_rule);
     mark_rule_hosts(l);
-    index_place_rules(l, true, &l->place_rule_first, &l->place_rule);
-    index_place_rules(l, false, &l->wish_rule_first, &l->wish_rule);
-    find_classes(l);
     find_movable(l);
     find_blocks(l);
     lower_groups(l);

@@ -34,6 +34,8 @@ struct lower {
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
     int first_limit;                          /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
+    bool *runs;                /* [vm] it has a host, and holds resources */
+    bool *arrives;             /* [vm] it runs, and is being migrated to another host */
     int *numa_vms, n_numa_vms; /* those bound to NUMA nodes */
     int *disk_kinds, n_disk_kinds; /* a VM for each list of storages among those with local disks */
     enum fit_code *movable;        /* [vm] FIT_OK, or why it stays */
@@ -147,7 +149,7 @@ int lower_place_rule(const struct lower *l, int vm, int host);
 bool lower_rule_forbids(const struct lower *l, int rule, int host); /* of a run-on or not-on */
 
 /* Why vm cannot go to host as s stands, with the smallest relaxation; FIT_OK: it can. code_text
- * gets the code's name, which may be the policy's own (64 bytes). */
+ * gets the code's name, which may be the policy's own (64 bytes); it may be NULL. */
 enum fit_code lower_explain(struct lower *l, const struct state *s, int vm, int host,
                             char code_text[64], struct fit_refusal *ret);
 

@@ -13,6 +13,9 @@
 
 /* Hosts that are tried for one margin. A host without a margin is packed, which is only slower. */
 #define TRIES 48
+/* A packing starts at one of this many hosts with the most free memory. With fewer hosts, one move
+ * would invalidate many margins. With more, more hosts would be checked for compatibility. */
+#define PACKING_STARTS 128
 
 /* The number of hosts, followed by the hosts. */
 static int *margin_of(const struct survive *x, int host)
@@ -82,7 +85,7 @@ static int next_fit(const struct survive *x, int vm, int *at)
 
 static bool find_packing(struct survive *x, int host, int *margin)
 {
-    int n = 0, at = host, v = x->head[host];
+    int n = 0, at = host % PACKING_STARTS, v = x->head[host];
     for (; v >= 0 && n < PACKING_HOSTS; v = x->next[v]) {
         int to = restart_rules_order_matters(x->rules, x->s->at, v) ? -1 : next_fit(x, v, &at);
         if (to < 0)

@@ -39,7 +39,7 @@ int fields_bad(struct fields_ctx *c, const struct where *w, const char *fmt, ...
 
 void fields_warn(struct fields_ctx *c, const struct where *w, const char *fmt, ...)
 {
-    if (c->n_warnings >= WARNINGS_MAX)
+    if (c->drops_warnings || c->n_warnings >= WARNINGS_MAX)
         return;
     va_list ap;
     va_start(ap, fmt);

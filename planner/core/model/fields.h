@@ -24,6 +24,7 @@ struct fields_ctx {
         const struct field *table, *field;
     } found[FIELDS_FOUND]; /* by the key's hash: the elements of a list look alike */
 
+    bool drops_warnings;
     const char **warnings; /* owned */
     size_t n_warnings, cap_warnings;
     struct err *err;

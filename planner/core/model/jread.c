@@ -463,9 +463,9 @@ static int canon_real(double v, struct buf *out, struct err *err)
         buf_add(out, "-", 1);
     m = m < 0 ? -m : m;
     canon_integer(m / 1000, out);
-    char frac[8];
-    snprintf(frac, sizeof frac, ".%03d", (int)(m % 1000));
-    size_t n = strlen(frac);
+    const char frac[] = {'.', (char)('0' + m / 100 % 10), (char)('0' + m / 10 % 10),
+                         (char)('0' + m % 10)};
+    size_t n = sizeof frac;
     while (frac[n - 1] == '0')
         n--;
     if (n > 1)

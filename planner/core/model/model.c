@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/model/arena.h"
+#include "planner/core/model/prefetch.h"
 #include "proto/base/util.h"
 
 void model_free(struct model *m)
@@ -33,6 +34,7 @@ int model_find_vm(const struct model *m, const char *name_or_uuid)
 {
     int found = MODEL_NONE, named = 0;
     for (int v = 0; v < m->n_vms; v++) {
+        prefetch_names(m, v);
         if (strcmp(m->vms[v].id, name_or_uuid) == 0)
             return v;
         if (m->vms[v].name != NULL && strcmp(m->vms[v].name, name_or_uuid) == 0) {

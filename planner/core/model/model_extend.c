@@ -3,64 +3,17 @@
 #include "planner/core/model/model_parser.h"
 #include "proto/canon.h"
 
-#define SPARE_VMS 256 /* until more are needed */
-
 struct model_base {
     struct model *model;
     struct model_shared shared;
     struct arena strings;
 };
 
-static int vms_by_id(const void *a, const void *b)
-{
-    return strcmp(((const struct raw_vm *)a)->vm.id, ((const struct raw_vm *)b)->vm.id);
-}
-
-/* Adds the previous model's hosts that the document lacks, as if the parser had just read them.
- * The two lists of VMs are merged, which spares the parser a sort of all VMs. */
-static void keep_previous(struct parser *p, const struct model *m)
-{
-    _cleanup_(freep) bool *replaced = xcalloc((size_t)m->n_hosts + 1, sizeof *replaced);
-    for (size_t i = 0; i < p->n_hosts; i++) {
-        int h = model_find_host(m, p->hosts[i].host.name);
-        if (h != MODEL_NONE)
-            replaced[h] = true;
-    }
-    ARRAY_RESERVE(p->hosts, p->cap_hosts, p->n_hosts + (size_t)m->n_hosts);
-    _cleanup_(freep) struct raw_vm *fresh = TAKE_PTR(p->vms);
-    size_t n_fresh = p->n_vms, merged = 0;
-    if (n_fresh > 0)
-        qsort(fresh, n_fresh, sizeof *fresh, vms_by_id);
-    p->n_vms = 0;
-    p->cap_vms = n_fresh + (size_t)m->n_vms + 1;
-    p->vms = xrealloc(NULL, p->cap_vms, sizeof *p->vms);
-    for (int h = 0; h < m->n_hosts; h++) {
-        if (replaced[h])
-            continue;
-        p->hosts[p->n_hosts] = (struct raw_host){.host = m->hosts[h]};
-        p->hosts[p->n_hosts++].host.n_vms = 0;
-    }
-    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
-        if (vm->host == MODEL_NONE || replaced[vm->host])
-            continue;
-        while (merged < n_fresh && strcmp(fresh[merged].vm.id, vm->id) < 0)
-            p->vms[p->n_vms++] = fresh[merged++];
-        struct raw_vm *raw = &p->vms[p->n_vms++];
-        *raw = (struct raw_vm){.vm = *vm, .host_name = m->hosts[vm->host].name};
-        raw->vm.namesakes = NULL;
-        raw->vm.n_namesakes = 0;
-        raw->vm.keep_rule = raw->vm.in_flight_to = MODEL_NONE;
-        raw->vm.in_flight = false;
-    }
-    while (merged < n_fresh)
-        p->vms[p->n_vms++] = fresh[merged++];
-}
-
 void model_share(struct parser *p)
 {
     struct model_shared *shared = p->shared;
     if (shared->previous != NULL)
-        keep_previous(p, shared->previous);
+        model_keep_hosts(p);
     shared->strings = p->c.strings;
     p->c.strings = (struct intern){0};
     if (shared->rules == NULL) {
@@ -91,7 +44,6 @@ int model_base_parse(const char *text, size_t len, struct model_base **ret, stru
 {
     struct model_base *b = xcalloc(1, sizeof *b);
     b->shared.strings.arena = &b->strings;
-    b->shared.spare_vms = SPARE_VMS;
     int rc = model_base_update(b, text, len, err);
     if (rc < 0)
         model_base_free(b);
@@ -106,6 +58,7 @@ void model_base_free(struct model_base *b)
         return;
     model_free(b->model);
     free(b->shared.rules);
+    free(b->shared.vms);
     intern_done(&b->shared.strings);
     arena_done(&b->strings);
     free(b);
@@ -237,11 +190,7 @@ int model_extend(struct model_base *b, const json_t *vms, struct model **ret, st
     if (rc < 0)
         return rc;
     _cleanup_(freep) int *position = xcalloc((size_t)added->n_vms + 1, sizeof *position);
-    if (added->n_vms > b->shared.spare_vms) {
-        b->shared.spare_vms = 4 * added->n_vms;
-        b->model->vms = grown(&b->model->arena, b->model->vms, b->model->n_vms, b->shared.spare_vms,
-                              sizeof *b->model->vms);
-    }
+    b->model->vms = model_reserve_vms(&b->shared, (size_t)b->model->n_vms + (size_t)added->n_vms);
     struct model *m = xmemdup(b->model, sizeof *m);
     m->arena = added->arena;
     added->arena = (struct arena){0};

@@ -29,8 +29,8 @@ struct model *model_base_model(const struct model_base *b);
 
 /* Returns the snapshot with one more host and with `vms`, a list of VMs in the snapshot's format,
  * appended in order. The added VMs are running. The result has its own arrays of hosts and rules,
- * borrows everything else from b, and is freed with model_free(). The next call with the same b
- * overwrites the added VMs. */
+ * borrows everything else from b, and is freed with model_free(). The call may move b's VMs, so
+ * earlier results and pointers to VMs become invalid. */
 int model_extend(struct model_base *b, const json_t *vms, struct model **ret, struct err *err);
 
 #endif

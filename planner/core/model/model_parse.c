@@ -453,6 +453,7 @@ static int parse_into(struct model *m, const char *text, size_t len, struct mode
     struct parser p = {.c = {.arena = arena, .strings = {.arena = arena}, .err = err}, .m = m};
     struct jread conf = {.streamed = streamed, .piece = on_piece, .ctx = &p};
     p.shared = shared;
+    p.c.drops_warnings = shared != NULL && !shared->is_base; /* it lacks what the rules name */
     if (shared != NULL)
         p.c.strings = shared->strings;
     if (shared != NULL && shared->is_base)

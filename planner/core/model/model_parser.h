@@ -20,9 +20,9 @@ struct model_shared {
     struct intern strings;
     struct raw_rule *rules; /* those of the first document; owned */
     size_t n_rules;
-    bool is_base;  /* the document's elements outlive its model, in the arena of the strings */
-    int spare_vms; /* free space in a base's array of VMs, so that model_extend() need not copy it
-                    */
+    bool is_base; /* the document's elements outlive its model, in the arena of the strings */
+    struct model_vm *vms; /* those of the base, followed by those of model_extend(); owned */
+    size_t cap_vms;
     const struct model *previous; /* supplies the hosts that the document lacks; or NULL */
 };
 
@@ -47,6 +47,8 @@ struct parser {
 /* Everything was read: sorts hosts, VMs and rules into the model, and finds what names mean. */
 int model_resolve(struct parser *p);
 
+int model_refuse_duplicate_vm(const struct parser *p, int index, const char *id);
+
 /* Like model_parse(). With `shared`, the model has no digest. */
 int model_parse_shared(const char *text, size_t len, struct model_shared *shared,
                        struct model **ret, struct err *err);
@@ -54,5 +56,15 @@ int model_parse_shared(const char *text, size_t len, struct model_shared *shared
  * of p->shared->previous.
  */
 void model_share(struct parser *p);
+
+/* ---- model_merge.c ---- */
+
+/* Adds the previous model's hosts that the document lacks, as if the parser had just read them. */
+void model_keep_hosts(struct parser *p);
+/* Gives the model the document's VMs, and the previous model's VMs on the kept hosts. p->hosts and
+ * p->vms must be sorted. The previous model's VMs are invalid afterwards. */
+int model_merge_vms(struct parser *p);
+/* Returns shared->vms with capacity for n VMs. The array may move. */
+struct model_vm *model_reserve_vms(struct model_shared *shared, size_t n);
 
 #endif

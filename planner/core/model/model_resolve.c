@@ -1,6 +1,7 @@
 /* model_resolve.c - what was read of a snapshot put in order, and names into indices. */
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/name_table.h"
+#include "planner/core/model/prefetch.h"
 #include "planner/core/model/rule_groups.h"
 
 static int hosts_by_name(const void *a, const void *b)
@@ -26,6 +27,12 @@ static bool vms_are_sorted(const struct parser *p)
     return true;
 }
 
+int model_refuse_duplicate_vm(const struct parser *p, int index, const char *id)
+{
+    return err_set(p->c.err, ERR_INVALID, "snapshot: vms[%d]: \"%s\" identifies more than one VM",
+                   index, id);
+}
+
 static int sort_and_copy(struct parser *p)
 {
     struct model *m = p->m;
@@ -42,9 +49,8 @@ static int sort_and_copy(struct parser *p)
                            MAX(p->hosts[i - 1].index, p->hosts[i].index), p->hosts[i].host.name);
     for (size_t i = 1; i < p->n_vms; i++)
         if (p->vms[i - 1].vm.id == p->vms[i].vm.id)
-            return err_set(p->c.err, ERR_INVALID,
-                           "snapshot: vms[%d]: \"%s\" identifies more than one VM",
-                           MAX(p->vms[i - 1].index, p->vms[i].index), p->vms[i].vm.id);
+            return model_refuse_duplicate_vm(p, MAX(p->vms[i - 1].index, p->vms[i].index),
+                                             p->vms[i].vm.id);
     for (size_t i = 1; i < p->n_rules; i++)
         if (p->rules[i - 1].rule.name == p->rules[i].rule.name)
             return err_set(p->c.err, ERR_INVALID,
@@ -54,11 +60,6 @@ static int sort_and_copy(struct parser *p)
     m->hosts = arena_array(p->c.arena, p->n_hosts, sizeof *m->hosts);
     for (size_t i = 0; i < p->n_hosts; i++)
         m->hosts[i] = p->hosts[i].host;
-    m->n_vms = (int)p->n_vms;
-    size_t spare = p->shared != NULL && p->shared->is_base ? (size_t)p->shared->spare_vms : 0;
-    m->vms = arena_array(p->c.arena, p->n_vms + spare, sizeof *m->vms);
-    for (size_t i = 0; i < p->n_vms; i++)
-        m->vms[i] = p->vms[i].vm;
     return 0;
 }
 
@@ -93,10 +94,10 @@ static void find_processors(struct parser *p)
         if (h->cores != QUANTITY_UNKNOWN && (m->fewest_cores == 0 || h->cores < m->fewest_cores))
             m->fewest_cores = h->cores;
         size_t features = (size_t)h->cpu_features.n;
-        h->cpu_sorted = arena_array(p->c.arena, features, sizeof *h->cpu_sorted);
-        if (features > 0 && i > 0 && same_feature_list(h, h - 1)) {
-            memcpy(h->cpu_sorted, h[-1].cpu_sorted, features * sizeof *h->cpu_sorted);
-        } else if (features > 0) {
+        bool repeats = features > 0 && i > 0 && same_feature_list(h, h - 1);
+        h->cpu_sorted =
+            repeats ? h[-1].cpu_sorted : arena_array(p->c.arena, features, sizeof *h->cpu_sorted);
+        if (features > 0 && !repeats) {
             memcpy(h->cpu_sorted, h->cpu_features.items, features * sizeof *h->cpu_sorted);
             qsort(h->cpu_sorted, features, sizeof *h->cpu_sorted, by_text);
         }
@@ -121,22 +122,46 @@ static int resolve_vm_hosts(struct parser *p)
         const char *name = p->vms[i].host_name;
         if (name == NULL)
             continue;
-        m->vms[i].host = m->vms[i].home = name_table_get(&hosts, name);
-        if (m->vms[i].host == MODEL_NONE)
+        struct model_vm *vm = &p->vms[i].vm;
+        vm->host = vm->home = name_table_get(&hosts, name);
+        if (vm->host == MODEL_NONE)
             return err_set(p->c.err, ERR_INVALID, "snapshot: vms[%d].host: there is no host \"%s\"",
                            p->vms[i].index, name);
-        m->hosts[m->vms[i].host].n_vms++;
+    }
+    return 0;
+}
+
+static int copy_vms(struct parser *p)
+{
+    struct model *m = p->m;
+    if (p->shared != NULL && p->shared->is_base)
+        return model_merge_vms(p);
+    m->n_vms = (int)p->n_vms;
+    m->vms = arena_array(p->c.arena, p->n_vms, sizeof *m->vms);
+    for (size_t i = 0; i < p->n_vms; i++)
+        m->vms[i] = p->vms[i].vm;
+    return 0;
+}
+
+static void list_vms_by_host(struct parser *p)
+{
+    struct model *m = p->m;
+    _cleanup_(freep) int *host = xcalloc((size_t)m->n_vms + 1, sizeof *host);
+    for (int v = 0; v < m->n_vms; v++) {
+        PREFETCH_FIELD(m, v, host);
+        host[v] = m->vms[v].host;
+        if (host[v] != MODEL_NONE)
+            m->hosts[host[v]].n_vms++;
     }
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].vms = arena_array(p->c.arena, (size_t)m->hosts[h].n_vms, sizeof(int));
         m->hosts[h].n_vms = 0;
     }
     for (int v = 0; v < m->n_vms; v++)
-        if (m->vms[v].host != MODEL_NONE) {
-            struct model_host *h = &m->hosts[m->vms[v].host];
+        if (host[v] != MODEL_NONE) {
+            struct model_host *h = &m->hosts[host[v]];
             h->vms[h->n_vms++] = v;
         }
-    return 0;
 }
 
 /* For references to VMs by name. */
@@ -469,8 +494,11 @@ int model_resolve(struct parser *p)
     int rc = sort_and_copy(p);
     if (rc == 0)
         rc = resolve_vm_hosts(p);
+    if (rc == 0)
+        rc = copy_vms(p);
     if (rc < 0)
         return rc;
+    list_vms_by_host(p);
     find_processors(p);
     struct name_index names = {0};
     index_names(p, &names);

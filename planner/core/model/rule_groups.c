@@ -1,8 +1,12 @@
 #include "planner/core/model/rule_groups.h"
 
+#include "planner/core/model/name_table.h"
+#include "planner/core/model/prefetch.h"
+
 struct group_member {
     const char *value; /* interned */
     int vm;
+    int next; /* the next member with this value, or MODEL_NONE */
 };
 
 struct rule_list {
@@ -14,13 +18,6 @@ static void append(struct rule_list *list, const struct model_rule *rule)
 {
     ARRAY_RESERVE(list->items, list->cap, list->n + 1);
     list->items[list->n++] = *rule;
-}
-
-static int by_value(const void *a, const void *b)
-{
-    const struct group_member *x = a, *y = b;
-    int order = strcmp(x->value, y->value);
-    return order != 0 ? order : x->vm - y->vm;
 }
 
 static int by_name(const void *a, const void *b)
@@ -38,28 +35,37 @@ static void expand(struct parser *p, const struct raw_rule *raw, const struct mo
     int n = 0;
     for (int i = 0; i < rule->n_vms; i++) {
         const struct model_vm *vm = &p->m->vms[rule->vms[i]];
+        prefetch_tags(p->m, rule->vms[i]);
         const char *value = tag != NULL ? model_tag(&vm->tags, tag) : vm->owner;
         if (value != NULL)
-            members[n++] = (struct group_member){value, rule->vms[i]};
+            members[n++] = (struct group_member){value, rule->vms[i], MODEL_NONE};
     }
-    qsort(members, (size_t)n, sizeof *members, by_value);
+    _cleanup_(name_table_done) struct name_table firsts = name_table_make((size_t)n + 1);
+    for (int i = n; i-- > 0;)
+        members[i].next = name_table_put(&firsts, members[i].value, i);
     if (n == 0 && rule->n_vms > 0) {
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         fields_warn(&p->c, &at, "rule %s selects no VM, because no VM has a value for %s",
                     rule->name, raw->each);
     }
-    for (int first = 0, end = 0; first < n; first = end) {
-        while (end < n && members[end].value == members[first].value)
-            end++;
-        _cleanup_(freep) char *name =
-            xasprintf("%s (%s=%s)", rule->name, tag != NULL ? tag : "owner", members[first].value);
+    _cleanup_(buf_done) struct buf name = {0};
+    buf_addf(&name, "%s (%s=", rule->name, tag != NULL ? tag : "owner");
+    size_t prefix = name.len;
+    for (int first = 0; first < n; first++) {
+        if (name_table_get(&firsts, members[first].value) != first)
+            continue;
+        name.len = prefix;
+        buf_adds(&name, members[first].value);
+        buf_adds(&name, ")");
         struct model_rule group = *rule;
-        group.name = arena_copy(p->c.arena, name, strlen(name));
+        group.name = arena_copy(p->c.arena, name.data, name.len);
         group.is_group = true;
-        group.n_vms = end - first;
+        group.n_vms = 0;
+        for (int i = first; i != MODEL_NONE; i = members[i].next)
+            group.n_vms++;
         group.vms = arena_array(p->c.arena, (size_t)group.n_vms, sizeof *group.vms);
-        for (int i = 0; i < group.n_vms; i++)
-            group.vms[i] = members[first + i].vm;
+        for (int i = first, k = 0; i != MODEL_NONE; i = members[i].next)
+            group.vms[k++] = members[i].vm;
         append(list, &group);
     }
 }

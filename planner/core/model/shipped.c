@@ -12,24 +12,30 @@
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
+static const struct {
+    const char *name;
+    const unsigned char *source;
+    size_t len;
+} all[] = {
+
+#define POLICY(name)                                                                               \
+    {                                                                                              \
+#name, name##_lua, sizeof name##_lua                                                       \
+    }
+    POLICY(alert_relief),  POLICY(balance),           POLICY(consolidation),
+    POLICY(enforce_rules), POLICY(maintenance_drain), POLICY(night_consolidation),
+    POLICY(spread_ha),     POLICY(thermal_relief),
+#undef POLICY
+};
+
+const char *shipped_name(size_t index)
+{
+    return index < ARRAY_SIZE(all) ? all[index].name : NULL;
+}
+
 /* If there is no such policy, *ret_near is the most similar name, or NULL. */
 static const char *find(const char *name, size_t *ret_len, const char **ret_near)
 {
-    const struct {
-        const char *name;
-        const unsigned char *source;
-        size_t len;
-    } all[] = {
-        {"alert_relief", alert_relief_lua, alert_relief_lua_len},
-        {"balance", balance_lua, balance_lua_len},
-        {"consolidation", consolidation_lua, consolidation_lua_len},
-        {"enforce_rules", enforce_rules_lua, enforce_rules_lua_len},
-        {"maintenance_drain", maintenance_drain_lua, maintenance_drain_lua_len},
-        {"night_consolidation", night_consolidation_lua, night_consolidation_lua_len},
-        {"spread_ha", spread_ha_lua, spread_ha_lua_len},
-        {"thermal_relief", thermal_relief_lua, thermal_relief_lua_len},
-    };
-
     const char *names[ARRAY_SIZE(all) + 1] = {NULL};
 
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {

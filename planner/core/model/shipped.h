@@ -9,6 +9,9 @@
 /* The Lua source of "balance" or "balance.lua", without a final NUL; NULL if there is none. */
 const char *shipped_policy(const char *name, size_t *ret_len);
 
+/* The names of the shipped policies, followed by NULL. */
+const char *shipped_name(size_t index);
+
 /* The shipped policy that a misspelt name probably means, or NULL. */
 const char *shipped_nearest(const char *name);
 

@@ -39,6 +39,7 @@ struct state {
     int n_moved;
 
     struct state_counts *counts;             /* [set] */
+    int32_t *count_words;                    /* the memory of all counts */
     int64_t *violations, *violations_before; /* [rule] */
     int64_t hard_violations;
     int n_worse;   /* hard rules with more violations than at the start */

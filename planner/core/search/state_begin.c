@@ -7,19 +7,32 @@
 
 #include "proto/base/err.h"
 
-static void counts_init(struct state_counts *c, int members, int domains)
+/* Returns the number of words that the counts take. With `words`, also sets up the counts there. */
+static size_t counts_init(struct state_counts *c, int members, int domains, int32_t *words)
 {
     uint32_t size = 4;
     while (size < 2 * (uint32_t)members)
         size *= 2;
-    if (size >= (uint32_t)domains) {
-        c->counts = xcalloc((size_t)domains + 1, sizeof *c->counts);
-        return;
-    }
+    c->counts = words;
+    if (size >= (uint32_t)domains)
+        return (size_t)domains + 1;
     c->mask = size - 1;
-    c->counts = xcalloc(size, sizeof *c->counts);
-    c->keys = xmalloc(size * sizeof *c->keys);
-    memset(c->keys, 0xff, size * sizeof *c->keys);
+    if (words != NULL)
+        c->keys = memset(words + size, 0xff, size * sizeof *c->keys);
+    return 2 * (size_t)size;
+}
+
+/* A large cluster has thousands of sets, so their counts share one allocation. */
+static void allocate_counts(struct state *s)
+{
+    const struct instance *in = s->in;
+    size_t n = 0;
+    s->counts = xcalloc((size_t)in->n_sets + 1, sizeof *s->counts);
+    for (int i = 0; i < in->n_sets; i++)
+        n += counts_init(&s->counts[i], in->sets[i].n, in->n_domains[in->sets[i].scope], NULL);
+    int32_t *words = s->count_words = xcalloc(n + 1, sizeof *words);
+    for (int i = 0; i < in->n_sets; i++)
+        words += counts_init(&s->counts[i], in->sets[i].n, in->n_domains[in->sets[i].scope], words);
 }
 
 static void index_sets(struct state *s)
@@ -65,11 +78,10 @@ static void index_rules(struct state *s)
 static void count_sets(struct state *s)
 {
     const struct instance *in = s->in;
-    s->counts = xcalloc((size_t)in->n_sets + 1, sizeof *s->counts);
+    allocate_counts(s);
     for (int i = 0; i < in->n_sets; i++) {
         const struct inst_set *set = &in->sets[i];
         struct state_counts *c = &s->counts[i];
-        counts_init(c, set->n, in->n_domains[set->scope]);
         c->by_presence = true;
         for (int k = s->set_rule_first[i]; k < s->set_rule_first[i + 1]; k++) {
             const struct inst_rule *r =
@@ -84,11 +96,12 @@ static void count_sets(struct state *s)
     }
 }
 
-static int64_t count_rule(const struct state *s, const struct inst_rule *r)
+/* `list` has room for the members. */
+static int64_t count_rule(const struct state *s, const struct inst_rule *r,
+                          struct kind_member *list)
 {
     const struct inst_set *set = &s->in->sets[r->set];
     const int *domain = s->in->domain[set->scope];
-    _cleanup_(freep) struct kind_member *list = xcalloc((size_t)set->n + 1, sizeof *list);
     int n = 0;
     for (int k = 0; k < set->n; k++) {
         int at = s->at[set->members[k]];
@@ -105,11 +118,15 @@ static int64_t count_rule(const struct state *s, const struct inst_rule *r)
 static void count_rules(struct state *s)
 {
     const struct instance *in = s->in;
+    int most = 0;
+    for (int i = 0; i < in->n_sets; i++)
+        most = MAX(most, in->sets[i].n);
+    _cleanup_(freep) struct kind_member *list = xcalloc((size_t)most + 1, sizeof *list);
     s->violations = xcalloc((size_t)in->n_rules + 1, sizeof *s->violations);
     s->alone_on = xcalloc((size_t)in->n_hosts + 1, sizeof *s->alone_on);
     for (int i = 0; i < in->n_rules; i++) {
         const struct inst_rule *r = &in->rules[i];
-        s->violations[i] = count_rule(s, r);
+        s->violations[i] = count_rule(s, r, list);
         if (r->hard)
             s->hard_violations += s->violations[i];
         else
@@ -267,10 +284,6 @@ void search_state_free(struct state *s)
 {
     if (s == NULL)
         return;
-    for (int i = 0; i < s->in->n_sets; i++) {
-        free(s->counts[i].keys);
-        free(s->counts[i].counts);
-    }
     void *const owned[] = {s->at,
                            s->use,
                            s->held,
@@ -279,6 +292,7 @@ void search_state_free(struct state *s)
                            s->service_moves,
                            s->moves_histogram,
                            s->counts,
+                           s->count_words,
                            s->violations,
                            s->violations_before,
                            s->alone_on,

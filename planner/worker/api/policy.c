@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/settings.h"
+#include "planner/core/model/shipped.h"
 #include "planner/core/planner.h"
 #include "planner/worker/api/prelude_lists_lua.h"
 #include "planner/worker/api/prelude_lua.h" /* generated from policies/prelude.lua */
@@ -374,6 +375,18 @@ void policy_compile_prelude(void)
     compiled_load(L, (const char *)prelude_lua, prelude_lua_len, "@" SANDBOX_PRELUDE);
     compiled_load(L, (const char *)prelude_lists_lua, prelude_lists_lua_len, "@" SANDBOX_PRELUDE);
     lua_close(L);
+}
+
+void policy_compile_shipped(void)
+{
+    lua_State *L = luaL_newstate();
+    for (size_t i = 0, len = 0; L != NULL && shipped_name(i) != NULL; i++) {
+        const char *source = shipped_policy(shipped_name(i), &len);
+        _cleanup_(freep) char *chunk = xasprintf("@%s.lua", shipped_name(i));
+        compiled_load(L, source, len, chunk);
+    }
+    if (L != NULL)
+        lua_close(L);
 }
 
 static int run_prelude(struct policy *p, struct err *err)

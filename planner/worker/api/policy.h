@@ -116,5 +116,7 @@ void l_push_json_scalar(lua_State *L, const json_t *v);
 
 /* The fork server calls this once, so that its workers inherit the compiled prelude. */
 void policy_compile_prelude(void);
+/* Likewise for the shipped policies, if policy_load() gets the very text of shipped_policy(). */
+void policy_compile_shipped(void);
 
 #endif

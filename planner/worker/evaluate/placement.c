@@ -175,14 +175,18 @@ static int consult_all(struct consultation *c, const json_t *list, bool guards, 
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
         const char *source = json_string_value(json_object_get(json_array_get(list, i), "source"));
-        if (name == NULL || source == NULL || (strstr(source, "guards") != NULL) != guards)
+        size_t len = source != NULL ? strlen(source) : 0;
+        if (name != NULL && source == NULL)
+            source = shipped_policy(name, &len);
+        if (name == NULL || source == NULL ||
+            (memmem(source, len, "guards", strlen("guards")) != NULL) != guards)
             continue;
         struct consulted *p = &c->policies[c->n_policies++];
         p->name = name;
         p->file = xasprintf("%.48s.lua", name);
         p->req = *c->req;
         p->req.policy = source;
-        p->req.policy_len = strlen(source);
+        p->req.policy_len = len;
         p->req.policy_name = p->file;
         if (!guards && c->clock != NULL)
             p->req.limits.lua_ms = c->clock->used_ns / 1000000 +

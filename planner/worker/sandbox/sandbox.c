@@ -354,8 +354,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
     snprintf(chunk, sizeof chunk, "@%s", name);
     struct sandbox *outer = enter(sb);
     sb->being_read = name;
-    int status = trusted ? compiled_load(sb->L, text, len, chunk)
-                         : luaL_loadbufferx(sb->L, text, len, chunk, "t");
+    int status = trusted || compiled_has(text) ? compiled_load(sb->L, text, len, chunk)
+                                               : luaL_loadbufferx(sb->L, text, len, chunk, "t");
     sb->being_read = NULL;
     leave(outer);
     if (status != LUA_OK) {

@@ -288,6 +288,17 @@ static void policies_share_a_snapshot(void **state _unused_)
     cluster_free(c);
 }
 
+static void a_modified_policy_reaches_the_worker(void **state _unused_)
+{
+    struct cluster *c = cluster_new(1, 3, 1, NULL);
+    c->sources[1].source_len--;
+    _cleanup_json_ json_t *policies = leader_placement_policies(c->leader, c->state);
+    assert_int_equal(json_array_size(policies), c->conf.n_policies);
+    for (size_t i = 0; i < json_array_size(policies); i++)
+        assert_int_equal(json_object_get(json_array_get(policies, i), "source") != NULL, i == 1);
+    cluster_free(c);
+}
+
 static void settings_reach_the_model(void **state _unused_)
 {
     struct cluster *c = cluster_new(HOSTS, 3, 1, NULL);
@@ -319,6 +330,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_model_equals_a_snapshot),
         cmocka_unit_test(the_snapshot_text_is_canonical),
         cmocka_unit_test(policies_share_a_snapshot),
+        cmocka_unit_test(a_modified_policy_reaches_the_worker),
         cmocka_unit_test(settings_reach_the_model),
     };
     worker_main_if_asked(argc, argv);

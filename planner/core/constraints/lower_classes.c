@@ -1,0 +1,161 @@
+#include "planner/core/constraints/lower_classes.h"
+
+#include "planner/core/constraints/physical_memory.h"
+
+static inline void add_word(struct class_key *key, uint64_t word)
+{
+    if (key->n == key->cap)
+        ARRAY_RESERVE(key->words, key->cap, key->n + 1);
+    key->words[key->n++] = word;
+}
+
+static inline void add_pointer(struct class_key *key, const void *p)
+{
+    add_word(key, (uintptr_t)p);
+}
+
+static inline void add_number(struct class_key *key, int64_t number)
+{
+    add_word(key, (uint64_t)number);
+}
+
+static inline void add_strings(struct class_key *key, const struct model_strings *s)
+{
+    for (int i = 0; i < s->n; i++)
+        add_pointer(key, s->items[i]);
+    add_pointer(key, NULL);
+}
+
+/* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
+static void shape_key(const struct lower *l, int v, struct class_key *b)
+{
+    const struct model_vm *vm = &l->m->vms[v];
+    const struct model_host *from = &l->m->hosts[vm->host];
+    const char *const names[] = {
+        from->arch,          from->qemu,  from->carrier, from->site,
+        from->failover_site, vm->manager, vm->machine,   vm->n_namesakes > 0 ? vm->id : NULL,
+        vm->cpu_model};
+    b->n = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        add_pointer(b, names[i]);
+    if (vm->cpu_model != NULL)
+        add_pointer(b, from->cpu_model);
+    add_strings(b, &vm->cpu_features);
+    add_strings(b, &vm->cpu_without);
+    add_strings(b, &vm->storage);
+    add_strings(b, &vm->networks);
+    for (int i = 0; i < vm->n_needs; i++)
+        add_pointer(b, vm->needs[i].offer);
+    bool wide = sat_mul(vm->vcpus, 1000) > l->m->fewest_cores; /* for some hosts */
+    int64_t at_home = vm->home != MODEL_NONE ? l->m->hosts[vm->home].cores : 0;
+    int64_t numbers[] = {wide ? vm->vcpus : 0,
+                         fit_has_local_disk(vm, from),
+                         vm->local_disk_mib == QUANTITY_UNKNOWN,
+                         fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
+                         vm->numa_nodes,
+                         vm->reach,
+                         vm->cpu_model != NULL ? from->cpu_class : MODEL_NONE,
+                         vm->cpu_without.known ? l->m->hosts[vm->home].cpu_class : MODEL_NONE,
+                         wide ? MIN(at_home, sat_mul(vm->vcpus, 1000)) : 0};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+        add_number(b, numbers[i]);
+    if (vm->numa_nodes > 0) {
+        add_number(b, vm->memory_mib);
+        add_number(b, vm->vcpus);
+    }
+    if (numbers[1] != 0)
+        add_pointer(b, from->name); /* which storages are local is the source's matter */
+    for (int i = 0; i < vm->storage.n; i++)
+        add_pointer(b, fit_mount(from, vm->storage.items[i]));
+    for (int i = l->place_rule_first[v]; i < l->place_rule_first[v + 1]; i++)
+        add_number(b, l->place_rule[i]);
+}
+
+struct class_slot {
+    const char *key; /* NULL: free */
+    size_t len;
+    int number;
+};
+
+static struct class_slot *class_slot(const struct class_table *t, const char *key, size_t len)
+{
+    const uint64_t golden = 0x9E3779B97F4A7C15U;
+    uint64_t h = 0, word;
+    for (size_t i = 0; i + sizeof word <= len; i += sizeof word) { /* keys are made of words */
+        memcpy(&word, key + i, sizeof word);
+        h = (h << 7 | h >> 57) + word * golden;
+    }
+    size_t at = (h * golden >> 32) & (t->n_slots - 1);
+    while (t->slots[at].key != NULL &&
+           (t->slots[at].len != len || memcmp(t->slots[at].key, key, len) != 0))
+        at = (at + 1) & (t->n_slots - 1);
+    return &t->slots[at];
+}
+
+static void grow_classes(struct class_table *t)
+{
+    struct class_slot *old = t->slots;
+    size_t n = t->n_slots;
+    t->n_slots = n == 0 ? 256 : 2 * n;
+    t->slots = xcalloc(t->n_slots, sizeof *t->slots);
+    for (size_t i = 0; i < n; i++)
+        if (old[i].key != NULL)
+            *class_slot(t, old[i].key, old[i].len) = old[i];
+    free(old);
+}
+
+static int class_number(struct class_table *t)
+{
+    const char *key = (const char *)t->key.words;
+    size_t len = t->key.n * sizeof *t->key.words;
+    if (2 * ((size_t)t->n + 1) > t->n_slots)
+        grow_classes(t);
+    struct class_slot *slot = class_slot(t, key, len);
+    if (slot->key == NULL)
+        *slot = (struct class_slot){arena_copy(&t->keys, key, len), len, t->n++};
+    return slot->number;
+}
+
+void lower_classes_begin(struct lower *l, struct class_table *ret)
+{
+    *ret = (struct class_table){.least_available_mib = physical_least_available_mib(l->m)};
+    l->class_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->class_of);
+    l->shape_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->shape_of);
+}
+
+void lower_classes_add(struct lower *l, struct class_table *t, int vm)
+{
+    const struct model_vm *v = &l->m->vms[vm];
+    shape_key(l, vm, &t->key);
+    l->class_of[vm] = l->shape_of[vm] = class_number(t);
+    int64_t resident_mib = MIN(v->memory_used_mib, v->memory_mib);
+    if (resident_mib <= t->least_available_mib)
+        return;
+    t->key.n = 0;
+    add_number(&t->key, l->shape_of[vm]);
+    add_number(&t->key, resident_mib);
+    l->class_of[vm] = class_number(t);
+}
+
+void lower_classes_end(struct lower *l, struct class_table *t)
+{
+    l->n_classes = t->n;
+    l->class_row = arena_array(&l->arena, (size_t)t->n, sizeof *l->class_row);
+    free(t->slots);
+    free(t->key.words);
+    arena_done(&t->keys);
+}
+
+bool lower_class_allows(struct lower *l, int vm, int host)
+{
+    uint8_t **row = &l->class_row[l->class_of[vm]];
+    if (*row == NULL)
+        *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
+    if ((*row)[host] == 0) {
+        enum fit_code c = fit_compatible(l->m, vm, host, l->p->copy_storage, NULL);
+        if (c == FIT_HOST_IS_SOURCE) /* says nothing about others of its class */
+            return false;
+        (*row)[host] = c == FIT_OK && lower_place_rule(l, vm, host) == MODEL_NONE ? 1 : 2;
+    }
+    return (*row)[host] == 1;
+}

@@ -1,0 +1,33 @@
+/* lower_classes.h - group the VMs that fit the same hosts, so that each host is checked only once
+ * for each group. Pure; internal to lower.c. */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_CLASSES_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_CLASSES_H
+
+#include "planner/core/constraints/lower.h"
+#include "proto/base/util.h"
+
+struct class_key {
+    uint64_t *words;
+    size_t n, cap;
+};
+
+struct class_table {
+    struct arena keys;
+    struct class_slot *slots;
+    size_t n_slots; /* a power of two */
+    int n;
+    struct class_key key; /* scratch space */
+    int64_t least_available_mib;
+};
+
+/* The must rules about hosts must already be indexed. */
+void lower_classes_begin(struct lower *l, struct class_table *ret);
+/* Sets the VM's class and shape. */
+void lower_classes_add(struct lower *l, struct class_table *t, int vm);
+/* Frees the table. */
+void lower_classes_end(struct lower *l, struct class_table *t);
+
+/* Is the VM compatible with the host, and do the must rules about hosts allow the VM there? */
+bool lower_class_allows(struct lower *l, int vm, int host);
+
+#endif
