@@ -273,6 +273,8 @@ static json_t *partial_notes(struct consultation *c)
 
 static void consultation_done(struct consultation *c)
 {
+    if (c->clock != NULL) /* the worker's process ends next, which frees the sandboxes faster */
+        return;
     for (size_t i = 0; i < c->n_policies; i++) {
         evaluation_done(&c->policies[i].e);
         free(c->policies[i].file);

@@ -13,6 +13,8 @@
 /* req->moves is {"request", "reserved", "policies": [{"name", "source"}]}; see
  * planner/core/place.h. Returns {"notes": {"answer", "terms", "reusable"}}. If "reusable" is true,
  * the terms alone suffice to place further VMs with the same tags on this snapshot.
+ * A policy without "source" is the shipped policy of that name. Only a worker process passes a
+ * clock; the sandboxes are then not freed.
  *
  * With "partial": true, the snapshot has only some of the cluster's hosts, and no VM is placed. The
  * notes are then {"terms", "guarded", "needs_cluster"}. "guarded" means that a guard's filter
