@@ -191,7 +191,9 @@ int shaper_add(const struct shaper_flow *flow, struct err *err)
 int shaper_restore(const struct shaper_flow *flow, struct err *err)
 {
     _cleanup_(freep) char *table = table_name(flow);
-    return device_exists(flow->mbps) && may_have_table(table) ? 0 : shaper_add(flow, err);
+    if (device_exists(flow->mbps) && may_have_table(table))
+        return 0;
+    return shaper_add(flow, err) < 0 ? -(int)err->code : 1;
 }
 
 void shaper_remove(const struct shaper_flow *flow)

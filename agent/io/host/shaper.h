@@ -27,7 +27,8 @@ struct shaper_flow {
 
 /* Installs or replaces the flow's rules. Installs nothing if it fails. */
 int shaper_add(const struct shaper_flow *flow, struct err *err);
-/* Installs the rules again if they are gone, for example after a reload of the firewall. */
+/* Installs the rules again if they are gone, for example after a reload of the firewall.
+ * Returns 1 if the rules were gone. */
 int shaper_restore(const struct shaper_flow *flow, struct err *err);
 void shaper_remove(const struct shaper_flow *flow);
 /* Removes any rules of this VM that an earlier run of the agent has left. */

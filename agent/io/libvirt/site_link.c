@@ -93,11 +93,16 @@ bool site_link_keep(struct libvirt *lv, const char *uuid)
     if (!is_due)
         return move != NULL;
     const struct shaper_flow flow = flow_of(move); /* site_link_end() waits for rules_lock */
-    bool is_shaped = shaper_restore(&flow, &err) == 0;
-    if (!is_shaped)
+    int rc = shaper_restore(&flow, &err);
+    if (rc < 0)
         log_warn("VM %s: cannot restore the shaping of the migration: %s", move->vm, err.msg);
+    else if (rc > 0)
+        log_warn("VM %s: another program removed the shaping of the migration, so the link's "
+                 "budget may have been exceeded until now; do not run nft flush ruleset during a "
+                 "migration between sites",
+                 move->vm);
     pthread_mutex_unlock(&rules_lock);
-    return is_shaped;
+    return rc >= 0;
 }
 
 /* libvirt copies all disks at once, and applies its limit to each of them. QEMU also charges holes

@@ -62,7 +62,8 @@ static void two_migrations_share_one_device(void **state _unused_)
 
     shaper_remove(&first);
     assert_true(succeeds("ip link show skein-100 >/dev/null && nft flush ruleset"));
-    assert_ok(shaper_restore(&second, &err), &err);
+    assert_int_equal(shaper_restore(&second, &err), 1);
+    assert_int_equal(shaper_restore(&second, &err), 0);
     assert_true(succeeds("nft list ruleset | grep -q 49152-49215"));
     shaper_remove_stale(second.uuid);
     assert_true(succeeds(NOTHING_IS_LEFT));
