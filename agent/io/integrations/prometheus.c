@@ -299,6 +299,9 @@ void prometheus_report(const struct prometheus *p, const struct view *view,
         if (q->failure.code != ERR_OK)
             health_report(checks, CHECK_QUERY_FAILS, q->key, "cannot get %s: %s", q->key,
                           q->failure.msg);
+        else if (values != NULL && json_object_size(values) == 0)
+            health_report(checks, CHECK_QUERY_FAILS, q->key,
+                          "%s returns no series; check the exporter and the metric's name", q->key);
         else if (stranger != NULL)
             health_report(checks, CHECK_QUERY_FAILS, q->key,
                           "%s has a series for \"%.64s\", but for no host of the cluster; put the "

@@ -33,7 +33,8 @@ check "the server and the queries are set" config set prometheus.url "http://127
     prometheus.token s3cret external.cluster.price '0 - 1.25' external.cluster.infinite '1 / 0' \
     external.host.carbon "$(series 400 instance hv1.example.org:9100) or $(series 30 host hv2)" \
     external.vm.latency "$(series 0.5 domain "$vm")" external.cluster.broken 'sum(' \
-    external.cluster.several "$(series 1 a x) or $(series 2 a y)" external.host.elsewhere "$(series 1 host other)"
+    external.cluster.several "$(series 1 a x) or $(series 2 a y)" external.host.elsewhere "$(series 1 host other)" \
+    external.vm.misspelt no_such_metric
 check "the token is hidden" eval '! skein config show | grep s3cret'
 check "the values reach the snapshot" wait_until 30 snapshot_has \
     '.external == {price: -1.25} and [.hosts[].external.carbon] == [400, 30] and [.vms[].external.latency | values] == [0.5]'
@@ -50,7 +51,8 @@ check "a policy reads them" policy_reads "-1.25 30.0 0.5"
 check "a syntax error is a finding" wait_until 20 finding "parse error"
 check "so are several series for one value" wait_until 20 finding "several series"
 check "and series that match no host" wait_until 20 finding "no host of the cluster"
-check "the faulty queries are removed" config unset external.cluster.broken external.cluster.several external.host.elsewhere
+check "and an empty result" wait_until 20 finding "external.vm.misspelt returns no series"
+check "the faulty queries are removed" config unset external.cluster.broken external.cluster.several external.host.elsewhere external.vm.misspelt
 check "the findings end" wait_until 20 no_finding
 
 kill -STOP $server
