@@ -1,4 +1,5 @@
 /* skein migrate VM HOST: a signed request for one move; or for a disk, to another pool. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -234,6 +235,8 @@ int cmd_migrate(int argc, char **argv)
         return rc;
     if (how_read(&args, &how, &err) < 0 || losses_read(args.losses, &how, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
+    if (cli.n_operands > 1 && cli.operands[1][0] == '\0')
+        return cli_usage(&cli, "the destination is empty; omit it to let Skein choose a host");
     if (cli.n_operands > 1 && args.place != NULL)
         return cli_usage(&cli,
                          "--storage keeps the VM on its host, so do not specify a destination");
@@ -243,8 +246,12 @@ int cmd_migrate(int argc, char **argv)
                                             ? migration_request(&how)
                                             : NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(&cli, &sign, parameters, &how, &signer, &answer, &err) < 0)
+    if (request(&cli, &sign, parameters, &how, &signer, &answer, &err) < 0) {
+        const char *to = cli.n_operands > 1 ? cli.operands[1] : "";
+        if (wait.given && wait.seconds == NULL && isdigit((unsigned char)to[0]))
+            fputs("hint: to limit the wait, write --wait=SECONDS\n", stderr);
         return cli_failed(&err);
+    }
     struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
     return self_approve_request(&approval, answer, &wait);
 }
