@@ -245,7 +245,7 @@ static void mark_vms(struct site_waves *w, struct model *m)
                       NULL, QUANTITY_UNKNOWN, NULL,
                       fit_has_local_disk(vm, &m->hosts[vm->host])
                           ? "start the VM (virsh start --paused is enough)"
-                          : "use --include-shut-off, or start the VM");
+                          : "use --include-shut-off and approve the VM's plan, or start the VM");
     }
 }
 

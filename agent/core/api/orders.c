@@ -278,7 +278,7 @@ static json_t *standing_json(const Skein__Vote *v)
     static const char *const keys[] = {"name",     "policy",      "policy_digest",  "classes",
                                        "hosts",    "max_actions", "moves_per_hour", "windows",
                                        "rollback", "alerts_from", "until_revoked",  "site",
-                                       "to_site"};
+                                       "to_site",  "wave_size",   "together"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (json_object_get(command, keys[i]) != NULL)
             json_object_set(o, keys[i], json_object_get(command, keys[i]));

@@ -2,6 +2,7 @@
  * disks that moves to another site have kept. */
 #include <unistd.h>
 
+#include "agent/core/orders/leftover_release.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
@@ -180,6 +181,13 @@ static int release_files(const struct cli *cli, const struct sign_args *sign, js
 }
 
 /* Files that no release applies to, such as backing files, do not count as a failure. */
+static bool has_failed(const json_t *file)
+{
+    return (json_object_get(file, "release") != NULL ||
+            has_value(file, "reason", LEFTOVER_MODIFIED)) &&
+           !json_is_true(json_object_get(file, "deleted"));
+}
+
 static int release(const struct cli *cli, const struct sign_args *sign, bool dry_run, json_t *doc,
                    struct err *err)
 {
@@ -204,8 +212,7 @@ static int release(const struct cli *cli, const struct sign_args *sign, bool dry
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     for (size_t i = 0; i < json_array_size(list); i++)
-        kept += json_object_get(json_array_get(list, i), "release") != NULL &&
-                !json_is_true(json_object_get(json_array_get(list, i), "deleted"));
+        kept += has_failed(json_array_get(list, i));
     if (dry_run || kept == 0)
         return 0;
     return err_set(err, ERR_CONFLICT,

@@ -1,6 +1,7 @@
 #include "agent/ctl/inspect/status_view.h"
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -156,7 +157,9 @@ static void print_sites(FILE *to, const json_t *status)
         if (text_at(o, "obstacle") != NULL)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
         if (strcmp(text_or(o, "state", ""), "paused") == 0)
-            fprintf(to, "         %s;  to resume: skein drain --site %s --to-site %s\n",
+            fprintf(to,
+                    "         %s;  to resume: skein drain --site %s --to-site "
+                    "%s " SITE_DRAIN_OPTIONS_HINT "\n",
                     text_or(o, "reason", "the drain is paused"), text_or(o, "site", "?"),
                     text_or(o, "to_site", "?"));
         if (strcmp(text_or(o, "state", ""), "done") == 0)

@@ -76,6 +76,20 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
     return with_shut_off ? site_place_shut_off(snapshot, *ret, err) : 0;
 }
 
+char *site_drain_command(const json_t *order)
+{
+    struct buf line = {0};
+    int64_t wave_size = number_at(order, "wave_size");
+    buf_addf(&line, "skein drain --site %s --to-site %s", text_or(order, "site", "SITE"),
+             text_or(order, "to_site", "SITE"));
+    if (text_at(order, "together") != NULL)
+        buf_addf(&line, " --together %s", text_at(order, "together"));
+    if (wave_size > 0 && wave_size != SITE_WAVE_SIZE)
+        buf_addf(&line, " --wave-size %lld", (long long)wave_size);
+    _cleanup_(freep) char *raw = buf_take(&line);
+    return text_escape(raw);
+}
+
 static const json_t *find_drain(const json_t *status, const char *site)
 {
     const json_t *drains = json_object_get(status, "site_drains");
@@ -214,14 +228,14 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
     if (json_is_true(json_object_get(f->status, "stale")))
         return 0; /* an election, or an outage of the link */
     const json_t *drain = find_drain(f->status, site);
-    bool is_paused = strcmp(text_or(drain, "state", ""), "paused") == 0;
-    if (is_paused && text_at(drain, "reason") != NULL)
-        return err_set(err, ERR_NOT_FOUND,
-                       "the drain is paused, because %s; to resume, run: skein drain --site %.64s "
-                       "--to-site %.64s",
-                       text_at(drain, "reason"), site, text_or(drain, "to_site", "SITE"));
-    if (drain == NULL || is_paused)
+    if (drain == NULL)
         return not_drained(site, err);
+    if (strcmp(text_or(drain, "state", ""), "paused") == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "the drain is paused%s%s; to resume, run: skein drain --site %.64s "
+                       "--to-site %.64s " SITE_DRAIN_OPTIONS_HINT,
+                       text_at(drain, "reason") != NULL ? ", because " : "",
+                       text_or(drain, "reason", ""), site, text_or(drain, "to_site", "SITE"));
     bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
     bool is_idle = text_at(drain, "reason") == NULL && follow_now() >= f->forecast_at;
     if (!is_running || is_idle) {
@@ -338,11 +352,13 @@ static int pause_failed(struct err *err)
 static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
                        const struct sign_args *sign, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *removed = json_array();
+    _cleanup_json_ json_t *doc = NULL, *status = NULL, *removed = json_array();
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (cli_call(cli, "/v1/orders", NULL, &doc, err) < 0 || sign_open(cli, sign, &signer, err) < 0)
+    if (cli_call(cli, "/v1/orders", NULL, &doc, err) < 0 ||
+        cli_call(cli, "/v1/status", NULL, &status, err) < 0 ||
+        sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
-    const json_t *orders = json_object_get(doc, "orders");
+    const json_t *orders = json_object_get(doc, "orders"), *newest = NULL;
     for (size_t i = 0; i < json_array_size(orders); i++) {
         const json_t *order = json_array_get(orders, i);
         _cleanup_json_ json_t *answer = NULL;
@@ -354,16 +370,19 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
                       "/v1/orders", &answer, err) < 0)
             return pause_failed(err);
         json_array_append(removed, json_object_get(order, "id"));
+        newest = order;
     }
     if (json_array_size(removed) == 0)
         return not_drained(a->site, err);
     _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
+    _cleanup_(freep) char *resume = site_drain_command(newest);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
+    else if (strcmp(text_or(find_drain(status, a->site), "state", ""), "done") == 0)
+        printf("The drain of %s has ended, and the site accepts new VMs again.\n", a->site);
     else
-        printf("The drain of %s is paused; a running migration finishes. To resume, start the "
-               "drain again.\n",
-               a->site);
+        printf("The drain of %s is paused; a running migration finishes. To resume, run: %s\n",
+               a->site, resume);
     return 0;
 }
 

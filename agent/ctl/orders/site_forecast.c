@@ -61,7 +61,22 @@ static json_t *wave_json(const struct model *m, const struct planner_result *wav
     return o;
 }
 
-static json_t *blocked_json(const struct model *m, const struct site_waves *waves)
+/* Between sites, a mapping is the usual remedy for a missing network or pool. */
+static char *remedy_of(const struct fit_refusal *why, const json_t *order)
+{
+    char *remedy = text_label(why->relax, sizeof why->relax);
+    if (why->code != FIT_NETWORK && why->code != FIT_DISK_NO_POOL)
+        return remedy;
+    const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
+    char *longer = xasprintf("%s%smap the %s: skein config set links.%s.%s.%ss OLD=NEW", remedy,
+                             remedy[0] != '\0' ? ", or " : "", kind, text_or(order, "site", "?"),
+                             text_or(order, "to_site", "?"), kind);
+    free(remedy);
+    return longer;
+}
+
+static json_t *blocked_json(const struct model *m, const struct site_waves *waves,
+                            const json_t *order)
 {
     json_t *list = json_array();
     for (int v = 0; v < m->n_vms; v++) {
@@ -72,7 +87,7 @@ static json_t *blocked_json(const struct model *m, const struct site_waves *wave
                             why->code != FIT_VM_NOT_RUNNING && why->code != FIT_GROUP_STAYS &&
                             why->code != FIT_DEADLINE;
         _cleanup_(freep) char *message = text_label(why->message, sizeof why->message);
-        _cleanup_(freep) char *remedy = text_label(why->relax, sizeof why->relax);
+        _cleanup_(freep) char *remedy = remedy_of(why, order);
         json_array_append_new(
             list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "vm", vm_label(&m->vms[v]), "host",
                             m->hosts[m->vms[v].host].name, "code", fit_code_name(why->code),
@@ -193,7 +208,7 @@ int site_forecast(const json_t *snapshot, const json_t *order, json_t **ret, str
                      text_at(order, "site"), "to_site", text_at(order, "to_site"), "at",
                      canon_time((uint64_t)m->taken_at), "ends_at", canon_time((uint64_t)end),
                      "link", link_json(link), "mappings", mappings_json(m, link, site), "waves",
-                     list, "blocked", blocked_json(m, waves));
+                     list, "blocked", blocked_json(m, waves, order));
     put_totals(*ret, "predicted");
     return 0;
 }

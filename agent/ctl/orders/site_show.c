@@ -112,11 +112,37 @@ static json_t *mapping_sentence(const json_t *m, const char *site)
     return json_sprintf("%s for %lld VM%s.", rule, (long long)vms, vms == 1 ? "" : "s");
 }
 
+/* Explains the migrations that make the totals misleading. */
+static void add_exceptions(const json_t *doc, json_t *sentences)
+{
+    const json_t *waves = json_object_get(doc, "waves");
+    size_t unmeasured = 0, undone = 0;
+    for (size_t i = 0; i < json_array_size(waves); i++) {
+        const json_t *moves = json_object_get(json_array_get(waves, i), "moves");
+        for (size_t k = 0; k < json_array_size(moves); k++) {
+            const json_t *m = json_array_get(moves, k);
+            undone += text_at(m, "rolled_back_by") != NULL;
+            unmeasured += strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0 &&
+                          number_at(m, "measured.mib") == QUANTITY_UNKNOWN;
+        }
+    }
+    if (undone > 0)
+        json_array_append_new(sentences,
+                              json_sprintf("The totals include %zu migration%s rolled back.",
+                                           undone, undone == 1 ? " that was" : "s that were"));
+    if (unmeasured > 0)
+        json_array_append_new(
+            sentences, json_sprintf("The measured totals lack the data of %zu migration%s, for "
+                                    "example because an agent restarted.",
+                                    unmeasured, unmeasured == 1 ? "" : "s"));
+}
+
 static void add_report_sentences(const json_t *doc, json_t *sentences)
 {
     char mib[TEXT_SIZE], duration[TEXT_SIZE];
     const json_t *f = json_object_get(doc, "signed_forecast");
     json_array_append_new(sentences, json_string("Predictions are in brackets."));
+    add_exceptions(doc, sentences);
     if (number_at(doc, "migrations") > number_at(doc, "vms"))
         json_array_append_new(
             sentences,

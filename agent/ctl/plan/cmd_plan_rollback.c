@@ -1,11 +1,13 @@
 /* skein plan rollback: a signed request that what a plan moved goes back to where it was. */
 #include <unistd.h>
 
+#include "agent/core/orders/leftover_release.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
+#include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/plan/plan_view.h"
-#include "agent/ctl/plan/wait.h"
+#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/canon.h"
@@ -18,7 +20,7 @@ static const char help[] =
     "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
     "running, cancel it first. Requires the operator or admin role.\n\n"
     "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
-    "plan approve --rollback and that approval is still valid.\n\n"
+    "plan approve --rollback and that approval is still valid.\n\n" SELF_APPROVAL_HELP
     "If VMs return to a site that is being drained, the request pauses that drain.\n\n" SIGN_HELP
     "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
     "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
@@ -126,12 +128,52 @@ static void warn_of_site_drain(const struct cli *cli, const json_t *doc)
         const char *site = text_at(order, "site");
         if (site == NULL || !leaves_drained_site(doc, order))
             continue;
+        _cleanup_(freep) char *resume = site_drain_command(order);
         fprintf(stderr,
                 "warning: this rollback pauses the drain of site %s; to resume the drain later, "
-                "run: skein drain --site %s --to-site %s\n",
-                site, site, text_or(order, "to_site", "SITE"));
+                "run: %s\n",
+                site, resume);
         return;
     }
+}
+
+/* Is a VM or a leftover file on the destination of its VM's move? */
+static bool is_at_destination(const json_t *item, const json_t *moves)
+{
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        const json_t *move = json_array_get(moves, i);
+        if (json_equal(json_object_get(item, "uuid"), json_object_get(move, "uuid")))
+            return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
+    }
+    return false;
+}
+
+/* A dry run has no plan for the leader to check, so it looks for the usual obstacles itself. */
+static int check_obstacles(const struct cli *cli, const json_t *moves, struct err *err)
+{
+    _cleanup_json_ json_t *vms = NULL, *leftovers = NULL;
+    if (cli_call(cli, "/v1/vms", NULL, &vms, err) < 0)
+        return -(int)err->code;
+    size_t returned = 0;
+    for (size_t i = 0; i < json_array_size(json_object_get(vms, "vms")); i++)
+        returned += is_at_destination(json_array_get(json_object_get(vms, "vms"), i), moves);
+    if (returned >= json_array_size(moves))
+        return err_set(err, ERR_CONFLICT,
+                       "the plan's VMs are already back on their original hosts");
+    struct err ignored; /* an older agent lacks the route */
+    if (cli_get(cli, "/v1/leftovers", &leftovers, &ignored) < 0)
+        return 0;
+    const json_t *files = json_object_get(leftovers, "leftovers");
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        const json_t *file = json_array_get(files, i);
+        if (strcmp(text_or(file, "reason", ""), LEFTOVER_MODIFIED) == 0 &&
+            is_at_destination(file, moves))
+            return err_set(err, ERR_CONFLICT,
+                           "%s on %s was modified after the migration, and a rollback does not "
+                           "overwrite that file; move the file away",
+                           text_or(file, "path", "?"), text_or(file, "host", "?"));
+    }
+    return 0;
 }
 
 /* The plan as it is named by its own body, not by who answered. */
@@ -165,25 +207,26 @@ static bool ask_person(const char *digest, const char *name)
            (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0);
 }
 
-static int request(const struct cli *cli, const struct rollback_args *args, json_t **ret,
-                   struct err *err)
+static int request(const struct cli *cli, const struct rollback_args *args, struct signer **signer,
+                   json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *moves = NULL;
-    _cleanup_(sign_closep) struct signer *signer = NULL;
     char digest[HASH_HEX_SIZE];
     int rc;
     if ((rc = read_plan(cli, &doc, digest, err)) < 0 ||
         (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0)
         return rc;
     warn_of_site_drain(cli, doc);
-    if (args->dry_run || (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
+    if (args->dry_run)
+        return check_obstacles(cli, moves, err);
+    if ((rc = sign_open(cli, &args->sign, signer, err)) < 0)
         return rc;
-    if (!args->sign.yes && !ask_person(digest, sign_name(signer)))
+    if (!args->sign.yes && !ask_person(digest, sign_name(*signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%.12s/rollback", digest);
     json_t *command = json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,
                                 (size_t)(PLAN_ID_SIZE - 1), "digest", digest, "moves", moves);
-    return sign_post(cli, signer, command, path, ret, err);
+    return sign_post(cli, *signer, command, path, ret, err);
 }
 
 int cmd_plan_rollback(int argc, char **argv)
@@ -203,10 +246,13 @@ int cmd_plan_rollback(int argc, char **argv)
         return rc;
     if (!args.sign.yes && !args.dry_run && !isatty(STDIN_FILENO))
         return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
-    if (request(&cli, &args, &answer, &err) < 0)
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (request(&cli, &args, &signer, &answer, &err) < 0)
         return cli_failed(&err);
     if (args.dry_run)
         return 0;
-    bool pending = strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") == 0;
-    return wait_answered(&cli, answer, pending, &args.wait);
+    if (strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") != 0)
+        return wait_answered(&cli, answer, false, &args.wait);
+    struct self_approval approval = self_approval_open(&cli, signer, &args.sign, &args.wait);
+    return self_approve_request(&approval, answer, &args.wait);
 }

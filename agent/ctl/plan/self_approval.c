@@ -202,6 +202,8 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
     const char *id = text_or(answer, "plan", "");
     if (!a->enabled || id[0] == '\0' || id[strspn(id, "0123456789abcdef")] != '\0') {
         self_approval_hint(a);
+        if (!a->possible && wait->given)
+            fputs("hint: another user must approve the plan with skein plan approve\n", stderr);
         return wait_answered(a->cli, answer, true, wait);
     }
     if (plan_fetch_verified(a->cli, id, &doc, digest, &err) < 0)

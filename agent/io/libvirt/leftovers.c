@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
+#include "agent/core/orders/leftover_release.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
@@ -375,7 +376,7 @@ static const char *why_kept(const struct observation *o, const struct file_recor
                             enum file_state state)
 {
     if (state == FILE_MODIFIED)
-        return "it was modified after the migration";
+        return LEFTOVER_MODIFIED;
     if (file_record_is_kept_for_site(r) && r->copy[0] != '\0' && r->copy[0] != '/')
         return "it is the VM's disk from before a move to another site";
     if (r->keep[0] != '\0')

@@ -90,6 +90,13 @@ check "it finds any name" history_is .to '["hv4"]' "büro 1"
 check "and filters by user" history_is .event '[]' --user operator
 check "a misspelt name is refused" prints 'did you mean "db1"' fails skein history dbb1
 check "every agent gives the same history" same_history
+rolls_back_alone() {
+    local plan
+    plan=$(skein migrate --yes --wait=60 -o json db1 hv4 $(as admin) | jq -er .id)
+    skein plan rollback --yes --wait=60 "$plan" $(as admin)
+    fails guest_on db1 hv4
+}
+check "a script rolls a plan back with --yes --wait" rolls_back_alone
 own_policy_is_automatic() {
     sed 's/name = "thermal_relief"/name = "mine"/' "$REPO/policies/thermal_relief.lua" >"$SIM_FOLDER/mine.lua"
     skein policy auto "$SIM_FOLDER/mine.lua" $(as admin)

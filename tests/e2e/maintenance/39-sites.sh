@@ -69,7 +69,7 @@ check "the first migration of db will fail" sim ctl fate db fail
 check "time slows down, so that the first wave lasts until the pause" sim ctl speed 1
 check "the drain starts" wait_until 30 step --wave-size
 check "a VM is moving" wait_until 60 a_vm_moves
-check "the drain is paused" wait_until 30 step --pause
+check "the drain is paused" wait_until 30 prints "--to-site fra --together app --wave-size 2" step --pause
 check "time speeds up" sim ctl speed 20
 check "the wave ends" wait_until 90 no_plan_runs
 check "and no other wave has started" report_has '(.waves | length) == 1 and .vms_left >= 2'
@@ -93,6 +93,8 @@ check "the drain resumes before the approval" wait_until 30 skein drain --site a
 check "the rollback is approved" approve_rollback
 check "and pauses the drain again" wait_until 30 prints "rollback of plan $wave;  to resume: skein drain --site ams --to-site fra" skein status
 check "a VM with a local disk is back" eval '[[ $(guest_host "<b>wiki") == hv[12] ]]'
+check "a second rollback has nothing to do" wait_until 30 refuses "already back" skein plan rollback "$wave" --dry-run
+check "the report's totals mention the rollback" wait_until 30 prints "rolled back." skein drain --site ams --to-site fra --report
 check "the report marks that migration" wait_until 30 prints "SUCCEEDED, rolled back" skein drain --site ams --to-site fra --report
 
 # ---- a closed time window

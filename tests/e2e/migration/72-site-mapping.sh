@@ -139,3 +139,8 @@ check "but deletes the other disk" on hv1 "test ! -e $OLD/web.qcow2; test -e $OL
 check "the copy is intact" holds_data hv2 $NEW 2
 check "the deletion is audited" audited hv1 leftover.deleted web.qcow2
 check "the file leaves the list" wait_until 20 leftovers_have '[.leftovers[].vm] == ["db"]'
+on hv1 "echo changed >>$OLD/db.img"
+check "a modified source disk is reported" wait_until 40 leftovers_have '.leftovers[0].reason | test("modified")'
+check "and fails the release" exits 1 release --site ams $(as operator)
+check "and the dry run of a rollback" prints "db.img on hv1 was modified" exits 1 \
+    skein plan rollback --dry-run "$(skein drain --site ams --report -o json | jq -r '.waves[-1].plan')"

@@ -266,6 +266,10 @@ static void test_rollback(void **unused _unused_)
     answer_with("POST", post, 200, "{\"plan\":\"aaaabbbbcccc\",\"state\":\"APPROVED\"}");
     _cleanup_(freep) char *dry = xasprintf("plan rollback --dry-run %.12s", digest),
                           *line = xasprintf("plan rollback --yes --key @olga.key %.12s", digest);
+    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"uuid\":\"" UUID_WEB "\",\"host\":\"hv3\"}]}");
+    expect(dry, 1, "  web1  back to hv3\n",
+           "error: CONFLICT: the plan's VMs are already back on their original hosts\n");
+    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"uuid\":\"" UUID_WEB "\",\"host\":\"hv7\"}]}");
     expect(dry, 0, "  web1  back to hv3\n", "");
     assert_null(posted);
     expect(line, 0, "  web1  back to hv3\naaaabbbbcccc\n", "");
