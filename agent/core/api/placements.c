@@ -24,6 +24,10 @@
  * with the same tags and owner share the policies' terms for a whole snapshot. */
 #define EXACT_HOSTS 32
 #define TERMS_MAX 64
+/* Up to this many hosts, a model is built quickly, so it is kept only for a while after a request.
+ */
+#define ON_DEMAND_HOSTS 100
+#define ON_DEMAND_MS (10 * 60000)
 
 struct waiting {
     struct caller caller;
@@ -42,6 +46,7 @@ struct api_placements {
     uint64_t token; /* of the worker's run for queue[0]; 0: none */
 
     struct placement_model *model; /* NULL in a small cluster */
+    msec model_until;              /* mono: see ON_DEMAND_HOSTS */
     struct place_job job;          /* while the policies judge the shortlist of queue[0] */
 
     char *snapshot; /* NULL: the cache is empty */
@@ -380,7 +385,10 @@ static void tend_model(struct api_placements *p, struct api_context *c)
     const struct placement_source from = source_of(c);
     if (p->job.model != NULL)
         return;
-    if (!api_leads(c) || view_count(c->view) <= EXACT_HOSTS)
+    if (p->n > 0)
+        p->model_until = c->step->now.mono + ON_DEMAND_MS;
+    bool wanted = view_count(c->view) > ON_DEMAND_HOSTS || c->step->now.mono < p->model_until;
+    if (!api_leads(c) || view_count(c->view) <= EXACT_HOSTS || !wanted)
         placement_model_free(TAKE_PTR(p->model));
     else if (p->model == NULL)
         p->model = placement_model_new();

@@ -349,6 +349,8 @@ static void release(struct action *a, struct step *s, const char *why)
 
 static void remember(struct exec *e, const struct action *a, const struct err *err)
 {
+    if (e->forgotten == NULL)
+        e->forgotten = xcalloc(EXEC_FORGOTTEN, sizeof *e->forgotten);
     struct forgotten *f = &e->forgotten[e->next_forgotten++ % EXEC_FORGOTTEN];
     snprintf(f->plan, sizeof f->plan, "%s", a->record->plan);
     snprintf(f->action, sizeof f->action, "%s", a->record->action);

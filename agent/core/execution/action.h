@@ -185,7 +185,7 @@ struct exec {
     uint64_t term;
     struct action **actions; /* sorted by plan and action */
     size_t n, cap;
-    struct forgotten forgotten[EXEC_FORGOTTEN];
+    struct forgotten *forgotten; /* owned: a ring of EXEC_FORGOTTEN; NULL until it is needed */
     unsigned next_forgotten;
     struct verify_refusals refusals;
     struct budget *budget; /* owned */

@@ -30,6 +30,7 @@ void exec_free(struct exec *e)
         action_free(e->actions[i]);
     budget_free(e->budget);
     free(e->actions);
+    free(e->forgotten);
     free(e);
 }
 
@@ -159,7 +160,7 @@ void exec_reporter(struct exec *e, struct reporter *reporter)
 /* The newest attempt that ended before it began, or NULL. */
 static const struct forgotten *find_forgotten(const struct exec *e, const Skein__Permit *permit)
 {
-    for (unsigned i = 1; i <= EXEC_FORGOTTEN; i++) {
+    for (unsigned i = 1; e->forgotten != NULL && i <= EXEC_FORGOTTEN; i++) {
         const struct forgotten *f = &e->forgotten[(e->next_forgotten - i) % EXEC_FORGOTTEN];
         if (strcmp(f->plan, permit->plan) == 0 && strcmp(f->action, permit->action) == 0)
             return f;

@@ -14,6 +14,7 @@ void reserve_look_free(struct reserve *r)
 {
     while (r->n_looks > 0)
         look_drop(r, r->n_looks - 1);
+    free(r->looks);
 }
 
 static void look_job(struct step *s, struct look *l, enum hv_kind kind)
@@ -59,6 +60,7 @@ void reserve_look(struct reserve *r, struct step *s, const char *from, uint64_t 
         return;
     }
     renew(r, s, from, q);
+    ARRAY_RESERVE(r->looks, r->cap_looks, r->n_looks + 1);
     struct look *l = &r->looks[r->n_looks++];
     *l = (struct look){.request = id,
                        .question = (Skein__LookVm *)codec_copy(&q->base),

@@ -76,8 +76,8 @@ struct reserve {
     uint64_t term;
     struct hold **holds;
     size_t n, cap;
-    struct look looks[RESERVE_LOOKS_MAX];
-    size_t n_looks;
+    struct look *looks; /* at most RESERVE_LOOKS_MAX */
+    size_t n_looks, cap_looks;
     struct start *starts;
     size_t n_starts, cap_starts;
     struct verify_refusals refusals;

@@ -41,10 +41,10 @@
 #define SILENT_SINCE_MS 10000
 
 struct sample {
-    msec mono;
     msec
         world; /* as much of the hypervisors' time as passed since some moment: no clock is asked */
-    int64_t millicelsius;
+    uint32_t mono; /* the low bits; see sample_age() */
+    int32_t millicelsius;
 };
 
 /* Which of two messages of a host is newer. */
@@ -65,6 +65,7 @@ struct entry {
     struct stamp summary_stamp, detail_stamp;
     struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
     size_t n_samples;
+    msec sampled_mono; /* of the newest sample */
 };
 
 struct view {
@@ -218,9 +219,15 @@ static struct sample *newest_sample(struct entry *e)
     return &e->samples[(e->n_samples - 1) % TREND_SAMPLES];
 }
 
-static msec world_after(const struct sample *s, struct moment now)
+static msec world_now(struct entry *e, struct moment now)
 {
-    return s->world + hv_clock_span(&now.clock, now.mono - s->mono);
+    return newest_sample(e)->world + hv_clock_span(&now.clock, now.mono - e->sampled_mono);
+}
+
+/* The ring spans a few hours at most, so 32 bits hold the distance to the newest sample. */
+static msec sample_age(const struct entry *e, const struct sample *s, struct moment now)
+{
+    return now.mono - e->sampled_mono + (uint32_t)((uint32_t)e->sampled_mono - s->mono);
 }
 
 static void trend_add(struct entry *e, const Skein__HostSummary *s, struct moment now)
@@ -232,14 +239,16 @@ static void trend_add(struct entry *e, const Skein__HostSummary *s, struct momen
     }
     msec world = 0;
     if (e->n_samples > 0) {
-        msec since = now.mono - newest_sample(e)->mono;
+        msec since = now.mono - e->sampled_mono;
         if (since < TREND_SPACING)
             return;
-        world = world_after(newest_sample(e), now);
+        world = world_now(e, now);
         if (since > TREND_WINDOW)
             e->n_samples = 0;
     }
-    e->samples[e->n_samples++ % TREND_SAMPLES] = (struct sample){now.mono, world, millicelsius};
+    e->samples[e->n_samples++ % TREND_SAMPLES] =
+        (struct sample){world, (uint32_t)now.mono, (int32_t)millicelsius};
+    e->sampled_mono = now.mono;
 }
 
 /* Slope of the least-squares line through the samples of the window, in thousandths of a degree a
@@ -249,11 +258,11 @@ static bool trend_slope(struct entry *e, struct moment now, int64_t *ret_millice
     int64_t n = 0, span = 0;
     __int128 sum_t = 0, sum_c = 0, sum_tt = 0, sum_tc = 0;
     size_t have = MIN(e->n_samples, (size_t)TREND_SAMPLES);
-    msec world = have > 0 ? world_after(newest_sample(e), now) : 0;
+    msec world = have > 0 ? world_now(e, now) : 0;
     for (size_t i = 0; i < have; i++) {
         const struct sample *x = &e->samples[(e->n_samples - 1 - i) % TREND_SAMPLES];
         int64_t t = x->world - world;
-        if (t < -TREND_WINDOW && (n >= TREND_SAMPLES_MIN || now.mono - x->mono > TREND_WINDOW))
+        if (t < -TREND_WINDOW && (n >= TREND_SAMPLES_MIN || sample_age(e, x, now) > TREND_WINDOW))
             break;
         n++;
         sum_t += t;

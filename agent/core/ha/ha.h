@@ -9,7 +9,7 @@
  *   signed before the loss or its proof is refused.
  * - Only an interrupted VM is restarted. A stopped VM needs an operator's command.
  *
- * Returned records are borrowed until the next change or ha_tidy(). */
+ * Returned records are borrowed until the next change, ha_tidy() or ha_pack_again(). */
 #ifndef SKEIN_AGENT_CORE_HA_HA_H
 #define SKEIN_AGENT_CORE_HA_HA_H
 
@@ -112,7 +112,9 @@ int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCB
  * so callers see no difference. An idle voter that does not lead rarely needs the records. */
 #define HA_TIDY_EVERY_MS 15000
 void ha_tidy(struct ha *ha);
-bool ha_is_packed(const struct ha *ha);
+bool ha_is_packed(const struct ha *ha); /* also if there are no records */
+/* After a change to packed records: packs them immediately if there are few. */
+void ha_pack_again(struct ha *ha);
 
 Skein__InventoryImage *ha_image(const struct ha *ha); /* NULL if there is nothing to store */
 /* Into a new struct ha. image may be NULL. */

@@ -6,6 +6,9 @@
 
 /* Larger inventories are not packed, because unpacking them would delay a new leader. */
 #define PACKED_BYTES_MAX (4u << 20)
+/* Packing this much takes a few milliseconds. Records that stay unpacked for longer get mixed with
+ * other data in the heap, and their pages cannot be returned afterwards. */
+#define PACKED_AGAIN_BYTES_MAX (256u << 10)
 #define PACKED_LEVEL 1
 
 /* ---- VM records ---- */
@@ -19,9 +22,11 @@ static Skein__VmRecord *copy_without_dictionary(const Skein__VmRecord *vm)
     return (Skein__VmRecord *)codec_copy(&record.base);
 }
 
-static void save_vms(const struct ha *ha, Skein__InventoryImage *m)
+static Skein__InventoryImage *save_vms(const struct ha *ha)
 {
     const struct dictionaries *all = &ha->dictionaries;
+    Skein__InventoryImage *m = xmalloc(sizeof *m);
+    skein__inventory_image__init(m);
     m->n_dictionaries = all->n;
     m->dictionaries = xcalloc(all->n + 1, sizeof *m->dictionaries);
     for (size_t i = 0; i < all->n; i++) {
@@ -37,6 +42,7 @@ static void save_vms(const struct ha *ha, Skein__InventoryImage *m)
         m->vms[i] = m->dictionary_of_vm[i] != 0 ? copy_without_dictionary(vm)
                                                 : (Skein__VmRecord *)codec_copy(&vm->base);
     }
+    return m;
 }
 
 static int restore_vms(struct ha *ha, const Skein__InventoryImage *m, struct err *err)
@@ -65,9 +71,7 @@ static void pack(struct ha *ha)
 {
     size_t len;
     struct buf uuids = {0};
-    Skein__InventoryImage *m = xmalloc(sizeof *m);
-    skein__inventory_image__init(m);
-    save_vms(ha, m);
+    Skein__InventoryImage *m = save_vms(ha);
     _cleanup_(freep) uint8_t *bytes = codec_pack(&m->base, &len);
     skein__inventory_image__free_unpacked(m, NULL);
     size_t capacity = ZSTD_compressBound(len), n = ha->vms.n;
@@ -79,16 +83,22 @@ static void pack(struct ha *ha)
     ha->packed = (struct packed_vms){{size, xmemdup(compressed, size)}, n, buf_take(&uuids)};
 }
 
-static void unpack(struct ha *ha)
+static Skein__InventoryImage *read_packed(const ProtobufCBinaryData *packed)
 {
-    struct err err;
-    _cleanup_(freep) uint8_t *compressed = ha->packed.image.data;
-    size_t size = ha->packed.image.len, len = (size_t)ZSTD_getFrameContentSize(compressed, size);
+    size_t len = (size_t)ZSTD_getFrameContentSize(packed->data, packed->len);
     _cleanup_(freep) uint8_t *bytes = xmalloc(len);
-    size_t found = ZSTD_decompress(bytes, len, compressed, size);
+    size_t found = ZSTD_decompress(bytes, len, packed->data, packed->len);
     REQUIRE(found == len);
     Skein__InventoryImage *m = skein__inventory_image__unpack(NULL, len, bytes);
     REQUIRE(m != NULL);
+    return m;
+}
+
+static void unpack(struct ha *ha)
+{
+    struct err err;
+    Skein__InventoryImage *m = read_packed(&ha->packed.image);
+    free(ha->packed.image.data);
     free(ha->packed.protected_uuids);
     ha->packed = (struct packed_vms){0};
     ha->record_bytes = ha->definition_bytes = ha->unprotected_bytes = ha->n_protected = 0;
@@ -99,41 +109,51 @@ static void unpack(struct ha *ha)
 
 bool ha_is_packed(const struct ha *ha)
 {
-    return ha->packed.n > 0;
+    return ha->vms.n == 0;
 }
 
 void ha_use_vms(const struct ha *ha)
 {
     struct ha *changed = (struct ha *)ha;
     changed->was_used = true;
-    if (ha_is_packed(ha))
+    if (ha->packed.n > 0)
         unpack(changed);
+}
+
+static bool can_pack(const struct ha *ha, size_t bytes_max)
+{
+    return ha->vms.n > 0 && ha->down.n == 0 && ha->record_bytes + ha->definition_bytes <= bytes_max;
 }
 
 void ha_tidy(struct ha *ha)
 {
-    if (!ha->was_used && ha->vms.n > 0 && ha->down.n == 0 &&
-        ha->record_bytes + ha->definition_bytes <= PACKED_BYTES_MAX)
+    if (!ha->was_used && can_pack(ha, PACKED_BYTES_MAX))
         pack(ha);
     ha->was_used = false;
+}
+
+void ha_pack_again(struct ha *ha)
+{
+    if (can_pack(ha, PACKED_AGAIN_BYTES_MAX))
+        pack(ha);
 }
 
 /* ---- snapshots ---- */
 
 Skein__InventoryImage *ha_image(const struct ha *ha)
 {
-    Skein__InventoryImage m = SKEIN__INVENTORY_IMAGE__INIT;
     if (!ha_is_in_use(ha))
         return NULL;
-    ha_use_vms(ha);
-    m.hosts = ha->hosts;
-    m.n_hosts = ha->n_hosts;
-    m.consent = ha->consent_vote;
-    HA_SET(&m, consent_revision, ha->consent_revision);
-    HA_SET(&m, protected_revision, ha->protected_revision);
-    Skein__InventoryImage *image = (Skein__InventoryImage *)codec_copy(&m.base);
-    save_vms(ha, image);
-    return image;
+    Skein__InventoryImage *m = ha->packed.n > 0 ? read_packed(&ha->packed.image) : save_vms(ha);
+    m->n_hosts = ha->n_hosts;
+    m->hosts = xcalloc(ha->n_hosts + 1, sizeof(Skein__HostRecord *));
+    for (size_t i = 0; i < ha->n_hosts; i++)
+        m->hosts[i] = (Skein__HostRecord *)codec_copy(&ha->hosts[i]->base);
+    if (ha->consent_vote != NULL)
+        m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
+    HA_SET(m, consent_revision, ha->consent_revision);
+    HA_SET(m, protected_revision, ha->protected_revision);
+    return m;
 }
 
 static int restore_consent(struct ha *ha, const Skein__Vote *vote, struct err *err)

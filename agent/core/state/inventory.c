@@ -25,9 +25,12 @@ int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct e
                          err) < 0)
         return -(int)err->code;
     st->last.repeated = !ha_is_lost(ha_host(st->ha, m->host));
+    bool was_packed = ha_is_packed(st->ha);
     if (ha_apply_statement(st->ha, m->host, (const Skein__HostStatement *)statement,
                            state_ha_time(st), err) < 0)
         return -(int)err->code;
+    if (was_packed)
+        ha_pack_again(st->ha);
     st->last.kind = STATE_INVENTORY;
     set_text(st->last.about, sizeof st->last.about, m->host);
     return 0;

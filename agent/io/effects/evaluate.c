@@ -1,5 +1,6 @@
 #include "agent/io/effects/evaluate.h"
 
+#include <malloc.h>
 #include <stdio.h>
 
 #include "planner/core/model/settings.h"
@@ -480,8 +481,10 @@ static void on_timer(uv_timer_t *timer)
 {
     struct lane *l = timer->data;
     if (l->worker == NULL) {
-        if (l->n == 0)
+        if (l->n == 0) {
             fork_server_rest(l->stem);
+            malloc_trim(0); /* returns the memory that building the snapshot took */
+        }
         begin_next(l);
         return;
     }

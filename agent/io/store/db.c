@@ -261,6 +261,11 @@ static int open_locked(struct store_db *db, struct err *err)
     return db->kind == STORE_OF_HOST ? store_db_audit_load(db, err) : 0;
 }
 
+void store_db_release_memory(struct store_db *db)
+{
+    sqlite3_db_release_memory(db->sql);
+}
+
 DEFINE_CLEANUP(struct store_db, store_db_close)
 
 int store_db_open(const struct store_conf *conf, struct store_db **ret, struct err *err)

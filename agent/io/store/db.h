@@ -126,6 +126,7 @@ int store_compress(const void *data, size_t len, void **ret, size_t *ret_len, st
 int store_uncompress(const void *data, size_t len, void **ret, size_t *ret_len, struct err *err);
 
 int store_db_open(const struct store_conf *conf, struct store_db **ret, struct err *err);
+void store_db_release_memory(struct store_db *db); /* empties the page cache */
 void store_db_close(struct store_db *db);
 void store_db_hurry(struct store_db *db);     /* it is to be closed soon; from any thread */
 void store_db_note_free(struct store_db *db); /* no other process holds it any more */

@@ -163,6 +163,7 @@ static void *storage_thread(void *arg)
         else
             answer_question(s->db, r);
         post(s, &group);
+        store_db_release_memory(s->db); /* the kernel caches the same pages */
     }
     return NULL;
 }

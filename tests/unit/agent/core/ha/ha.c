@@ -459,8 +459,11 @@ static void only_unused_records_are_packed(void **arg)
     ha_list_protected(f->ha, &list);
     assert_string_equal(list.data, DB1 "\n");
     assert_true(ha_is_packed(f->ha));
+    next_entry(f); /* the image of packed records */
     assert_non_null(ha_holder(db1(f), "hv1"));
     assert_int_equal(ha_revision(f->ha, "hv1"), revision);
+    ha_pack_again(f->ha);
+    assert_true(ha_is_packed(f->ha));
 
     Skein__VmRecord *const *down;
     fence(f, "hv1");
