@@ -16,6 +16,8 @@
 /* Nobody waits for an optimising policy, so its fork server does not stay in memory between two
  * rounds of evaluations. */
 #define PATIENT_STEM_IDLE_MS 2000
+/* Trimming a larger heap after every round would prolong the leader's pauses. */
+#define TRIM_HEAP_MAX ((size_t)16 << 20)
 
 struct pending {
     uint64_t token;
@@ -483,7 +485,8 @@ static void on_timer(uv_timer_t *timer)
     if (l->worker == NULL) {
         if (l->n == 0) {
             fork_server_rest(l->stem);
-            malloc_trim(0); /* returns the memory that building the snapshot took */
+            if (mallinfo2().arena <= TRIM_HEAP_MAX)
+                malloc_trim(0); /* returns the memory that building the snapshot took */
         }
         begin_next(l);
         return;
