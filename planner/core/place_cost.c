@@ -19,10 +19,11 @@ static int64_t left(const struct placing *x, int host, enum lower_resource r)
     return x->l->in.capacity[cell(x, host, r)] - x->s->use[cell(x, host, r)];
 }
 
-static struct rank_vm vm_at(const struct placing *x, int vm)
+static struct rank_vm vm_at(const struct instance *in, int vm)
 {
-    return (struct rank_vm){.size = {demand(x, vm, LOWER_MEMORY), demand(x, vm, LOWER_VCPUS)},
-                            .cores = (double)demand(x, vm, LOWER_CPU) / 1000};
+    const int64_t *d = &in->demand[(size_t)vm * (size_t)in->n_resources];
+    return (struct rank_vm){.size = {d[LOWER_MEMORY], d[LOWER_VCPUS]},
+                            .cores = (double)d[LOWER_CPU] / 1000};
 }
 
 static int64_t capacity(const struct placing *x, int host, enum lower_resource r)
@@ -48,9 +49,14 @@ void place_costs_init(struct placing *x)
     for (int h = 0; h < x->n_hosts; h++)
         x->other_cores[h] = MAX(
             known_or_zero(x->m->hosts[h].used_cores) - x->s->use[cell(x, h, LOWER_CPU)], (milli)0);
-    for (int v = 0; v < x->m->n_vms; v++) {
-        struct rank_vm vm = vm_at(x, v);
-        rank_count_vm(&x->rank, &vm);
+    x->rank = x->job->lowering->sizes;
+}
+
+void place_count_sizes(const struct instance *in, struct rank *ret)
+{
+    for (int v = 0; v < in->n_vms; v++) {
+        struct rank_vm vm = vm_at(in, v);
+        rank_count_vm(ret, &vm);
     }
 }
 
@@ -82,7 +88,7 @@ static double strain_cost(const struct model_host *h)
 
 double place_cost(const struct placing *x, int vm, int host)
 {
-    struct rank_vm v = vm_at(x, vm);
+    struct rank_vm v = vm_at(&x->l->in, vm);
     struct rank_host h = host_at(x, host);
     return rank_cost(&x->rank, &v, &h) + strain_cost(&x->m->hosts[host]);
 }

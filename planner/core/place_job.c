@@ -404,6 +404,7 @@ struct lower *place_job_lower(struct place_job *job)
     w->l = lower_new(&w->problem, &w->verdicts);
     for (int v = job->base->n_vms; v < job->model->n_vms; v++)
         w->l->in.initial[v] = MODEL_NONE;
+    place_count_sizes(&w->l->in, &w->sizes);
     return w->l;
 }
 

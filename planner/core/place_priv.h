@@ -11,6 +11,7 @@ struct place_lowering {
     struct planner_problem problem;
     struct verdicts verdicts;
     struct lower *l;
+    struct rank sizes; /* has counted all VMs */
 };
 
 struct placing {
@@ -49,6 +50,8 @@ bool place_refuse(struct planner_verdict *ret, const char *code, const struct fi
 
 /* ---- place_cost.c ---- */
 
+/* Counts the sizes of the instance's VMs. */
+void place_count_sizes(const struct instance *in, struct rank *ret);
 void place_costs_init(struct placing *x);
 /* Call before place_cost() whenever the placement has changed. */
 void place_costs_update(struct placing *x);

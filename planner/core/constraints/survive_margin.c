@@ -83,8 +83,24 @@ static int next_fit(const struct survive *x, int vm, int *at)
     return -1;
 }
 
+/* The hosts are packed in order, but their VMs are scattered over all arrays. */
+static inline __attribute__((always_inline)) void prefetch_vms_of(const struct survive *x, int host)
+{
+    const struct lower *l = x->l;
+    for (int i = 0; host < l->m->n_hosts && i < l->m->hosts[host].n_vms; i++) {
+        int v = l->m->hosts[host].vms[i];
+        __builtin_prefetch(&l->in.demand[(size_t)v * (size_t)l->in.n_resources]);
+        __builtin_prefetch(&l->class_of[v]);
+        __builtin_prefetch(&l->shape_of[v]);
+        __builtin_prefetch(&l->place_rule_first[v]);
+        __builtin_prefetch(&x->next[v]);
+        __builtin_prefetch(&x->restarted[v]);
+    }
+}
+
 static bool find_packing(struct survive *x, int host, int *margin)
 {
+    prefetch_vms_of(x, host + 1);
     int n = 0, at = host % PACKING_STARTS, v = x->head[host];
     for (; v >= 0 && n < PACKING_HOSTS; v = x->next[v]) {
         int to = restart_rules_order_matters(x->rules, x->s->at, v) ? -1 : next_fit(x, v, &at);

@@ -69,24 +69,43 @@ struct model *model_base_model(const struct model_base *b)
     return b->model;
 }
 
-/* A snapshot that has only the added VMs. The parser sorts VMs by UUID, so `priority` carries each
- * VM's position in the list through the parser. */
+/* Appends the VM as a running VM of the staging host. The parser sorts VMs by UUID, so `priority`
+ * carries the VM's position in the list through the parser. A request may stage thousands of
+ * reserved VMs, so the members are added to the text instead of to a copy of the object. */
+static int stage_vm(json_t *vm, size_t position, struct buf *out, struct err *err)
+{
+    static const char *const replaced[] = {"host", "state", "priority"};
+    _cleanup_json_ json_t *copy = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(replaced); i++)
+        if (json_object_get(vm, replaced[i]) != NULL) {
+            vm = copy = copy != NULL ? copy : json_copy(vm);
+            json_object_del(copy, replaced[i]);
+        }
+    int rc = canon_append(vm, out, err);
+    if (rc < 0)
+        return rc;
+    out->len--; /* the closing brace */
+    buf_adds(out, json_object_size(vm) > 0 ? "," : "");
+    buf_adds(out, "\"host\":\"" MODEL_STAGING_HOST "\",\"state\":\"running\",");
+    if (json_object_get(vm, "uuid") == NULL)
+        buf_addf(out, "\"uuid\":\"~%zu\",\"priority\":%zu}", position, position);
+    else
+        buf_addf(out, "\"priority\":%zu}", position);
+    return 0;
+}
+
+/* A snapshot that has only the added VMs. */
 static int staging_snapshot(const json_t *vms, struct buf *out, struct err *err)
 {
-    json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        json_t *vm = json_copy(json_array_get(vms, i));
-        if (json_object_get(vm, "uuid") == NULL)
-            json_object_set_new(vm, "uuid", json_sprintf("~%zu", i));
-        json_object_set_new(vm, "host", json_string(MODEL_STAGING_HOST));
-        json_object_set_new(vm, "state", json_string("running"));
-        json_object_set_new(vm, "priority", json_integer((json_int_t)i));
-        json_array_append_new(list, vm);
+    int rc = 0;
+    buf_adds(out, "{\"schema\":\"skein.snapshot/1\",\"hosts\":[{\"name\":\"" MODEL_STAGING_HOST
+                  "\",\"state\":\"maintenance\"}],\"vms\":[");
+    for (size_t i = 0; rc == 0 && i < json_array_size(vms); i++) {
+        buf_adds(out, i > 0 ? "," : "");
+        rc = stage_vm(json_array_get(vms, i), i, out, err);
     }
-    _cleanup_json_ json_t *doc =
-        json_pack("{s:s, s:[{s:s, s:s}], s:o}", "schema", "skein.snapshot/1", "hosts", "name",
-                  MODEL_STAGING_HOST, "state", "maintenance", "vms", list);
-    return canon_append(doc, out, err);
+    buf_adds(out, "]}");
+    return rc;
 }
 
 static void *grown(struct arena *a, const void *items, int n, int more, size_t size)

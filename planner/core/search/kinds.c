@@ -287,8 +287,17 @@ static int by_domain(const void *a, const void *b)
 
 int64_t kind_count(const struct inst_rule *r, struct kind_member *members, int n)
 {
-    if (n > 1)
+    enum { FEW = 8 }; /* most rules are this small, and a cluster may have thousands of rules */
+
+    if (n > FEW)
         qsort(members, (size_t)n, sizeof *members, by_domain);
+    for (int i = 1; n <= FEW && i < n; i++) {
+        struct kind_member member = members[i];
+        int at = i;
+        for (; at > 0 && members[at - 1].domain > member.domain; at--)
+            members[at] = members[at - 1];
+        members[at] = member;
+    }
     return kinds[r->kind].count(r, members, n);
 }
 

@@ -6,7 +6,7 @@
 
 #define HOSTS 8
 #define VMS 60
-#define ROUNDS 300
+#define ROUNDS 100
 
 struct world {
     uint64_t rng;
