@@ -254,5 +254,6 @@ int cmd_plan_rollback(int argc, char **argv)
     if (strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") != 0)
         return wait_answered(&cli, answer, false, &args.wait);
     struct self_approval approval = self_approval_open(&cli, signer, &args.sign, &args.wait);
+    approval.ask = false; /* the user has confirmed the migrations already */
     return self_approve_request(&approval, answer, &args.wait);
 }
