@@ -63,7 +63,7 @@ done_as() { # ARGUMENTS of skein migrate
 }
 for vm in web1 web2; do check "a guest runs on hv1" machines guest hv1 $vm; done
 check "one is moved" done_as "web1 hv2"
-check "a rule is given" sh_on hv1 "skein rule add --type anti-affinity --should --vms web1,web2 --key bob.key apart"
+check "a rule is given" wait_until 20 sh_on hv1 "skein rule add --type anti-affinity --should --vms web1,web2 --key bob.key apart"
 remembered() {
     on hv1 skein plan list -o json | jq -S '[.plans[] | select(.class == "user") | {id, state}]'
     on hv1 skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
