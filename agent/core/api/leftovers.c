@@ -2,6 +2,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/sites.h"
+#include "agent/core/orders/leftover_release.h"
 #include "proto/canon.h"
 
 /* ---- whether a file can be released ---- */
@@ -90,6 +91,8 @@ int api_show_leftovers(const struct api_context *c, const struct api_request *r,
             json_t *o = leftover_json(host->name, l);
             if (site != NULL)
                 json_object_set_new(o, "site", json_string(site));
+            if (l->reason != NULL && strcmp(l->reason, LEFTOVER_MODIFIED) == 0)
+                json_object_set_new(o, "modified", json_true());
             if (l->copy != NULL && l->path != NULL && l->uuid != NULL)
                 json_object_set_new(o, "release", release_json(c, host, l, shared));
             json_array_append_new(list, o);

@@ -2,7 +2,6 @@
  * disks that moves to another site have kept. */
 #include <unistd.h>
 
-#include "agent/core/orders/leftover_release.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
@@ -184,7 +183,7 @@ static int release_files(const struct cli *cli, const struct sign_args *sign, js
 static bool has_failed(const json_t *file)
 {
     return (json_object_get(file, "release") != NULL ||
-            has_value(file, "reason", LEFTOVER_MODIFIED)) &&
+            json_is_true(json_object_get(file, "modified"))) &&
            !json_is_true(json_object_get(file, "deleted"));
 }
 

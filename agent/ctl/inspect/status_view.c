@@ -1,7 +1,7 @@
 #include "agent/ctl/inspect/status_view.h"
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/orders/site_drain.h"
+#include "agent/ctl/common/site_command.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/output.h"
+#include "agent/ctl/common/site_command.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -74,20 +75,6 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
     if (site_forecast(snapshot, command, ret, err) < 0)
         return -(int)err->code;
     return with_shut_off ? site_place_shut_off(snapshot, *ret, err) : 0;
-}
-
-char *site_drain_command(const json_t *order)
-{
-    struct buf line = {0};
-    int64_t wave_size = number_at(order, "wave_size");
-    buf_addf(&line, "skein drain --site %s --to-site %s", text_or(order, "site", "SITE"),
-             text_or(order, "to_site", "SITE"));
-    if (text_at(order, "together") != NULL)
-        buf_addf(&line, " --together %s", text_at(order, "together"));
-    if (wave_size > 0 && wave_size != SITE_WAVE_SIZE)
-        buf_addf(&line, " --wave-size %lld", (long long)wave_size);
-    _cleanup_(freep) char *raw = buf_take(&line);
-    return text_escape(raw);
 }
 
 static const json_t *find_drain(const json_t *status, const char *site)

@@ -8,9 +8,6 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/plan/wait.h"
 
-/* The order of a paused drain is gone, and its options with it. */
-#define SITE_DRAIN_OPTIONS_HINT "(add any --together and --wave-size again)"
-
 struct site_drain_args {
     const char *site, *to_site, *wave_size, *together, *page;
     bool dry_run, follow, pause, report, include_shut_off;
@@ -33,9 +30,6 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
  * Only a forecast has "mappings": [{"kind", "from", "to", "vms": a number, or null if unknown}].
  * Only a report has "migrations", and in its moves "uuid" and, after a rollback, "rolled_back_by".
  */
-
-/* Returns the command line that starts an order of /v1/orders again. The caller frees it. */
-char *site_drain_command(const json_t *order);
 
 /* order: the command of agent/core/orders/site_drain.h. */
 int site_forecast(const json_t *snapshot, const json_t *order, json_t **ret, struct err *err);

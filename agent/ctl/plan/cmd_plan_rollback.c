@@ -1,11 +1,10 @@
 /* skein plan rollback: a signed request that what a plan moved goes back to where it was. */
 #include <unistd.h>
 
-#include "agent/core/orders/leftover_release.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
-#include "agent/ctl/orders/site_drain.h"
+#include "agent/ctl/common/site_command.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
@@ -166,8 +165,7 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
     const json_t *files = json_object_get(leftovers, "leftovers");
     for (size_t i = 0; i < json_array_size(files); i++) {
         const json_t *file = json_array_get(files, i);
-        if (strcmp(text_or(file, "reason", ""), LEFTOVER_MODIFIED) == 0 &&
-            is_at_destination(file, moves))
+        if (json_is_true(json_object_get(file, "modified")) && is_at_destination(file, moves))
             return err_set(err, ERR_CONFLICT,
                            "%s on %s was modified after the migration, and a rollback does not "
                            "overwrite that file; move the file away",
