@@ -19,7 +19,9 @@ static const char help[] =
     "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
     "running, cancel it first. Requires the operator or admin role.\n\n"
     "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
-    "plan approve --rollback and that approval is still valid.\n\n" SELF_APPROVAL_HELP
+    "plan approve --rollback and that approval is still valid. If the roster allows\n"
+    "self-approval, the command shows the new plan and asks whether to run it. In a script, use\n"
+    "--yes --wait for the same result.\n\n"
     "If VMs return to a site that is being drained, the request pauses that drain.\n\n" SIGN_HELP
     "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
     "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
@@ -252,6 +254,5 @@ int cmd_plan_rollback(int argc, char **argv)
     if (strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") != 0)
         return wait_answered(&cli, answer, false, &args.wait);
     struct self_approval approval = self_approval_open(&cli, signer, &args.sign, &args.wait);
-    approval.ask = false; /* the user has confirmed the migrations already */
     return self_approve_request(&approval, answer, &args.wait);
 }
