@@ -74,7 +74,7 @@ static inline void put_texts(json_t *o, const char *key, char *const *values, si
 }
 
 /* Like put_texts(), but shares the list of the object `like` (or NULL) if that list is equal. Most
- * hosts and VMs repeat the lists of their predecessor. Nobody may change such a list. */
+ * hosts and VMs repeat the lists of their predecessor. A shared list must not be modified. */
 static inline void share_texts(json_t *o, const json_t *like, const char *key, char *const *values,
                                size_t n)
 {

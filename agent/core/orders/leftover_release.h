@@ -11,8 +11,8 @@
 #include "agent/core/orders/command.h"
 
 #define LEFTOVER_RELEASE_PATH "/v1/leftovers/release"
-/* The reason that a host reports for a file that Skein neither deletes nor overwrites. */
-#define LEFTOVER_MODIFIED "it was modified after the migration"
+/* The reason that a host reports for a source disk that Skein neither deletes nor overwrites. */
+#define LEFTOVER_MODIFIED "the source disk was modified after the migration"
 
 struct leftover_release {
     char path[HV_PATH_MAX], uuid[UUID_SIZE];

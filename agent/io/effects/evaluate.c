@@ -13,7 +13,7 @@
 
 /* Far more than passes between two evaluations while this agent plans. */
 #define STEM_IDLE_MS (10 * 60000)
-/* Nobody waits for an optimising policy, so its fork server does not stay in memory between two
+/* An optimising policy is not urgent, so its fork server does not stay in memory between two
  * rounds of evaluations. */
 #define PATIENT_STEM_IDLE_MS 2000
 /* Trimming a larger heap after every round would prolong the leader's pauses. */

@@ -376,7 +376,8 @@ static const char *why_kept(const struct observation *o, const struct file_recor
                             enum file_state state)
 {
     if (state == FILE_MODIFIED)
-        return LEFTOVER_MODIFIED;
+        return r->kind == FILE_KIND_OLD_DISK ? LEFTOVER_MODIFIED
+                                             : "it was modified after the migration";
     if (file_record_is_kept_for_site(r) && r->copy[0] != '\0' && r->copy[0] != '/')
         return "it is the VM's disk from before a move to another site";
     if (r->keep[0] != '\0')

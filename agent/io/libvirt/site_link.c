@@ -97,7 +97,7 @@ bool site_link_keep(struct libvirt *lv, const char *uuid)
     if (rc < 0)
         log_warn("VM %s: cannot restore the shaping of the migration: %s", move->vm, err.msg);
     else if (rc > 0)
-        log_warn("VM %s: another program removed the shaping of the migration, so the link's "
+        log_warn("VM %s: the migration's traffic shaping rules were removed, so the link's "
                  "budget may have been exceeded until now; do not run nft flush ruleset during a "
                  "migration between sites",
                  move->vm);
