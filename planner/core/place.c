@@ -107,11 +107,11 @@ static void set_allowed_violations(struct search *q)
 static struct candidate assess(struct placing *x, int vm, int host)
 {
     const struct place_job *job = x->job;
-    struct candidate c = {.host = host,
-                          .objections = place_terms_object(x, vm, host, NULL),
-                          .cost = place_cost(x, vm, host),
-                          .repeated = job->kind != PLACE_MIGRATE &&
-                                      job->previous_host[vm - job->first] == host};
+    struct candidate c = {
+        .host = host,
+        .objections = place_terms_object(x, vm, host, NULL),
+        .cost = place_cost(x, vm, host),
+        .repeated = job->previous_host[job->kind == PLACE_MIGRATE ? 0 : vm - job->first] == host};
     state_put(x->s, vm, host);
     c.must_violations = x->s->hard_violations;
     c.should_cost = x->s->cost + lower_wishes(x->l, vm, host);
@@ -402,6 +402,19 @@ static void require_n_plus(struct search *q)
                                            asked));
 }
 
+/* Held capacity is unavailable to the placement, but the N+k check may use it. Otherwise, that
+ * check would count the arriving VM twice. */
+static void hold_capacity(struct placing *x, struct place_arrival arrival)
+{
+    size_t n = (size_t)x->l->in.n_resources;
+    const int64_t *demand = &x->l->in.demand[(size_t)arrival.vm * n];
+    for (size_t r = 0; r < n; r++)
+        x->s->held[(size_t)arrival.host * n + r] += demand[r];
+    x->other_cores[arrival.host] += demand[LOWER_CPU];
+    x->added_cores[arrival.host] += demand[LOWER_CPU];
+    x->added_mib[arrival.host] += known_or_zero(x->m->vms[arrival.vm].memory_mib);
+}
+
 /* Puts the reserved VMs on their hosts, and records the violations. */
 static void prepare(struct search *q)
 {
@@ -412,6 +425,8 @@ static void prepare(struct search *q)
     place_terms_index(x);
     for (int i = 0; i < job->n_reserved; i++)
         put(x, job->base->n_vms + i, job->reserved_host[i]);
+    for (int i = 0; i < job->n_arrivals; i++)
+        hold_capacity(x, job->arrivals[i]);
     for (int i = 0; i < s->in->n_rules; i++) {
         const struct inst_rule *r = &s->in->rules[i];
         q->violations_before[i] = MAX(s->violations[i] - spread_shortfall(s, r, 0), (int64_t)0);

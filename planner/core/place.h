@@ -23,6 +23,12 @@ enum place_kind {
     PLACE_EXISTS,  /* the request names a new VM, but the VM already exists */
 };
 
+/* A running VM for which another host is reserved. The VM counts on its current host until it
+ * migrates, so the reservation affects only capacity, load and rules that keep VMs apart. */
+struct place_arrival {
+    int vm, host;
+};
+
 struct place_job {
     const struct model *base;
     struct model *model; /* base, the staging host, the reserved VMs and the new VMs */
@@ -34,12 +40,14 @@ struct place_job {
     int n_reserved;     /* the reserved VMs follow the base's VMs ... */
     int *reserved_host; /* ... and have these hosts */
     int *previous_host; /* [count] where each VM was reserved before, or MODEL_NONE */
-    json_t *vms;        /* the VMs to place, as a reservation stores them */
-    json_t *warnings;   /* [text] */
-    const char *arch;   /* the VM needs this architecture; NULL: any. Borrowed from the request */
-    int64_t n_plus;     /* QUANTITY_UNKNOWN: that of the snapshot and the policies */
-    int64_t reserve_s;  /* 0: reserve nothing */
-    bool copy_storage;  /* PLACE_MIGRATE: local disks may be copied */
+    struct place_arrival *arrivals; /* sorted by VM */
+    int n_arrivals;
+    json_t *vms;       /* the VMs to place, as a reservation stores them */
+    json_t *warnings;  /* [text] */
+    const char *arch;  /* the VM needs this architecture; NULL: any. Borrowed from the request */
+    int64_t n_plus;    /* QUANTITY_UNKNOWN: that of the snapshot and the policies */
+    int64_t reserve_s; /* 0: reserve nothing */
+    bool copy_storage; /* PLACE_MIGRATE: local disks may be copied */
     bool skip_policies;
     struct place_lowering *lowering; /* owned; shared by place_candidates() and place_run() */
 };
@@ -51,6 +59,8 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
                    struct place_job *ret, struct err *err);
 void place_job_done(struct place_job *job);
 
+/* Is this reserved VM a running VM that is about to be migrated? */
+bool place_vm_migrates(const json_t *vm);
 /* Do the two VMs of reservations have the same UUID, or the same name from their requests? */
 bool place_same_vm(const json_t *a, const json_t *b);
 

@@ -54,11 +54,12 @@ static enum fit_code check_opposite_arrivals(const struct placing *x, int vm, in
         const int *domain = s->in->domain[opposite->scope];
         for (int k = 0; k < opposite->n; k++) {
             const struct model_vm *other = &x->m->vms[opposite->members[k]];
-            if (other->in_flight_to != MODEL_NONE && domain[other->in_flight_to] == domain[host])
+            int to = place_job_destination(x->job, opposite->members[k]);
+            if (to != MODEL_NONE && domain[to] == domain[host])
                 return fit_refuse(why, FIT_RULE_SEPARATE,
                                   "rule %s keeps %s apart from %s, which is migrating to %s",
                                   x->m->rules[r->origin].name, vm_label(&x->m->vms[vm]),
-                                  vm_label(other), x->m->hosts[other->in_flight_to].name);
+                                  vm_label(other), x->m->hosts[to].name);
         }
     }
     return FIT_OK;
@@ -77,12 +78,12 @@ static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
         for (int k = 0; k < set->n; k++) {
             const struct model_vm *other = &x->m->vms[set->members[k]];
             const int *domain = s->in->domain[set->scope];
-            if (other->in_flight_to != MODEL_NONE && domain[other->in_flight_to] == domain[host])
+            int to = place_job_destination(x->job, set->members[k]);
+            if (to != MODEL_NONE && domain[to] == domain[host])
                 return fit_refuse(why, FIT_RULE_ANTI_AFFINITY,
                                   "rule %s keeps %s apart from %s, which is migrating to %s",
                                   x->m->rules[s->in->rules[rule].origin].name,
-                                  vm_label(&x->m->vms[vm]), vm_label(other),
-                                  x->m->hosts[other->in_flight_to].name);
+                                  vm_label(&x->m->vms[vm]), vm_label(other), x->m->hosts[to].name);
         }
     }
     return check_opposite_arrivals(x, vm, host, why);

@@ -16,7 +16,8 @@ static int64_t demand(const struct placing *x, int vm, enum lower_resource r)
 
 static int64_t left(const struct placing *x, int host, enum lower_resource r)
 {
-    return x->l->in.capacity[cell(x, host, r)] - x->s->use[cell(x, host, r)];
+    size_t at = cell(x, host, r);
+    return x->l->in.capacity[at] - x->s->use[at] - x->s->held[at];
 }
 
 static struct rank_vm vm_at(const struct instance *in, int vm)

@@ -126,6 +126,8 @@ static int describe(struct place_job *job, const json_t *request, json_t *vm, st
         json_object_set_new(vm, "name", json_string(vm_label(like)));
         json_object_set_new(vm, "uuid", json_string(like->id));
     }
+    if (like != NULL && job->kind == PLACE_MIGRATE)
+        json_object_set_new(vm, "host", json_string(job->base->hosts[like->host].name));
     int64_t vcpus = number_or(vm, "vcpus", 0);
     if (vcpus == 0 || number_or(vm, "memory_mib", 0) == 0)
         return err_set(err, ERR_INVALID,
@@ -158,9 +160,37 @@ bool place_same_vm(const json_t *a, const json_t *b)
            json_equal(json_object_get(a, "name"), json_object_get(b, "name"));
 }
 
+bool place_vm_migrates(const json_t *vm)
+{
+    return json_object_get(vm, "host") != NULL;
+}
+
+static void add_arrival(struct place_job *job, const char *uuid, int host)
+{
+    int v = uuid != NULL ? model_find_vm(job->base, uuid) : MODEL_NONE;
+    const struct model_vm *vm = v != MODEL_NONE ? &job->base->vms[v] : NULL;
+    if (vm != NULL && vm_takes_resources(vm) && vm->host != host && vm->in_flight_to != host)
+        job->arrivals[job->n_arrivals++] = (struct place_arrival){v, host};
+}
+
+static int by_vm(const void *a, const void *b)
+{
+    return ((const struct place_arrival *)a)->vm - ((const struct place_arrival *)b)->vm;
+}
+
+int place_job_destination(const struct place_job *job, int vm)
+{
+    const struct place_arrival *arrival =
+        bsearch(&(struct place_arrival){.vm = vm}, job->arrivals, (size_t)job->n_arrivals,
+                sizeof *job->arrivals, by_vm);
+    int in_flight_to = job->model->vms[vm].in_flight_to;
+    return arrival != NULL && in_flight_to == MODEL_NONE ? arrival->host : in_flight_to;
+}
+
 static void list_reserved(struct place_job *job, const json_t *reserved, json_t *ret)
 {
     job->reserved_host = xcalloc(json_array_size(reserved) + 1, sizeof *job->reserved_host);
+    job->arrivals = xcalloc(json_array_size(reserved) + 1, sizeof *job->arrivals);
     job->previous_host = xcalloc((size_t)job->count, sizeof *job->previous_host);
     for (int k = 0; k < job->count; k++)
         job->previous_host[k] = MODEL_NONE;
@@ -176,9 +206,14 @@ static void list_reserved(struct place_job *job, const json_t *reserved, json_t 
         }
         if (host == MODEL_NONE || own || !json_is_object(vm))
             continue;
+        if (place_vm_migrates(vm)) {
+            add_arrival(job, text_of(vm, "uuid"), host);
+            continue;
+        }
         job->reserved_host[job->n_reserved++] = host;
         json_array_append(ret, vm);
     }
+    qsort(job->arrivals, (size_t)job->n_arrivals, sizeof *job->arrivals, by_vm);
 }
 
 /* ---- the model ---- */
@@ -320,8 +355,8 @@ static int take_existing(struct place_job *job, const json_t *request, struct er
     if (rc < 0)
         return rc;
     job->kind = vm_takes_resources(&job->base->vms[job->existing]) ? PLACE_MIGRATE : PLACE_START;
-    if (job->kind == PLACE_MIGRATE) /* the destination reserves capacity when the plan runs */
-        job->reserve_s = 0;
+    if (job->kind == PLACE_MIGRATE)
+        job->reserve_s = number_or(request, "reserve_seconds", 0);
     return 0;
 }
 
@@ -423,6 +458,7 @@ void place_job_done(struct place_job *job)
     model_free(job->model);
     free(job->reserved_host);
     free(job->previous_host);
+    free(job->arrivals);
     json_decref(job->vms);
     json_decref(job->warnings);
     *job = (struct place_job){0};

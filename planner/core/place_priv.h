@@ -25,7 +25,7 @@ struct placing {
     int n_vms;
     milli *added_cores; /* [host] expected use of the reserved VMs and those placed so far */
     int64_t *added_mib; /* [host] likewise */
-    milli *other_cores; /* [host] measured use that does not come from VMs */
+    milli *other_cores; /* [host] use that does not come from the host's present VMs */
 
     int *term_index;                       /* [host] its index in the terms, or -1 */
     int *first_objection, *next_objection; /* [host], [objection]: lists that end with -1 */
@@ -36,6 +36,8 @@ struct placing {
 /* ---- place_job.c ---- */
 
 struct lower *place_job_lower(struct place_job *job); /* the job owns the result */
+/* The destination of the VM's running or reserved migration, or MODEL_NONE. */
+int place_job_destination(const struct place_job *job, int vm);
 
 /* ---- place_request.c ---- */
 

@@ -212,8 +212,11 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
             n = 0;
     struct reservations *r = leader_reservations(c->duty);
     int64_t seconds = n > 0 && w->may_reserve ? job->reserve_s : 0;
-    if (n == 1 && reservations_is_held(r, json_array_get(job->vms, 0)))
-        seconds = 0; /* the VM keeps the reservation of its start plan */
+    const char *plan = n == 1 ? reservations_holder(r, json_array_get(job->vms, 0)) : NULL;
+    if (plan != NULL) { /* the VM keeps the reservation of that plan */
+        seconds = 0;
+        json_object_set_new(answer, "plan", json_string(plan));
+    }
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {
         reserve(c, job, w->request, n, answer);

@@ -179,12 +179,12 @@ const char *reservations_find(const struct reservations *r, const json_t *vm, ms
     return NULL;
 }
 
-bool reservations_is_held(const struct reservations *r, const json_t *vm)
+const char *reservations_holder(const struct reservations *r, const json_t *vm)
 {
     for (size_t i = 0; i < r->n; i++)
         if (r->items[i].plan[0] != '\0' && place_same_vm(r->items[i].vm, vm))
-            return true;
-    return false;
+            return r->items[i].plan;
+    return NULL;
 }
 
 void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE])
@@ -198,11 +198,12 @@ void reservations_unhold(struct reservations *r)
         r->items[i].plan[0] = '\0';
 }
 
-void reservations_hold(struct reservations *r, const char *uuid, const char *plan, msec until)
+void reservations_hold(struct reservations *r, const char *uuid, const char *host, const char *plan,
+                       msec until)
 {
     for (size_t i = 0; i < r->n; i++) {
         const char *reserved = json_string_value(json_object_get(r->items[i].vm, "uuid"));
-        if (reserved == NULL || strcmp(reserved, uuid) != 0)
+        if (reserved == NULL || strcmp(reserved, uuid) != 0 || strcmp(r->items[i].host, host) != 0)
             continue;
         r->items[i].until = MAX(r->items[i].until, until);
         snprintf(r->items[i].plan, sizeof r->items[i].plan, "%s", plan);
@@ -259,7 +260,7 @@ void reservations_put(struct reservations *r, const struct view *view, msec now,
     find_all_started(r, view, NULL);
     for (size_t i = 0; i < r->n; i++) {
         const struct reservation *x = &r->items[i];
-        if (is_current(x, now) && view_find(view, x->host) != NULL)
+        if (is_current(x, now) && !place_vm_migrates(x->vm) && view_find(view, x->host) != NULL)
             json_array_append_new(list, json_pack("{s:s, s:I, s:I, s:O*}", "host", x->host, "vcpus",
                                                   number_of(x, "vcpus"), "memory_mib",
                                                   number_of(x, "memory_mib"), "vm",

@@ -1,5 +1,6 @@
-/* reservations.h - capacity that the leader holds for VMs that are about to be created or started.
- * Pure. The leader owns the reservations, and the replicated state has a copy for the next leader.
+/* reservations.h - capacity that the leader holds for VMs that are about to be created, started or
+ * migrated. Pure. The leader owns the reservations, and the replicated state has a copy for the
+ * next leader.
  *
  * A reservation ends when its time is up, or when its host reports the VM as running. A VM that was
  * requested without a name is recognised by its size. */
@@ -12,6 +13,8 @@
 
 #define RESERVATIONS_MAX 2048
 #define RESERVATION_ID_SIZE 9
+/* A reservation outlasts its plan by this time, in which the host reports the running VM. */
+#define RESERVATION_HOLD_MS 10000
 #define RESERVATIONS_REQUEST_BYTES (256u << 10) /* of the JSON of all VMs of one request */
 #define VIEW_SPEAKS_RESERVATIONS 13             /* see view.h */
 
@@ -35,11 +38,13 @@ const char *reservations_find(const struct reservations *r, const json_t *vm, ms
                               struct reservation_terms *ret);
 void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE]);
 
-/* A plan that starts a VM holds the VM's reservation. Call reservations_unhold() first, and then
- * reservations_hold() for each plan that has not ended. */
+/* A plan that starts or migrates a VM holds the VM's reservation on the destination. Call
+ * reservations_unhold() first, and then reservations_hold() for each plan that has not ended. */
 void reservations_unhold(struct reservations *r);
-void reservations_hold(struct reservations *r, const char *uuid, const char *plan, msec until);
-bool reservations_is_held(const struct reservations *r, const json_t *vm);
+void reservations_hold(struct reservations *r, const char *uuid, const char *host, const char *plan,
+                       msec until);
+/* The ID of the plan that holds the VM's reservation, or NULL. */
+const char *reservations_holder(const struct reservations *r, const json_t *vm);
 size_t reservations_count(const struct reservations *r);
 
 /* Drops the reservations that have ended. Call this only when a new snapshot is taken for
@@ -52,7 +57,8 @@ json_t *reservations_current(struct reservations *r, const struct view *view, ms
 /* How many of the host's reserved VMs have started since the last pruning. */
 size_t reservations_started(struct reservations *r, const struct view *view, const char *host);
 
-/* Adds the current reservations to a snapshot, so that migrations leave their capacity free. */
+/* Adds the current reservations to a snapshot, so that migrations leave their capacity free. A
+ * migration's reservation is left out, because it would block that migration's own plan. */
 void reservations_put(struct reservations *r, const struct view *view, msec now, json_t *snapshot);
 
 /* The current reservations as GET /v1/reservations lists them; a new reference. */

@@ -2,12 +2,29 @@
 
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/leader/start_plan.h"
 #include "planner/core/model/shipped.h"
 
 struct reservations *leader_reservations(const struct leader *d)
 {
     return d->reservations;
+}
+
+/* Renews the reservations of the start plans and the users' plans that have not ended. */
+static void hold_reservations(struct reservations *r, const struct state *state, msec now)
+{
+    struct plan *const *plans;
+    if (reservations_count(r) == 0)
+        return;
+    reservations_unhold(r);
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan_body *body = plans[i]->body;
+        bool by_user = strcmp(body->class, "user") == 0;
+        for (size_t k = 0; !plan_state_ended(plans[i]->state) && k < body->n_moves; k++) {
+            const struct plan_move *m = &body->moves[k];
+            if (m->type == PLAN_START || (m->type == PLAN_MIGRATE && by_user))
+                reservations_hold(r, m->uuid, m->to, body->id, now + RESERVATION_HOLD_MS);
+        }
+    }
 }
 
 void leader_load_reservations(const struct leader *d, const struct step *s,
@@ -16,7 +33,7 @@ void leader_load_reservations(const struct leader *d, const struct step *s,
     Skein__Reservation *const *stored;
     size_t n = state_reservations(state, &stored);
     reservations_load(d->reservations, d->term, stored, n, s->now);
-    leader_start_hold(d, s, state);
+    hold_reservations(d->reservations, state, s->now.mono);
 }
 
 uint64_t leader_replicate_reservations(const struct leader *d, struct step *s,

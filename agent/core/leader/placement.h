@@ -6,7 +6,7 @@
 #include "agent/core/leader/leader.h"
 
 struct reservations *leader_reservations(const struct leader *d);
-/* Takes over the stored reservations in a new term, and renews those that start plans hold. */
+/* Takes over the stored reservations in a new term, and renews those that plans hold. */
 void leader_load_reservations(const struct leader *d, const struct step *s,
                               const struct state *state);
 /* Proposes the changes to the reservations. Returns the proposal's token, or 0 if there is none. */

@@ -7,9 +7,6 @@
 #include "planner/core/place.h"
 #include "planner/core/plan/plan_doc.h"
 
-/* A reservation outlasts its plan by this time, in which the host reports the running VM. */
-#define HOLD_MS 10000
-
 /* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
  * format, a new reference. */
 static int check_host(const struct leader *d, const struct step *s, const struct view *view,
@@ -150,7 +147,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};
     reservations_find(d->reservations, vm, s->now.mono, &terms);
-    terms.until = s->now.mono + HOLD_MS;
+    terms.until = s->now.mono + RESERVATION_HOLD_MS;
     reservations_add(d->reservations, view, request->to, vm, terms);
     return 0;
 }
@@ -170,18 +167,4 @@ int leader_start_check(const struct drive *v, struct err *err)
         return rc;
     return check_host(v->d, v->s, v->view, snapshot, len, json_object_get(action, "placement"),
                       move->uuid, move->to, &vm, err);
-}
-
-void leader_start_hold(const struct leader *d, const struct step *s, const struct state *state)
-{
-    struct plan *const *plans;
-    if (reservations_count(d->reservations) == 0)
-        return;
-    reservations_unhold(d->reservations);
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan_body *body = plans[i]->body;
-        const struct plan_move *last = &body->moves[body->n_moves - 1];
-        if (!plan_state_ended(plans[i]->state) && last->type == PLAN_START)
-            reservations_hold(d->reservations, last->uuid, body->id, s->now.mono + HOLD_MS);
-    }
 }

@@ -17,7 +17,4 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
 /* Can the host still take the VM of this start action? */
 int leader_start_check(const struct drive *v, struct err *err);
 
-/* Renews the reservations of the start plans that have not ended. */
-void leader_start_hold(const struct leader *d, const struct step *s, const struct state *state);
-
 #endif

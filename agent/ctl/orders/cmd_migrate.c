@@ -26,7 +26,8 @@ static const char help[] =
     "\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
-    "Without HOST, the destination is the best host according to skein place.\n"
+    "Without HOST, the destination is the best host according to skein place, and that host is\n"
+    "reserved for a running VM until the plan ends.\n"
     "\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n"
     "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"
@@ -190,8 +191,8 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
     else if (cli->n_operands > 1)
         placement_warn_of_heat(cli, text_or(vm, "uuid", ""), to);
     if (cli->n_operands == 1 && choice->mode != MIGRATE_STORAGE) {
-        if ((rc = placement_destination(cli, text_or(vm, "uuid", ""),
-                                        choice->storage != MIGRATE_STORAGE_NONE, &chosen, err)) < 0)
+        if ((rc = placement_destination(cli, vm, choice->storage != MIGRATE_STORAGE_NONE, &chosen,
+                                        err)) < 0)
             return rc;
         to = chosen;
     }

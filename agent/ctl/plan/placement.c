@@ -11,6 +11,9 @@
 #include "tls/pki/file.h"
 
 #define HOSTS_SHOWN 20 /* of each list, without -o wide */
+/* The leader makes the migration's plan within this time, and the plan then holds the reservation.
+ */
+#define MIGRATE_RESERVE_S 30
 
 static void warn(const char *text)
 {
@@ -161,15 +164,31 @@ int placement_check(const json_t *answer, bool explain, struct err *err)
     return err_set(err, ERR_CAPACITY, "%s", text_or(answer, "message", "no host was found"));
 }
 
-int placement_destination(const struct cli *cli, const char *uuid, bool copy_storage, char **ret,
+static int ask_for_migration(const struct cli *cli, const char *uuid, bool copy_storage,
+                             int reserve_s, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *request = json_pack("{s:s, s:b, s:i}", "vm", uuid, "copy_storage",
+                                               copy_storage, "reserve_seconds", reserve_s);
+    return placement_ask(cli, request, ret, err);
+}
+
+int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, char **ret,
                           struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
-    _cleanup_json_ json_t *request = json_pack("{s:s, s:b, s:i}", "vm", uuid, "copy_storage",
-                                               copy_storage, "reserve_seconds", 0);
-    int rc = placement_ask(cli, request, &answer, err);
+    const char *uuid = text_or(vm, "uuid", ""), *state = text_or(vm, "state", "");
+    bool runs = strcmp(state, "running") == 0 || strcmp(state, "paused") == 0;
+    int rc = ask_for_migration(cli, uuid, copy_storage, runs ? MIGRATE_RESERVE_S : 0, &answer, err);
+    if (rc == -ERR_DENIED && runs) /* the connection may have a lesser role than the signing key */
+        rc = ask_for_migration(cli, uuid, copy_storage, 0, &answer, err);
     if (rc < 0)
         return rc;
+    const char *plan = text_at(answer, "plan");
+    if (plan != NULL)
+        return err_set(err, ERR_EXISTS,
+                       "plan %s has already chosen a host for VM %s; approve or cancel that plan; "
+                       "try: skein plan show %s",
+                       plan, text_or(answer, "vm.name", uuid), plan);
     if (placement_check(answer, true, err) < 0)
         return err_set(err, ERR_CAPACITY,
                        "%s; to override a policy or a temperature limit, name the destination: "

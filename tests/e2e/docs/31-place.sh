@@ -72,6 +72,11 @@ check "the plan holds the reservation" prints "holds this reservation" terminal 
 check "until it is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 check "a new VM is defined and started" step "skein start --xml"
 check "and runs" runs web2
+check "a migration waits for approval" terminal 'skein migrate web1 -o json | jq -er .plan >pending'
+check "and its plan holds the destination" wait_until 10 prints "with plan" terminal 'skein place --list | grep web1'
+check "a second choice for that VM is refused" prints "has already chosen a host" terminal 'skein migrate web1 2>&1 || :'
+# shellcheck disable=SC2016 # expanded by the terminal
+check "until the plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 check "a migration chooses its destination" step "skein migrate web1"
 check "and the VM has moved" runs_away_from web1 hv2
 check "virt-install creates a VM" prints "Domain creation completed" step "virt-install --connect"

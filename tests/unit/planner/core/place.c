@@ -158,6 +158,25 @@ static void test_reservations(void **state)
            "{'like':'db1'}", NULL, "c; a=RULE_ANTI_AFFINITY b=RULE_ANTI_AFFINITY");
 }
 
+static void test_reserved_migrations(void **state)
+{
+    (void)state;
+#define TO_B(name) "[{'host':'b','vm':{'uuid':'" name "','host':'a'}}]"
+    const char *large =
+        THREE_HOSTS ",'vms':[" VM("x", "a", 9000, ",'uuid':'x'") "," VM("y", "c", 9000, "") "]";
+    const char *apart = THREE_HOSTS
+        ",'vms':[" VM("db1", "a", 100, DB ",'uuid':'db1'") "]," RULE("anti-affinity", "");
+    const char *reserve = "'hosts':[" HOST("a", "") "," HOST("b", "") "],'vms':[" VM(
+        "x", "a", 9000, ",'uuid':'x'") "],'limits':{'n_plus':1}";
+    expect(large, "{'vm':'y'}", NULL, "b; a=MEMORY c=HOST_IS_SOURCE");
+    expect(large, "{'vm':'y'}", TO_B("x"), "; a=MEMORY b=MEMORY c=HOST_IS_SOURCE");
+    expect(large, "{'vm':'x'}", TO_B("x"), "b; a=HOST_IS_SOURCE c=MEMORY");
+    expect(large, "{'vm':'y'}", TO_B("deleted"), "b; a=MEMORY c=HOST_IS_SOURCE");
+    expect(apart, "{" SMALL "}", TO_B("db1"), "c;");
+    expect(apart, "{'like':'db1'}", TO_B("db1"), "c; a=RULE_ANTI_AFFINITY b=RULE_ANTI_AFFINITY");
+    expect(reserve, "{'vcpus':1,'memory_mib':7000}", TO_B("x"), "a;");
+}
+
 static void test_existing_vms(void **state)
 {
     (void)state;
@@ -199,6 +218,7 @@ int main(void)
         cmocka_unit_test(test_n_plus),
         cmocka_unit_test(test_compatibility_and_temperature),
         cmocka_unit_test(test_reservations),
+        cmocka_unit_test(test_reserved_migrations),
         cmocka_unit_test(test_existing_vms),
         cmocka_unit_test(test_bad_requests),
     };
