@@ -193,6 +193,8 @@ static void reserve(struct api_context *c, const struct place_job *job, const js
                              host));
         reservations_add(r, c->view, host, vm, terms);
     }
+    if (renewed && n > 1) /* the group may have shrunk */
+        reservations_keep_only(r, terms.id, job->vms, now);
     char id[RESERVATION_ID_SIZE];
     reservations_id_text(terms.id, id);
     json_object_set_new(answer, "reservation", json_string(id));

@@ -164,6 +164,18 @@ void reservations_add(struct reservations *r, const struct view *view, const cha
     r->items[r->n++] = x;
 }
 
+void reservations_keep_only(struct reservations *r, uint32_t id, const json_t *vms, msec now)
+{
+    for (size_t i = r->n; i-- > 0;) {
+        const struct reservation *x = &r->items[i];
+        bool keep = x->key >> 32 != id || x->plan[0] != '\0' || !is_current(x, now);
+        for (size_t k = 0; !keep && k < json_array_size(vms); k++)
+            keep = place_same_vm(x->vm, json_array_get(vms, k));
+        if (!keep)
+            drop(r, i);
+    }
+}
+
 const char *reservations_find(const struct reservations *r, const json_t *vm, msec now,
                               struct reservation_terms *ret)
 {

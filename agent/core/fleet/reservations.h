@@ -33,6 +33,8 @@ struct reservation_terms {
 /* Replaces an earlier reservation for the same VM. vm is in the snapshot's format. */
 void reservations_add(struct reservations *r, const struct view *view, const char *host, json_t *vm,
                       struct reservation_terms terms);
+/* Ends the reservations with this ID whose VMs are not in the list, unless a plan holds them. */
+void reservations_keep_only(struct reservations *r, uint32_t id, const json_t *vms, msec now);
 /* The host of the VM's current reservation, or NULL. ret may be NULL. */
 const char *reservations_find(const struct reservations *r, const json_t *vm, msec now,
                               struct reservation_terms *ret);

@@ -84,6 +84,37 @@ static void hundreds_of_reservations_count(void **state _unused_)
     cluster_free(c);
 }
 
+static void a_smaller_group_frees_the_rest(void **state _unused_)
+{
+    struct cluster *c = cluster_new(4, 3, 1, NULL);
+    const struct reservations *r = leader_reservations(c->leader);
+    assert_true(host_for(c, "{" SMALL_VM ",\"name\":\"g\",\"count\":3}") >= 0);
+    assert_true(host_for(c, "{" SMALL_VM ",\"name\":\"g-1\"}") >= 0);
+    assert_true(host_for(c, "{" SMALL_VM "}") >= 0);
+    assert_int_equal(reservations_count(r), 4);
+    assert_true(host_for(c, "{" SMALL_VM ",\"name\":\"g\",\"count\":2}") >= 0);
+    assert_int_equal(reservations_count(r), 3);
+    assert_int_equal(
+        cluster_post(c, "/v1/reservations/release", "{\"reservation\":\"g-3\"}")->status, 404);
+    cluster_free(c);
+}
+
+/* The leader of 33 to 100 hosts frees its model ten minutes after the last request. */
+static void a_freed_model_is_built_again(void **state _unused_)
+{
+    struct cluster *c = cluster_new(40, 3, 1, NULL);
+    set_vms(c, 7, 0);
+    assert_int_equal(host_for(c, DRY_RUN), 7);
+    cluster_wait(c, 11 * 60000);
+    api_tick(c->api, &c->context);
+    set_vms(c, 7, 3);
+    set_vms(c, 9, 0);
+    assert_int_equal(host_for(c, DRY_RUN), 9);
+    assert_int_equal(c->partial_runs, 2);
+    assert_int_equal(c->whole_runs, 0);
+    cluster_free(c);
+}
+
 /* Only two hosts could restart each other's large VM, and spread_ha requires N+1. */
 static void spread_ha_keeps_the_reserve(void **state _unused_)
 {
@@ -324,6 +355,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_change_counts_at_once),
         cmocka_unit_test(reservations_prevent_overbooking),
         cmocka_unit_test(hundreds_of_reservations_count),
+        cmocka_unit_test(a_smaller_group_frees_the_rest),
+        cmocka_unit_test(a_freed_model_is_built_again),
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),
