@@ -151,6 +151,31 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
                 total - shown);
 }
 
+/* Such as "no host can take web1 (MEMORY on 2 hosts, RULE_RUN_ON on 1 host)". Tools such as
+ * Ansible may show only this line. To be freed. */
+static char *refusal_text(const json_t *answer)
+{
+    const json_t *rejected = json_at(answer, "rejected");
+    _cleanup_json_ json_t *counts = json_object();
+    struct buf text = {0};
+    const char *code, *separator = " (";
+    json_t *count;
+    for (size_t i = 0; i < json_array_size(rejected); i++) {
+        code = text_or(json_array_get(rejected, i), "code", "");
+        json_object_set_new(counts, code,
+                            json_integer(json_integer_value(json_object_get(counts, code)) + 1));
+    }
+    buf_adds(&text, text_or(answer, "message", "no host was found"));
+    json_object_foreach(counts, code, count)
+    {
+        long long n = json_integer_value(count);
+        buf_addf(&text, "%s%s on %lld host%s", separator, code, n, n == 1 ? "" : "s");
+        separator = ", ";
+    }
+    buf_adds(&text, json_object_size(counts) > 0 ? ")" : "");
+    return buf_take(&text);
+}
+
 int placement_check(const json_t *answer, bool explain, struct err *err)
 {
     const json_t *warnings = json_at(answer, "warnings");
@@ -161,7 +186,8 @@ int placement_check(const json_t *answer, bool explain, struct err *err)
         return 0;
     if (explain)
         placement_print_hosts(answer, false, stderr);
-    return err_set(err, ERR_CAPACITY, "%s", text_or(answer, "message", "no host was found"));
+    _cleanup_(freep) char *why = refusal_text(answer);
+    return err_set(err, ERR_CAPACITY, "%s", why);
 }
 
 static int ask_for_migration(const struct cli *cli, const char *uuid, bool copy_storage,
@@ -189,11 +215,13 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
                        "plan %s has already chosen a host for VM %s; approve or cancel that plan; "
                        "try: skein plan show %s",
                        plan, text_or(answer, "vm.name", uuid), plan);
-    if (placement_check(answer, true, err) < 0)
+    if (placement_check(answer, true, err) < 0) {
+        _cleanup_(freep) char *why = xstrdup(err->msg);
         return err_set(err, ERR_CAPACITY,
                        "%s; to override a policy or a temperature limit, name the destination: "
                        "skein migrate VM HOST",
-                       text_or(answer, "message", "no host was found"));
+                       why);
+    }
     const json_t *ranking = json_at(answer, "ranking");
     for (size_t i = 0; i < json_array_size(ranking); i++) { /* a shut-off VM's host may be first */
         const char *host = text_or(json_array_get(ranking, i), "host", "");

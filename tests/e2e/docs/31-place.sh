@@ -106,6 +106,7 @@ race() {
 }
 check "50 concurrent requests break no rule" prints "1 ." race "--vcpus 1 --memory-mib 256 --tag role=db"
 check "and leave no host for another database" exits 1 terminal 'skein place --like db1'
+check "the error names the cause" prints "(RULE_ANTI_AFFINITY on 4 hosts)" terminal 'skein place --like db1 2>&1 || :'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "the short reservations are released" terminal 'for id in $(skein place --list -o name); do skein place --release $id || :; done'
 check "50 concurrent requests overbook no host" prints "2 2 2 2 ." race "--vcpus 1 --memory-mib 24576 --reserve 10m"
