@@ -52,6 +52,8 @@ static const char help[] =
     "  --snapshot FILE      use this snapshot instead of the running cluster (-: standard input);\n"
     "                       skein status --save FILE saves one\n"
     "  --policy FILE        with --snapshot: also consult this policy; may be repeated\n"
+    "  --at TIME            with --snapshot: consult the policies as of TIME, such as\n"
+    "                       2026-11-22T01:30:00Z (default: the snapshot's time)\n"
     "  --uri-template TEXT  the libvirt URI of a host (SKEIN_URI_TEMPLATE; default:\n"
     "                       " URI_DEFAULT ")\n"
     "  --terraform          act as a Terraform external data source: read the options as a JSON\n"
@@ -71,7 +73,7 @@ static const char help[] =
 struct place_args {
     const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
     const char *tags[CLI_MANY_MAX + 1], *networks[CLI_MANY_MAX + 1], *pools[CLI_MANY_MAX + 1];
-    const char *policies[CLI_MANY_MAX + 1], *owner, *release;
+    const char *policies[CLI_MANY_MAX + 1], *owner, *release, *at;
     bool list, dry_run, ignore_policies, terraform;
 };
 
@@ -206,6 +208,8 @@ static const char *find_conflict(const struct place_args *a, const char *vm)
         return a->vcpus == NULL ? "--vcpus is missing" : "--memory-mib is missing";
     if (a->policies[0] != NULL && a->snapshot == NULL)
         return "--policy requires --snapshot; a running cluster uses its active policies";
+    if (a->at != NULL && a->snapshot == NULL)
+        return "--at requires --snapshot";
     if (strstr(a->uri, "{host}") == NULL)
         return "the URI template must contain {host}, as in " URI_DEFAULT;
     return NULL;
@@ -392,6 +396,7 @@ int cmd_place(int argc, char **argv)
         {"ignore-policies", '\0', &a.ignore_policies, NULL},
         {"snapshot", '\0', NULL, &a.snapshot},
         {"policy", CLI_MANY, NULL, a.policies},
+        {"at", '\0', NULL, &a.at},
         {"uri-template", '\0', NULL, &a.uri},
         {"terraform", '\0', &a.terraform, NULL},
         {0},
@@ -402,7 +407,9 @@ int cmd_place(int argc, char **argv)
     _cleanup_json_ json_t *xml = NULL, *answer = NULL;
     struct err err = {0};
     int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
+    bool has_at = false;
+    msec at = 0;
+    if (rc != CLI_GO || (rc = cli_time(&cli, "--at", a.at, &has_at, &at)) != 0)
         return rc;
     if (a.list || a.release != NULL)
         return manage_reservations(&cli, &a, options);
@@ -420,7 +427,8 @@ int cmd_place(int argc, char **argv)
         xml != NULL ? json_incref(json_object_get(xml, "request")) : json_object();
     if (put_options(&a, vm, request, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
-    rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, request, &answer, &err)
+    rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, has_at ? &at : NULL,
+                                                    request, &answer, &err)
                             : placement_ask(&cli, request, &answer, &err);
     return rc < 0 || show(&cli, &a, answer, &err) < 0 ? cli_failed(&err) : 0;
 }

@@ -57,8 +57,8 @@ static int add_policy(json_t *list, const char *path, struct err *err)
     return json_array_append_new(list, policy);
 }
 
-static int ask_worker(const char *text, size_t len, json_t *policies, const json_t *request,
-                      json_t **ret, struct err *err)
+static int ask_worker(const char *text, size_t len, json_t *policies, const msec *at,
+                      const json_t *request, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *task = json_pack("{s:O, s:O}", "request", request, "policies", policies);
     _cleanup_(freep) char *moves = json_dumps(task, JSON_COMPACT);
@@ -68,7 +68,9 @@ static int ask_worker(const char *text, size_t len, json_t *policies, const json
                                        .snapshot_len = len,
                                        .policy = "",
                                        .policy_name = "placement",
-                                       .moves = moves};
+                                       .moves = moves,
+                                       .has_at = at != NULL,
+                                       .at = at != NULL ? *at : 0};
     int rc = worker_run(&req, &result, err);
     if (rc < 0)
         return rc;
@@ -76,8 +78,8 @@ static int ask_worker(const char *text, size_t len, json_t *policies, const json
     return *ret != NULL ? 0 : err_set(err, ERR_POLICY, "the policy worker returned no placement");
 }
 
-int placement_ask_offline(const char *snapshot, const char *const *policies, const json_t *request,
-                          json_t **ret, struct err *err)
+int placement_ask_offline(const char *snapshot, const char *const *policies, const msec *at,
+                          const json_t *request, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     _cleanup_(model_base_freep) struct model_base *base = NULL;
@@ -98,7 +100,7 @@ int placement_ask_offline(const char *snapshot, const char *const *policies, con
         if ((rc = add_policy(list, *policies, err)) < 0)
             return rc;
     if (json_array_size(list) > 0 && !job.skip_policies)
-        return ask_worker(text, len, list, request, ret, err);
+        return ask_worker(text, len, list, at, request, ret, err);
     *ret = place_run(&job, &(struct place_policies){0});
     return 0;
 }

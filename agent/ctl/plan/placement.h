@@ -10,9 +10,10 @@ int placement_read_xml(const char *path, json_t **ret, struct err *err);
 /* POST /v1/placements. The response's "host" is null if nothing fits. */
 int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err);
 
-/* The same for a snapshot file, with its guards and with these policy files (ended by NULL). */
-int placement_ask_offline(const char *snapshot, const char *const *policies, const json_t *request,
-                          json_t **ret, struct err *err);
+/* The same for a snapshot file, with its guards and with these policy files (ended by NULL). The
+ * policies see the time *at, or the snapshot's time if at is NULL. */
+int placement_ask_offline(const char *snapshot, const char *const *policies, const msec *at,
+                          const json_t *request, json_t **ret, struct err *err);
 
 /* The ranking and the rejected hosts, as a table. Unless `all`, long lists are shortened. */
 void placement_print_hosts(const json_t *answer, bool all, FILE *to);

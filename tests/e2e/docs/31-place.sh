@@ -59,6 +59,16 @@ check "and so are two equal groups" prints "outside the first group" inert "--ty
 check "--each takes no value" fails inert "--type anti-affinity --each tag:role=db"
 check "a group is spread" distinct_hosts 3 step "--count 3"
 check "a snapshot is enough" prints "Best host: hv" step "--snapshot"
+cat >"$SIM_FOLDER/night.lua" <<'END'
+local P = policy { name = "night", api = 1, goal = "balance", class = "optimise", guards = true }
+function P.trigger() return false end
+function P.filter(c, _, host) return host.name == (c.utc.hour < 6 and "hv2" or "hv3") end
+return P
+END
+chmod a+r "$SIM_FOLDER/night.lua"
+at_time() { terminal "skein place --snapshot fleet.json --like web1 --policy night.lua -o name $1"; }
+check "a policy sees the snapshot's time" prints hv3 at_time ""
+check "or the time of --at" prints hv2 at_time "--at 2026-11-23T02:00:00Z"
 check "a start that would break the rule is refused" exits 1 terminal 'skein start db2 --host hv1'
 check "a shut-off VM starts" step "skein start db2"
 check "on another host than db1" runs_away_from db2 hv1
