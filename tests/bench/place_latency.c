@@ -1,11 +1,12 @@
 /* place_latency - the CPU time of one placement in the leader and its policy worker, from the API
  * call to the encoded response.
  *
- * usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS] [-s TEXT]
+ * usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS] [-s TEXT | -p POLICY]
  *
  * The cluster has an hour of history, and the shipped policies are active. Requests are 15 s apart,
  * except in a burst. In between, the hosts report at their real rate. Before every tenth request,
  * one VM starts or stops each second. -s runs only the scenarios whose name contains the text.
+ * -p places new VMs while that policy file is active, too.
  *
  * The leader serves no request while it takes the snapshot for the policies' evaluations.
  * "p99 with waits" is for requests that arrive at any moment.
@@ -16,6 +17,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement_watch.h"
+#include "proto/base/file_read.h"
 #include "tests/bench/made.h"
 #include "tests/lib/placement_cluster.h"
 
@@ -218,6 +220,17 @@ static bool measure(const struct made *size, const struct scenario *s, int n)
     return placed;
 }
 
+static bool measure_policy(const struct made *size, const char *path, int n)
+{
+    _cleanup_(freep) char *source = NULL;
+    struct err err;
+    if (file_read_text(path, (size_t)1 << 20, &source, NULL, &err) < 0) {
+        fprintf(stderr, "place_latency: %s\n", err.msg);
+        return false;
+    }
+    return measure(size, &(struct scenario){.name = path, .policy = source}, n);
+}
+
 static int requests_of(const struct scenario *s, int n)
 {
     int scaled = s->percent > 0 ? n * s->percent / 100 : n;
@@ -228,22 +241,25 @@ int main(int argc, char **argv)
 {
     struct made size = {.n_hosts = 1000, .n_vms = 15000};
     long n = 200;
-    const char *only = "";
+    const char *only = "", *path = NULL;
     bool valid = true;
     worker_main_if_asked(argc, argv);
     mallopt(M_MMAP_THRESHOLD, 128 << 10); /* both as in the agent */
     mallopt(M_MXFAST, 0);
-    for (int c; (c = getopt(argc, argv, "h:v:n:s:")) != -1;)
+    for (int c; (c = getopt(argc, argv, "h:v:n:s:p:")) != -1;)
         if (c == 'n')
             n = strtol(optarg, NULL, 10);
         else if (c == 's')
             only = optarg;
+        else if (c == 'p')
+            path = optarg;
         else
             valid = made_option(&size, c) && valid;
     if (!valid || n < 1 || n > 100000 || size.n_hosts < 2 || size.n_vms / size.n_hosts < 3 ||
         size.n_vms / size.n_hosts > CLUSTER_VMS_MAX) {
         fprintf(stderr,
-                "usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS] [-s TEXT], with 3 to %d "
+                "usage: place_latency [-h HOSTS] [-v VMS] [-n REQUESTS] [-s TEXT | -p POLICY], "
+                "with 3 to %d "
                 "VMs for each host\n",
                 CLUSTER_VMS_MAX);
         return 2;
@@ -251,6 +267,8 @@ int main(int argc, char **argv)
     printf(
         "%-28s requests median    p99 p99 with waits    pauses build idle/s changing/s  answers\n",
         "CPU time in ms");
+    if (path != NULL)
+        return measure_policy(&size, path, (int)n) ? 0 : 1;
     for (size_t i = 0; i < ARRAY_SIZE(scenarios) && valid; i++)
         if (strstr(scenarios[i].name, only) != NULL)
             valid = measure(&size, &scenarios[i], requests_of(&scenarios[i], (int)n));
