@@ -210,6 +210,7 @@ int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
         rc = evaluation_numbers(e, wanted, err);
+    e->has_objective = rc == 0;
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
         for (; e->n_limits > 0; e->n_limits--)

@@ -243,13 +243,21 @@ static void take_vetoes(struct consultation *c)
     json_object_set_new(c->terms, "vetoes", vetoes);
 }
 
+/* Does the policy have any means to reject a host or to lower its rank? */
+static bool judges_hosts(const struct evaluation *e)
+{
+    return e->policy.shares_rules || e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_RULES] ||
+           !e->has_objective || e->objective.n_limits > 0 || e->objective.ref_exclude >= 0;
+}
+
 /* Could the policy's terms differ if it saw all hosts? The shipped policies read all hosts to find
  * the sources of migrations, which hardly affects how they judge a destination. */
 static bool needs_cluster(const struct consulted *p)
 {
     size_t len;
-    if (p->e.api == NULL || (shipped_policy(p->name, &len) != NULL &&
-                             !shipped_differs(p->name, p->req.policy, p->req.policy_len)))
+    if (p->e.api == NULL || !judges_hosts(&p->e) ||
+        (shipped_policy(p->name, &len) != NULL &&
+         !shipped_differs(p->name, p->req.policy, p->req.policy_len)))
         return false;
     unsigned reads = api_cluster_reads(p->e.api);
     return reads > p->e.trigger_reads || (reads > 0 && placement_hooks_keep_state(&p->e.policy));

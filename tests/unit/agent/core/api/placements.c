@@ -200,6 +200,34 @@ static void guards_are_binding(void **state _unused_)
     }
 }
 
+static void only_policies_that_judge_hosts_see_all(void **state _unused_)
+{
+#define ADVICE(objective)                                                                          \
+    "local P = policy { name = 'extra', api = 1, goal = 'balance' }\n" READING_TRIGGER             \
+    "function P.objective(c) local n = #c.hosts " objective " end\nreturn P"
+
+    static const struct {
+        const char *policy;
+        long host;
+        unsigned whole_runs;
+    } cases[] = {
+        {ADVICE("return { max_moves = n }"), 7, 0},
+        {ADVICE("return { exclude = function(h) if n > 100 and h.name == 'hv0007' then return "
+                "reject('X', 'no') end end }"),
+         9, 1},
+        {ADVICE("assert(n > 100) return { max_moves = n }"), 7, 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct cluster *c = cluster_new(HOSTS, 3, 1, cases[i].policy);
+        set_vms(c, 7, 0);
+        set_vms(c, 9, 0);
+        assert_int_equal(host_for(c, DRY_RUN), cases[i].host);
+        assert_int_equal(c->whole_runs, cases[i].whole_runs);
+        cluster_free(c);
+    }
+}
+
 static void assert_same_model(const struct model *a, const struct model *b)
 {
     assert_int_equal(a->n_hosts, b->n_hosts);
@@ -360,6 +388,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),
+        cmocka_unit_test(only_policies_that_judge_hosts_see_all),
         cmocka_unit_test(the_model_equals_a_snapshot),
         cmocka_unit_test(the_snapshot_text_is_canonical),
         cmocka_unit_test(policies_share_a_snapshot),
