@@ -155,7 +155,7 @@ static void add_key(struct host_watch *w, const char *text)
     if (text == NULL)
         return;
     ARRAY_RESERVE(w->keys, w->cap_keys, w->n_keys + 1);
-    w->keys[w->n_keys++] = text_hash(text);
+    w->keys[w->n_keys++] = text_hash(text) | 1; /* 0 marks an empty slot of a key_set */
 }
 
 static void add_keys(struct host_watch *w, const struct placement_source *from,
@@ -212,37 +212,45 @@ void host_watch_done(struct host_watch *w)
     free(w->keys);
 }
 
-/* A Bloom filter with two bits for each key. A false match only adds a host. */
-#define FILTER_BITS ((uint64_t)1 << 21)
+/* A hash set with open addressing. */
+struct key_set {
+    uint64_t *slots; /* 0: empty */
+    size_t size;     /* a power of two that exceeds the number of keys */
+};
 
-static bool filter_has(const uint8_t *filter, uint64_t key)
+static uint64_t *slot_of(struct key_set set, uint64_t key)
 {
-    uint64_t a = key % FILTER_BITS, b = (key >> 32) % FILTER_BITS;
-    return (filter[a / 8] >> a % 8 & 1) != 0 && (filter[b / 8] >> b % 8 & 1) != 0;
+    size_t i = (key ^ key >> 32) & (set.size - 1);
+    while (set.slots[i] != 0 && set.slots[i] != key)
+        i = (i + 1) & (set.size - 1);
+    return &set.slots[i];
 }
 
-static void filter_add(uint8_t *filter, const struct host_watch *w)
+static void add_host_keys(struct key_set set, const struct host_watch *w)
 {
-    for (size_t k = 0; k < w->n_keys; k++) {
-        uint64_t a = w->keys[k] % FILTER_BITS, b = (w->keys[k] >> 32) % FILTER_BITS;
-        filter[a / 8] |= (uint8_t)(1U << a % 8);
-        filter[b / 8] |= (uint8_t)(1U << b % 8);
-    }
+    for (size_t k = 0; k < w->n_keys; k++)
+        *slot_of(set, w->keys[k]) = w->keys[k];
 }
 
 void host_watch_add_related(const struct host_watch *all, size_t n, bool *wanted)
 {
-    _cleanup_(freep) uint8_t *filter = xcalloc(FILTER_BITS / 8, 1);
+    size_t keys = 0, size = 2;
+    for (size_t i = 0; i < n; i++)
+        keys += all[i].n_keys;
+    while (size < 2 * keys)
+        size *= 2;
+    _cleanup_(freep) uint64_t *slots = xcalloc(size, sizeof *slots);
+    const struct key_set set = {slots, size};
     for (size_t i = 0; i < n; i++)
         if (wanted[i])
-            filter_add(filter, &all[i]);
+            add_host_keys(set, &all[i]);
     for (bool grew = true; grew;) {
         grew = false;
         for (size_t i = 0; i < n; i++)
             for (size_t k = 0; !wanted[i] && k < all[i].n_keys; k++)
-                if (filter_has(filter, all[i].keys[k])) {
+                if (*slot_of(set, all[i].keys[k]) != 0) {
                     wanted[i] = grew = true;
-                    filter_add(filter, &all[i]);
+                    add_host_keys(set, &all[i]);
                 }
     }
 }
