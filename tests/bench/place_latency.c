@@ -60,6 +60,7 @@ static const struct scenario {
     {.name = "guard rejects 9 hosts in 10",
      .policy = GUARD("host.name:sub(-1) == '0'"),
      .percent = 10},
+    {.name = "guard reads the rack", .policy = GUARD("#host.neighbours > 0"), .percent = 10},
     {.name = "guard reads all hosts", .policy = GUARD("#c.hosts > 1"), .percent = 2},
 };
 

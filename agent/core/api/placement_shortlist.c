@@ -39,6 +39,7 @@ void shortlist_done(struct shortlist *s)
 {
     json_decref(TAKE_PTR(s->hosts));
     json_decref(TAKE_PTR(s->candidates));
+    json_decref(TAKE_PTR(s->racks));
 }
 
 bool shortlist_begin(struct shortlist *s, struct place_job *job)
@@ -68,6 +69,34 @@ static const struct model_host *warmest_neighbour(const struct model *m, const s
     return warmest;
 }
 
+static bool is_in_racks(const struct shortlist *s, const struct model_host *h)
+{
+    return h->failure_domain != NULL && json_object_get(s->racks, h->failure_domain) != NULL;
+}
+
+static void add_rack(struct shortlist *s, const struct model *m, int host)
+{
+    if (host != MODEL_NONE && m->hosts[host].failure_domain != NULL)
+        json_object_set_new(s->racks, m->hosts[host].failure_domain, json_true());
+}
+
+/* Adds the racks of the list's hosts and of the VM that the request names. Returns false if these
+ * racks have too many hosts. */
+static bool add_racks(struct shortlist *s, const struct place_job *job)
+{
+    const struct model *m = job->base;
+    int n = 0;
+    if (s->racks == NULL)
+        s->racks = json_object();
+    for (size_t i = 0; i < json_array_size(s->hosts); i++)
+        add_rack(s, m, model_find_host(m, json_string_value(json_array_get(s->hosts, i))));
+    if (job->like != MODEL_NONE)
+        add_rack(s, m, m->vms[job->like].host);
+    for (int h = 0; h < m->n_hosts; h++)
+        n += is_in_racks(s, &m->hosts[h]);
+    return n <= m->n_hosts / SHARE_MAX;
+}
+
 json_t *shortlist_context(const struct shortlist *s, const struct place_job *job)
 {
     const struct model *m = job->base;
@@ -80,6 +109,9 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
         if (warm != NULL)
             json_array_append_new(names, json_string(warm->name));
     }
+    for (int h = 0; s->racks != NULL && h < m->n_hosts; h++)
+        if (is_in_racks(s, &m->hosts[h]))
+            json_array_append_new(names, json_string(m->hosts[h].name));
     return names;
 }
 
@@ -102,6 +134,8 @@ static enum shortlist_outcome extend(struct shortlist *s, const struct place_job
     for (size_t i = 0; i < json_array_size(chosen); i++)
         add_once(s->hosts, json_array_get(chosen, i));
     add_samples(s, size - before);
+    if (s->racks != NULL && !add_racks(s, job))
+        return SHORTLIST_TOO_SHORT;
     return json_array_size(s->hosts) > before ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
 }
 
@@ -112,8 +146,11 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
     const json_t *judged = json_object_get(terms, "hosts");
     bool guarded = json_is_true(json_object_get(notes, "guarded"));
     /* A guard judges each VM of a group with the earlier ones in place. */
-    if (!json_is_array(judged) || !json_is_false(json_object_get(notes, "needs_cluster")) ||
-        (guarded && s->n_vms > 1))
+    if (!json_is_array(judged) || (guarded && s->n_vms > 1))
+        return SHORTLIST_TOO_SHORT;
+    if (json_is_true(json_object_get(notes, "needs_racks")) && s->racks == NULL)
+        return add_racks(s, job) ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
+    if (!json_is_false(json_object_get(notes, "needs_cluster")))
         return SHORTLIST_TOO_SHORT;
     _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
     const json_t *chosen = json_object_get(answer, "hosts");

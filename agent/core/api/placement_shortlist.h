@@ -11,6 +11,7 @@
 struct shortlist {
     json_t *hosts;      /* [name]; NULL until shortlist_begin() */
     json_t *candidates; /* [name], the best first */
+    json_t *racks;      /* {name: true}: the policies see all hosts of these racks; or NULL */
     int n_vms;          /* that will be placed */
 };
 
@@ -21,7 +22,7 @@ void shortlist_done(struct shortlist *s);
 bool shortlist_begin(struct shortlist *s, struct place_job *job);
 
 /* The hosts that the policies must see: the list, the hosts of the VMs that the request names, and
- * warm rack neighbours. A new reference. */
+ * warm rack neighbours, or all hosts of `racks`. A new reference. */
 json_t *shortlist_context(const struct shortlist *s, const struct place_job *job);
 
 enum shortlist_outcome {

@@ -271,8 +271,9 @@ static void consult_policies(struct api_placements *p, struct api_context *c, js
                              json_t *policies, char *snapshot, size_t len)
 {
     _cleanup_json_ json_t *task =
-        json_pack("{s:O, s:O, s:O, s:b}", "request", p->queue[0].request, "reserved", reserved,
-                  "policies", policies, "partial", p->job.model != NULL);
+        json_pack("{s:O, s:O, s:O, s:b, s:O*}", "request", p->queue[0].request, "reserved",
+                  reserved, "policies", policies, "partial", p->job.model != NULL, "whole_racks",
+                  p->queue[0].shortlist.racks);
     struct evaluation *e = xcalloc(1, sizeof *e);
     e->class = "placement";
     e->policy = xstrdup("placement");

@@ -93,9 +93,15 @@ void api_place(struct api *a, int vm, int host)
     recount(a, host);
 }
 
-void api_set_partial(struct api *a)
+void api_set_partial(struct api *a, const json_t *whole_racks)
 {
     a->is_partial = true;
+    a->whole_racks = whole_racks;
+}
+
+bool api_missed_neighbours(const struct api *a)
+{
+    return a->missed_neighbours;
 }
 
 unsigned api_cluster_reads(const struct api *a)

@@ -37,8 +37,11 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
 void api_place(struct api *a, int vm, int host);
 
 /* The snapshot contains only some of the cluster's hosts. api_cluster_reads() counts how often the
- * policy has read something that depends on the missing hosts, such as c.hosts. */
-void api_set_partial(struct api *a);
+ * policy has read something that depends on the missing hosts, such as c.hosts. The keys of
+ * whole_racks are the failure domains that lack no host; it is borrowed, and may be NULL. */
+void api_set_partial(struct api *a, const json_t *whole_racks);
+/* Has the policy read the neighbours of a host whose rack is incomplete? */
+bool api_missed_neighbours(const struct api *a);
 unsigned api_cluster_reads(const struct api *a);
 
 /* The host as view API_SNAPSHOT shows it. */

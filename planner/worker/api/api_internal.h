@@ -73,13 +73,15 @@ struct api {
     struct judged judged;
     struct projected last;
     json_t *notes;
-    json_t *decisions;        /* the snapshot's decision_state, once it was asked for */
-    json_t *history;          /* likewise */
-    struct profile *week;     /* likewise; owned */
-    struct places *places[2]; /* likewise; without and with the N+k reserve */
-    int8_t survives[8];       /* [hosts lost] as the snapshot has it: 0 not asked, 1 no, 2 yes */
-    bool is_partial;          /* see api_set_partial() */
-    unsigned cluster_reads;   /* likewise */
+    json_t *decisions;         /* the snapshot's decision_state, once it was asked for */
+    json_t *history;           /* likewise */
+    struct profile *week;      /* likewise; owned */
+    struct places *places[2];  /* likewise; without and with the N+k reserve */
+    int8_t survives[8];        /* [hosts lost] as the snapshot has it: 0 not asked, 1 no, 2 yes */
+    bool is_partial;           /* see api_set_partial() */
+    unsigned cluster_reads;    /* likewise */
+    const json_t *whole_racks; /* likewise */
+    bool missed_neighbours;
     struct api_refusal *refusals;
     size_t n_refusals, cap_refusals;
 };

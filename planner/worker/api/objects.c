@@ -57,7 +57,10 @@ void l_push_hosts(struct api *a, int view)
 static void l_push_neighbours(struct api *a, int view, int host)
 {
     const char *domain = a->model->hosts[host].failure_domain;
-    a->cluster_reads += domain != NULL;
+    if (domain != NULL && json_object_get(a->whole_racks, domain) == NULL) {
+        a->cluster_reads++;
+        a->missed_neighbours = true;
+    }
     lua_newtable(a->L);
     lua_Integer n = 0;
     for (int i = 0; domain != NULL && i < a->model->n_hosts; i++) {

@@ -26,6 +26,7 @@ struct consultation {
     size_t n_policies;
     json_t *terms;
     bool is_partial;
+    const json_t *whole_racks;
 };
 
 static json_t *clean_json(const char *text)
@@ -149,7 +150,7 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     if (rc < 0)
         return rc;
     if (c->is_partial)
-        api_set_partial(e->api);
+        api_set_partial(e->api, c->whole_racks);
     bool in_scope = policy_in_scope(&e->policy, &c->model.vms[c->job.first]);
     p->binding = e->policy.guards && e->policy.has[HOOK_FILTER] && in_scope;
     _cleanup_(freep) bool *wanted = xcalloc((size_t)c->model.n_vms, sizeof *wanted);
@@ -266,17 +267,20 @@ static bool needs_cluster(const struct consulted *p)
 static json_t *partial_notes(struct consultation *c)
 {
     json_t *names = json_array();
-    bool guarded = false, incomplete = false;
+    bool guarded = false, incomplete = false, racks_may_help = true;
     for (int h = 0; h < c->job.base->n_hosts; h++)
         json_array_append_new(names, json_string(c->job.base->hosts[h].name));
     json_object_set_new(c->terms, "hosts", names);
     take_vetoes(c);
     for (size_t i = 0; i < c->n_policies; i++) {
         guarded = guarded || c->policies[i].binding;
-        incomplete = incomplete || needs_cluster(&c->policies[i]);
+        if (!needs_cluster(&c->policies[i]))
+            continue;
+        incomplete = true;
+        racks_may_help = racks_may_help && api_missed_neighbours(c->policies[i].e.api);
     }
-    return json_pack("{s:{s:O, s:b, s:b}}", "notes", "terms", c->terms, "guarded", guarded,
-                     "needs_cluster", incomplete);
+    return json_pack("{s:{s:O, s:b, s:b, s:b}}", "notes", "terms", c->terms, "guarded", guarded,
+                     "needs_cluster", incomplete, "needs_racks", incomplete && racks_may_help);
 }
 
 static void consultation_done(struct consultation *c)
@@ -314,6 +318,7 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
         c.model = *c.job.model;
     c.model.guards_json = NULL;
     c.is_partial = list != NULL && json_is_true(json_object_get(task, "partial"));
+    c.whole_racks = json_object_get(task, "whole_racks");
     if ((rc = consult_all(&c, list, false, err)) < 0 || (rc = consult_all(&c, list, true, err)) < 0)
         return rc;
     if (c.is_partial) {

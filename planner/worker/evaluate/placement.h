@@ -17,8 +17,10 @@
  * clock; the sandboxes are then not freed.
  *
  * With "partial": true, the snapshot has only some of the cluster's hosts, and no VM is placed. The
- * notes are then {"terms", "guarded", "needs_cluster"}. "guarded" means that a guard's filter
- * applies. "needs_cluster" means that the terms are void, because they depend on other hosts. */
+ * notes are then {"terms", "guarded", "needs_cluster", "needs_racks"}. "guarded" means that a
+ * guard's filter applies. "needs_cluster" means that the terms are void, because they depend on
+ * other hosts. "needs_racks" means that the hosts' rack neighbours may suffice. The request then
+ * lists the complete racks in "whole_racks": {name: true}. */
 int placement_run(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                   struct err *err);
 

@@ -200,6 +200,21 @@ static void guards_are_binding(void **state _unused_)
     }
 }
 
+/* A rack has 20 hosts, so the guard rejects host 207. */
+static void neighbours_need_only_their_racks(void **state _unused_)
+{
+    struct cluster *c = cluster_new(
+        560, 3, 1,
+        GUARD(READING_TRIGGER "function P.filter(_, _, h) return #h.neighbours == 19 and not "
+                              "h.neighbours:any(function(n) return n.name == 'hv0219' end) end"));
+    set_vms(c, 207, 0);
+    set_vms(c, 309, 1);
+    assert_int_equal(host_for(c, DRY_RUN), 309);
+    assert_int_equal(c->partial_runs, 2);
+    assert_int_equal(c->whole_runs, 0);
+    cluster_free(c);
+}
+
 static void only_policies_that_judge_hosts_see_all(void **state _unused_)
 {
 #define ADVICE(objective)                                                                          \
@@ -388,6 +403,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),
+        cmocka_unit_test(neighbours_need_only_their_racks),
         cmocka_unit_test(only_policies_that_judge_hosts_see_all),
         cmocka_unit_test(the_model_equals_a_snapshot),
         cmocka_unit_test(the_snapshot_text_is_canonical),
