@@ -29,6 +29,7 @@ foreach(name test_agent_ctl_client test_agent_ctl_signing test_agent_ctl_orders 
 endforeach()
 
 target_link_libraries(test_agent_core_placements PRIVATE skein_planner_worker)
+target_link_libraries(test_agent_core_roll_snapshot PRIVATE skein_planner_worker)
 target_link_libraries(test_agent_setup_inventory PRIVATE skein_agent_inventory)
 
 # Parts of the module that holds libvirt.

@@ -12,7 +12,7 @@ json_t *snapshot_begin(const struct view *view, const struct state *state, const
                        uint64_t seed);
 
 /* The same, but each VM is already canonical text, which takes far less time and memory. The
- * document is only for snapshot_text(). */
+ * document is only for snapshot_text(), and code that reads its VMs finds none. */
 json_t *snapshot_begin_for_text(const struct view *view, const struct state *state,
                                 const struct step *s, uint64_t seed);
 

@@ -107,14 +107,17 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
                   const struct state *state, const char *policy, bool asked, struct evaluation *e,
                   struct err *err)
 {
-    _cleanup_json_ json_t *doc = snapshot_begin_for_text(view, state, s, e->seed);
+    bool drains = policy != NULL && strcmp(policy, ADMIN_DRAIN_POLICY) == 0;
+    bool reads_vms = drains && !roll_is_over(state_roll(state)); /* in leader_roll_prefer() */
+    _cleanup_json_ json_t *doc = reads_vms ? snapshot_begin(view, state, s, e->seed)
+                                           : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
     if (asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
         snapshot_put_alerts(doc, state, policy, &s->now);
-    if (policy != NULL && strcmp(policy, ADMIN_DRAIN_POLICY) == 0) {
+    if (drains) {
         limit_drain(doc, state);
         leader_roll_prefer(state, doc);
     }
