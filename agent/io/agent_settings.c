@@ -30,6 +30,7 @@
 struct agent_settings {
     struct settings *held;
     struct effective *effective;
+    char *shown; /* as JSON text, which takes less memory than the values */
     /* The notifier, the exporter and the renewer borrow from the configuration that they were
      * opened with, and are opened again only when their own settings change. */
     struct effective *senders;
@@ -83,7 +84,9 @@ static bool compute(struct agent *a)
     effective_free(s->effective);
     s->effective = effective_new(a->config, values, &s->invalid);
     node_conf_shared(a->node_conf, effective_config(s->effective));
-    a->node_conf->shown_settings = shown(s);
+    free(s->shown);
+    a->node_conf->shown_settings = s->shown = json_dumps(shown(s), JSON_COMPACT);
+    json_array_clear(effective_shown(s->effective));
     if (json_equal(for_senders, s->senders_values))
         return false;
     renewer_close(TAKE_PTR(a->renewer));
@@ -92,7 +95,7 @@ static bool compute(struct agent *a)
     effective_free(s->senders);
     json_decref(s->senders_values);
     s->senders = effective_new(a->config, values, &s->invalid);
-    json_array_clear(effective_shown(s->senders)); /* only s->effective is shown */
+    json_array_clear(effective_shown(s->senders));
     s->senders_values = TAKE_PTR(for_senders);
     a->effective = effective_config(s->senders);
     return true;
@@ -354,6 +357,7 @@ void agent_free_settings(struct agent *a)
     settings_free(s->held);
     effective_free(s->effective);
     effective_free(s->senders);
+    free(s->shown);
     json_decref(s->senders_values);
     buf_done(&s->incoming);
     free(s);

@@ -38,7 +38,7 @@ static inline msec moment_world(const struct moment *now)
 }
 
 struct node_policy {
-    char *name, *source;
+    char *name, *source; /* the source may lack a final NUL */
     size_t source_len;
 };
 
@@ -111,7 +111,7 @@ struct node_conf {
     bool simulated;        /* the hypervisors' world has a clock of its own */
     struct node_manager manager;
     const struct settings *settings; /* this host's copy (orders/settings.h); may be NULL */
-    const json_t *shown_settings;    /* for GET /v1/config, without secrets; may be NULL */
+    const char *shown_settings;      /* JSON for GET /v1/config, without secrets; may be NULL */
     json_t *external;                /* query results (fleet/external.h); may be NULL */
     const struct trust *trust;
 };

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/model/shipped.h"
 #include "proto/codec.h"
 
 static const struct command_verb verbs[] = {
@@ -118,6 +119,23 @@ void library_command_done(struct library_command *c)
 
 /* ---- what is held ---- */
 
+/* Returns v, which may be NULL. Only set_version() may free the version afterwards. */
+static Skein__PolicyVersion *share_source(Skein__PolicyVersion *v)
+{
+    if (v != NULL)
+        v->source.data = shipped_source_share(v->source.data, v->source.len);
+    return v;
+}
+
+static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v)
+{
+    if (*place_of != NULL) {
+        shipped_source_free(TAKE_PTR((*place_of)->source.data));
+        skein__policy_version__free_unpacked(*place_of, NULL);
+    }
+    *place_of = v;
+}
+
 struct library *library_new(void)
 {
     return xcalloc(1, sizeof(struct library));
@@ -127,8 +145,12 @@ void library_free(struct library *l)
 {
     if (l == NULL)
         return;
-    for (size_t i = 0; i < l->n; i++)
+    for (size_t i = 0; i < l->n; i++) {
+        set_version(&l->items[i]->active, NULL);
+        set_version(&l->items[i]->previous, NULL);
+        set_version(&l->items[i]->shadow, NULL);
         skein__policy_record__free_unpacked(l->items[i], NULL);
+    }
     free(l->items);
     free(l);
 }
@@ -205,14 +227,7 @@ static Skein__PolicyVersion *version_new(const char *digest, const void *source,
     v.has_source = v.has_since_ms = 1;
     v.source = (ProtobufCBinaryData){.len = len, .data = (uint8_t *)(uintptr_t)source};
     v.since_ms = (uint64_t)at;
-    return (Skein__PolicyVersion *)codec_copy(&v.base);
-}
-
-static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v)
-{
-    if (*place_of != NULL)
-        skein__policy_version__free_unpacked(*place_of, NULL);
-    *place_of = v;
+    return share_source((Skein__PolicyVersion *)codec_copy(&v.base));
 }
 
 /* Takes a new place by this command. */
@@ -367,7 +382,10 @@ int library_restore(struct library *l, const Skein__StateImage *image, struct er
             (l->n > 0 && strcmp(l->items[l->n - 1]->name, r->name) >= 0))
             return err_set(err, ERR_INVALID, "policies[%zu]", i);
         ARRAY_RESERVE(l->items, l->cap, l->n + 1);
-        l->items[l->n++] = (Skein__PolicyRecord *)codec_copy(&r->base);
+        Skein__PolicyRecord *copy = l->items[l->n++] = (Skein__PolicyRecord *)codec_copy(&r->base);
+        share_source(copy->active);
+        share_source(copy->previous);
+        share_source(copy->shadow);
     }
     l->generation++;
     return 0;

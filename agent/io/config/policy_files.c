@@ -2,6 +2,7 @@
 
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/library.h"
+#include "planner/core/model/shipped.h"
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
 #include "tls/pki/file.h"
@@ -34,6 +35,8 @@ struct node_policy *policy_files_read(const struct config *config, size_t *ret_n
     }
     if (!drains && read_one(config, ADMIN_DRAIN_POLICY, &all[n], &err) == 0)
         n++;
+    for (size_t i = 0; i < n; i++)
+        all[i].source = shipped_source_share(all[i].source, all[i].source_len);
     *ret_n = n;
     return all;
 }
@@ -42,7 +45,7 @@ void policy_files_free(struct node_policy *policies, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         free(policies[i].name);
-        free(policies[i].source);
+        shipped_source_free(policies[i].source);
     }
     free(policies);
 }

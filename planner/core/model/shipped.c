@@ -33,6 +33,24 @@ const char *shipped_name(size_t index)
     return index < ARRAY_SIZE(all) ? all[index].name : NULL;
 }
 
+void *shipped_source_share(void *source, size_t len)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        if (all[i].len == len && memcmp(all[i].source, source, len) == 0) {
+            free(source);
+            return (void *)(uintptr_t)all[i].source;
+        }
+    return source;
+}
+
+void shipped_source_free(void *source)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        if (source == all[i].source)
+            return;
+    free(source);
+}
+
 /* If there is no such policy, *ret_near is the most similar name, or NULL. */
 static const char *find(const char *name, size_t *ret_len, const char **ret_near)
 {

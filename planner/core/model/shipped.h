@@ -9,6 +9,12 @@
 /* The Lua source of "balance" or "balance.lua", without a final NUL; NULL if there is none. */
 const char *shipped_policy(const char *name, size_t *ret_len);
 
+/* Takes a policy's source. If a shipped policy is identical, frees the source to save memory, and
+ * returns the compiled-in text. The result is read-only, may lack a final NUL, and must be freed
+ * with shipped_source_free(). */
+void *shipped_source_share(void *source, size_t len);
+void shipped_source_free(void *source);
+
 /* The names of the shipped policies, followed by NULL. */
 const char *shipped_name(size_t index);
 

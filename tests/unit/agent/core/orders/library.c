@@ -1,5 +1,6 @@
 #include "tests/lib/test.h"
 
+#include "planner/core/model/shipped.h"
 #include "tests/lib/deciders.h"
 
 static char guard[64]; /* the text that guards beta, when it was last asked; "": none */
@@ -297,6 +298,25 @@ static void the_image_holds_it_all(void **state)
     skein__state_image__free_unpacked(again, NULL);
 }
 
+static void a_shipped_source_is_not_copied(void **state _unused_)
+{
+    size_t len;
+    const char *shipped = shipped_policy("enforce_rules", &len);
+    _cleanup_(freep) char *text = xasprintf("%.*s", (int)len, shipped);
+    struct err err;
+    WITH_WORLD(8);
+    say(&w, "olga", TRUST_OPERATOR, command("policy-shadow", "gamma", text, text));
+    assert_ptr_equal(record(&w, "gamma")->shadow->source.data, shipped);
+    Skein__StateImage *image = state_image(leaders_state(&w));
+    _cleanup_(state_freep) struct state *copy = state_new(&w.voters[0].conf);
+    assert_ok(state_restore(copy, image, &err), &err);
+    skein__state_image__free_unpacked(image, NULL);
+    assert_ptr_equal(library_find(state_library(copy), "gamma")->shadow->source.data, shipped);
+    text[0] = ' ';
+    say(&w, "olga", TRUST_OPERATOR, command("policy-shadow", "gamma", text, text));
+    assert_source(record(&w, "gamma")->shadow, text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -308,6 +328,7 @@ int main(void)
         cmocka_unit_test(what_is_malformed_is_refused),
         cmocka_unit_test(the_library_has_an_end),
         cmocka_unit_test(the_image_holds_it_all),
+        cmocka_unit_test(a_shipped_source_is_not_copied),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
