@@ -2,9 +2,13 @@
 #include <libvirt/libvirt-admin.h>
 #include <libvirt/virterror.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/libvirt/libvirt.h"
+
+#define HANDSHAKE_MS 500 /* far longer than a TLS handshake takes, even between sites */
+#define HANDSHAKE_WAITS 6
 
 /* The daemon that serves TLS: the one for everything, or the modular ones' proxy. Under systemd,
  * virtproxyd listens on libvirtd's admin socket. */
@@ -54,6 +58,35 @@ static int end_sessions(virAdmServerPtr server, const struct revoked *revoked, s
     return 0;
 }
 
+/* IDs rise with each connection. Returns 0 if there is no TLS client. */
+static unsigned long long newest_tls_client(virAdmServerPtr server)
+{
+    virAdmClientPtr *clients = NULL;
+    unsigned long long newest = 0;
+    for (int i = virAdmServerListClients(server, &clients, 0); i-- > 0;) {
+        if (virAdmClientGetTransport(clients[i]) == VIR_CLIENT_TRANS_TLS)
+            newest = MAX(newest, virAdmClientGetID(clients[i]));
+        virAdmClientFree(clients[i]);
+    }
+    free(clients);
+    return newest;
+}
+
+/* A reload frees the credentials that unfinished TLS handshakes still use, which can crash libvirtd
+ * (virNetTLSContextReloadForServer). virAdmClientGetInfo() must not be used to find these clients,
+ * because libvirtd would then cache an identity that lacks the certificate's name. */
+static void await_handshakes(virAdmServerPtr server)
+{
+    unsigned long long seen = 0;
+    for (int i = 0; i < HANDSHAKE_WAITS; i++) {
+        unsigned long long newest = newest_tls_client(server);
+        if (newest <= seen)
+            return;
+        seen = newest;
+        usleep(HANDSHAKE_MS * 1000);
+    }
+}
+
 static int reload(virAdmConnectPtr conn, const struct revoked *revoked, struct err *err)
 {
     const char *name = "libvirtd";
@@ -64,6 +97,7 @@ static int reload(virAdmConnectPtr conn, const struct revoked *revoked, struct e
     }
     if (server == NULL)
         return libvirt_error(err, "server %s", name);
+    await_handshakes(server);
     /* First the list, then those who came before it. */
     int rc = virAdmServerUpdateTlsFiles(server, 0) < 0
                  ? libvirt_error(err, "%s did not reload its TLS files", name)

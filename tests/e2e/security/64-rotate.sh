@@ -91,6 +91,15 @@ wait "$mover" || note "the mover broke off"
 note "$(grep -c ^moved "$WORK/moves") moves meanwhile"
 grep ^failed "$WORK/moves" | sed 's/^/# /' || :
 check "no move failed" eval '! grep -q ^failed "$WORK/moves"'
+# libvirtd sends the byte 1 after it has accepted the client's certificate.
+check "a reload waits for a slow TLS handshake" lab exec hv1 /usr/bin/python3 -c '
+import socket, ssl, subprocess, time
+context = ssl.create_default_context(cafile="/etc/pki/CA/cacert.pem")
+context.load_cert_chain("/etc/pki/libvirt/clientcert.pem", "/etc/pki/libvirt/private/clientkey.pem")
+plain = socket.create_connection(("hv1", 16514), timeout=10)
+reload = subprocess.Popen(["skein-agent", "--libvirt-sessions"], stdin=subprocess.DEVNULL)
+time.sleep(0.2)
+assert context.wrap_socket(plain, server_hostname="hv1").recv(1) == bytes([1]) and reload.wait() == 0'
 check "no libvirtd was restarted" eval '[ "$(for h in "${HOSTS[@]}"; do libvirtd_of "$h"; done)" = "$pids" ]'
 check "the guest was started once, and never twice there" beats_on walker
 check "no sanitizer complains" sanitizer_is_silent
