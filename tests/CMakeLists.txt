@@ -25,7 +25,7 @@ set_tests_properties(lint.style PROPERTIES COST 25) # begun early: a long one
 set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow")
 
 # Long tests take turns: each has a label turn-1, turn-2 ..., and tests/run chooses one by the commit's hash.
-set(SKEIN_TURNS 4)
+set(SKEIN_TURNS 8)
 
 foreach(room sim lua fuzz e2e bench)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)

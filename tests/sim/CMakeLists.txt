@@ -15,7 +15,7 @@ add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FI
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
 set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 3600
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
-# The mutants, a third in a turn.
+# The mutants are divided among the turns.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)
     file(GLOB patches CONFIGURE_DEPENDS mutants/*.patch)
     set(mine 0)
