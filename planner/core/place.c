@@ -413,6 +413,8 @@ static void hold_capacity(struct placing *x, struct place_arrival arrival)
     x->other_cores[arrival.host] += demand[LOWER_CPU];
     x->added_cores[arrival.host] += demand[LOWER_CPU];
     x->added_mib[arrival.host] += known_or_zero(x->m->vms[arrival.vm].memory_mib);
+    if (x->policies->moved != NULL)
+        x->policies->moved(x->policies->ctx, arrival.vm, arrival.host);
 }
 
 /* Puts the reserved VMs on their hosts, and records the violations. */

@@ -24,7 +24,8 @@ enum place_kind {
 };
 
 /* A running VM for which another host is reserved. The VM counts on its current host until it
- * migrates, so the reservation affects only capacity, load and rules that keep VMs apart. */
+ * migrates, so the reservation affects only capacity, load, policies, and rules that keep VMs
+ * apart. */
 struct place_arrival {
     int vm, host;
 };

@@ -57,7 +57,8 @@ static enum fit_code check_opposite_arrivals(const struct placing *x, int vm, in
             int to = place_job_destination(x->job, opposite->members[k]);
             if (to != MODEL_NONE && domain[to] == domain[host])
                 return fit_refuse(why, FIT_RULE_SEPARATE,
-                                  "rule %s keeps %s apart from %s, which is migrating to %s",
+                                  "rule %s keeps %s apart from %s, which is migrating or waiting "
+                                  "to migrate to %s",
                                   x->m->rules[r->origin].name, vm_label(&x->m->vms[vm]),
                                   vm_label(other), x->m->hosts[to].name);
         }
@@ -81,7 +82,8 @@ static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
             int to = place_job_destination(x->job, set->members[k]);
             if (to != MODEL_NONE && domain[to] == domain[host])
                 return fit_refuse(why, FIT_RULE_ANTI_AFFINITY,
-                                  "rule %s keeps %s apart from %s, which is migrating to %s",
+                                  "rule %s keeps %s apart from %s, which is migrating or waiting "
+                                  "to migrate to %s",
                                   x->m->rules[s->in->rules[rule].origin].name,
                                   vm_label(&x->m->vms[vm]), vm_label(other), x->m->hosts[to].name);
         }

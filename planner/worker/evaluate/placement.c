@@ -165,6 +165,8 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     take_limits(c, p);
     for (int i = 0; !p->binding && i < c->job.n_reserved; i++)
         api_place(e->api, c->job.base->n_vms + i, c->job.reserved_host[i]);
+    for (int i = 0; !p->binding && i < c->job.n_arrivals; i++)
+        api_place(e->api, c->job.arrivals[i].vm, c->job.arrivals[i].host);
     take_objections(c, p);
     return 0;
 }
@@ -283,6 +285,13 @@ static json_t *partial_notes(struct consultation *c)
                      "needs_cluster", incomplete, "needs_racks", incomplete && racks_may_help);
 }
 
+/* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
+static void reserve_as_new_vms(const json_t *reserved)
+{
+    for (size_t i = 0; i < json_array_size(reserved); i++)
+        json_object_del(json_object_get(json_array_get(reserved, i), "vm"), "host");
+}
+
 static void consultation_done(struct consultation *c)
 {
     if (c->clock != NULL) /* the worker's process ends next, which frees the sandboxes faster */
@@ -305,8 +314,11 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
     int rc;
     if (req->moves == NULL || req->snapshot == NULL)
         return err_set(err, ERR_INVALID, "the request describes no placement");
-    if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0 ||
-        (rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||
+    if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0)
+        return rc;
+    if (json_is_true(json_object_get(task, "partial")))
+        reserve_as_new_vms(json_object_get(task, "reserved"));
+    if ((rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||
         (rc = place_job_init(base, json_object_get(task, "request"),
                              json_object_get(task, "reserved"), &c.job, err)) < 0)
         return rc;

@@ -200,6 +200,24 @@ static void guards_are_binding(void **state _unused_)
     }
 }
 
+static void guards_see_reserved_migrations(void **state _unused_)
+{
+    static const char guard[] =
+        GUARD(READING_TRIGGER "function P.filter(_, _, h) return #h.vms == 0 end");
+    for (size_t hosts = 12; hosts <= HOSTS; hosts *= 10) { /* without and with a shortlist */
+        struct cluster *c = cluster_new(hosts, 3, 1, guard);
+        _cleanup_(freep) char *request =
+            xasprintf("{\"vm\":\"vm%u\",\"reserve_seconds\":30}", c->hosts[11].vms[2]);
+        set_vms(c, 7, 0);
+        set_vms(c, 9, 0);
+        assert_int_equal(host_for(c, request), 7);
+        assert_int_equal(host_for(c, request), 7);
+        assert_int_equal(host_for(c, "{" SMALL_VM "}"), 9);
+        assert_int_equal(host_for(c, DRY_RUN), -1);
+        cluster_free(c);
+    }
+}
+
 /* A rack has 20 hosts, so the guard rejects host 207. */
 static void neighbours_need_only_their_racks(void **state _unused_)
 {
@@ -403,6 +421,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(guards_are_binding),
+        cmocka_unit_test(guards_see_reserved_migrations),
         cmocka_unit_test(neighbours_need_only_their_racks),
         cmocka_unit_test(only_policies_that_judge_hosts_see_all),
         cmocka_unit_test(the_model_equals_a_snapshot),
