@@ -41,7 +41,8 @@ const char *reservations_find(const struct reservations *r, const json_t *vm, ms
 void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE]);
 
 /* A plan that starts or migrates a VM holds the VM's reservation on the destination. Call
- * reservations_unhold() first, and then reservations_hold() for each plan that has not ended. */
+ * reservations_unhold() first, and then reservations_hold() for each plan that has not ended. With
+ * the plan "", the reservation is only extended. */
 void reservations_unhold(struct reservations *r);
 void reservations_hold(struct reservations *r, const char *uuid, const char *host, const char *plan,
                        msec until);

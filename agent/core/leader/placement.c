@@ -9,13 +9,20 @@ struct reservations *leader_reservations(const struct leader *d)
     return d->reservations;
 }
 
-/* Renews the reservations of the start plans and the users' plans that have not ended. */
+/* Renews the reservations of requests that await their plans, and of the start plans and users'
+ * plans that have not ended. */
 static void hold_reservations(struct reservations *r, const struct state *state, msec now)
 {
+    Skein__RequestRecord *const *requests;
     struct plan *const *plans;
     if (reservations_count(r) == 0)
         return;
     reservations_unhold(r);
+    for (size_t i = state_requests(state, &requests); i-- > 0;) {
+        const Skein__RequestRecord *q = requests[i];
+        if (state_request_open(q) && q->uuid != NULL && q->to != NULL)
+            reservations_hold(r, q->uuid, q->to, "", now + RESERVATION_HOLD_MS);
+    }
     for (size_t i = state_plans(state, &plans); i-- > 0;) {
         const struct plan_body *body = plans[i]->body;
         bool by_user = strcmp(body->class, "user") == 0;

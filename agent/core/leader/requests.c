@@ -199,13 +199,21 @@ static void plan_start(struct leader *d, struct step *s, const struct view *view
     evaluation_free(e);
 }
 
+/* An attempt is repeated only after a delay, but a queue of requests must not wait that long. */
+static bool last_is_answered(const struct requests *r, const struct state *state)
+{
+    const Skein__RequestRecord *last = state_request(state, r->nonce);
+    return last != NULL && !state_request_open(last);
+}
+
 void leader_requests_tick(struct leader *d, struct step *s, const struct view *view,
                           const struct state *state, bool fresh)
 {
     struct requests *r = &d->requests;
     const Skein__RequestRecord *request = next_request(d, s, state);
     leader_tend_reservations(d, s, view, state);
-    if (r->q.token != 0 || !fresh || s->now.mono < r->q.next)
+    bool due = s->now.mono >= r->q.next || (request != NULL && last_is_answered(r, state));
+    if (r->q.token != 0 || !fresh || !due)
         return;
     const Skein__HostAdmin *home = request == NULL ? next_return(d, s, state) : NULL;
     if (request == NULL && home == NULL) {
@@ -250,6 +258,22 @@ static void hear_failure(struct leader *d, struct step *s, const struct err *err
     end(d, s, err->msg);
 }
 
+/* The planner migrates VMs with a must affinity together, but a user's signature covers one VM. */
+static int check_one_vm(const Skein__RequestRecord *request, const struct plan_body *body,
+                        struct err *err)
+{
+    if (request == NULL || request->rolls_back != NULL || request->drill)
+        return 0;
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0)
+            return err_set(err, ERR_CONFLICT,
+                           "RULE_AFFINITY: a must rule keeps %s together with %s, but a request "
+                           "migrates only one VM; drain the host, or change the rule to a should "
+                           "rule; try: skein rule list",
+                           request->vm, m->vm);
+    return 0;
+}
+
 static void put(struct leader *d, struct step *s, const struct view *view,
                 const struct state *state, const struct evaluated *answer,
                 const struct plan_body *body)
@@ -290,6 +314,10 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
         end(d, s, nothing);
     } else if (leader_body_read(s, q, "", "", NULL, answer, &body, &err) < 0) {
         leader_body_refused(d, s, q, NULL, &err);
+        end(d, s, err.msg);
+    } else if (check_one_vm(state_request(state, d->requests.nonce), body, &err) < 0) {
+        q->failures = 0;
+        leader_outcome(q, s, err.msg);
         end(d, s, err.msg);
     } else {
         q->failures = 0;

@@ -139,6 +139,7 @@ void state_learn(struct state *st, const Skein__Bulletin *bulletin, msec wall);
 /* People's requests, oldest first; open ones have neither plan nor message. */
 size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret);
 const Skein__RequestRecord *state_request(const struct state *st, const char *nonce);
+bool state_request_open(const Skein__RequestRecord *r); /* it has neither a plan nor a refusal */
 
 /* Standing orders in force (some may have expired), oldest first; key is the order's digest. */
 size_t state_orders(const struct state *st, Skein__Vote *const **ret);

@@ -58,7 +58,6 @@ static inline void set_text(char *to, size_t size, const char *from)
 struct plan *state_find_plan(const struct state *st, const char *id); /* or NULL */
 int state_need_plan(const struct state *st, const char *id, struct plan **ret, struct err *err);
 Skein__RequestRecord *state_find_request(const struct state *st, const char *nonce);
-bool state_request_open(const Skein__RequestRecord *r);
 /* The newest permit with this id, and where it stands. */
 const Skein__Permit *state_find_permit(const struct state *st, const char *id,
                                        const struct plan **ret_plan,

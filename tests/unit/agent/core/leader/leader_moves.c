@@ -374,6 +374,17 @@ static void a_vm_that_went_elsewhere_is_not_where_a_person_wanted_it(void **stat
     assert_int_equal(w.starts, 0);
 }
 
+static void queued_requests_are_planned_without_a_delay(void **state _unused_)
+{
+    struct plan *const *plans;
+    WITH_WORLD(26);
+    world_run(&w, 10000);
+    for (int vm = 0; vm < 3; vm++)
+        say(&w, "olga", TRUST_OPERATOR, test_request(vm, "hv4"));
+    world_run(&w, LEADER_RESEND_MS);
+    assert_int_equal(state_plans(leaders_state(&w), &plans), 3);
+}
+
 static void hosts_out_of_reach_do_not_hold_a_plan_for_ever(void **state)
 {
     (void)state;
@@ -651,6 +662,7 @@ int main(void)
         cmocka_unit_test(a_source_that_returns_is_believed),
         cmocka_unit_test(a_vm_that_is_there_already_is_skipped),
         cmocka_unit_test(a_vm_that_went_elsewhere_is_not_where_a_person_wanted_it),
+        cmocka_unit_test(queued_requests_are_planned_without_a_delay),
         cmocka_unit_test(hosts_out_of_reach_do_not_hold_a_plan_for_ever),
         cmocka_unit_test(cancelling_stops_what_has_not_begun),
         cmocka_unit_test(strangers_reports_are_refused),
