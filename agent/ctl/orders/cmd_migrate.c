@@ -11,6 +11,7 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/placement.h"
+#include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
@@ -202,7 +203,12 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (how != NULL)
         json_object_set(command, "parameters", how);
-    return sign_post(cli, *signer, command, "/v1/migrations", ret, err);
+    rc = sign_post(cli, *signer, command, "/v1/migrations", ret, err);
+    if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
+        _cleanup_json_ json_t *released = NULL;
+        reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});
+    }
+    return rc;
 }
 
 int cmd_migrate(int argc, char **argv)

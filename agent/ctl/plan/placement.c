@@ -192,6 +192,19 @@ int placement_check(const json_t *answer, bool explain, struct err *err)
     return err_set(err, ERR_CAPACITY, "%s", why);
 }
 
+/* Would a named destination be accepted? A guard's own code is not a known refusal. */
+static bool can_override(const json_t *answer)
+{
+    const json_t *rejected = json_at(answer, "rejected");
+    for (size_t i = 0; i < json_array_size(rejected); i++) {
+        const char *code = text_or(json_array_get(rejected, i), "code", "");
+        enum fit_code known = fit_code_from_name(code);
+        if (strcmp(code, "NO_HEADROOM") == 0 || known == FIT_POLICY || known == FIT_COUNT)
+            return true;
+    }
+    return false;
+}
+
 static int ask_for_migration(const struct cli *cli, const char *uuid, bool copy_storage,
                              int reserve_s, json_t **ret, struct err *err)
 {
@@ -217,7 +230,9 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
                        "plan %s has already chosen a host for VM %s; approve or cancel that plan; "
                        "try: skein plan show %s",
                        plan, text_or(answer, "vm.name", uuid), plan);
-    if (placement_check(answer, true, err) < 0) {
+    if ((rc = placement_check(answer, true, err)) < 0) {
+        if (!can_override(answer))
+            return rc;
         _cleanup_(freep) char *why = xstrdup(err->msg);
         return err_set(err, ERR_CAPACITY,
                        "%s; to override a policy or a temperature limit, name the destination: "

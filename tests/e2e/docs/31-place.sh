@@ -87,6 +87,11 @@ check "and its plan holds the destination" wait_until 10 prints "with plan" term
 check "a second choice for that VM is refused" prints "has already chosen a host" terminal 'skein migrate web1 2>&1 || :'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until the plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
+check "a rule keeps two VMs together" terminal \
+    "skein migrate web2 $(guest_host web1) --yes --wait || :; skein rule add --type affinity --vms web1,web2 pair"
+check "a request for one of them names that cause" wait_until 10 prints "keeps web1 together with web2" terminal 'skein migrate web1 2>&1 || :'
+check "and keeps no reservation" fails terminal 'skein place --list | grep web1'
+check "the rule is removed" terminal 'skein rule remove pair'
 check "a migration chooses its destination" step "skein migrate web1"
 check "and the VM has moved" runs_away_from web1 hv2
 check "virt-install creates a VM" prints "Domain creation completed" step "virt-install --connect"
