@@ -42,7 +42,7 @@ static const Skein__RequestRecord *next_request(struct leader *d, struct step *s
     for (size_t i = 0; i < n; i++) {
         const Skein__RequestRecord *r = requests[i];
         char key[LEADER_KEY_SIZE];
-        if (r->plan != NULL || r->message != NULL) /* most: asked ten times a second */
+        if (!state_request_open(r)) /* most: asked ten times a second */
             continue;
         leader_request_key(key, r->nonce);
         if (leader_busy(d, key))

@@ -27,8 +27,8 @@ static const char help[] =
     "\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
-    "Without HOST, the destination is the best host according to skein place, and that host is\n"
-    "reserved for a running VM until the plan ends.\n"
+    "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
+    "running VM is reserved on that host until the plan ends.\n"
     "\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n"
     "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"

@@ -11,8 +11,7 @@
 #include "tls/pki/file.h"
 
 #define HOSTS_SHOWN 20 /* of each list, without -o wide */
-/* The leader makes the migration's plan within this time, and the plan then holds the reservation.
- */
+/* The signed request arrives within this time. The leader then renews the reservation. */
 #define MIGRATE_RESERVE_S 30
 
 static void warn(const char *text)

@@ -15,6 +15,9 @@
     "local P = policy { name = 'extra', api = 1, goal = 'balance', class = 'optimise', "           \
     "guards = true }\n" hooks "\nreturn P"
 #define READING_TRIGGER "function P.trigger(c) return #c.hosts == 0 end\n"
+#define ADVICE(objective)                                                                          \
+    "local P = policy { name = 'extra', api = 1, goal = 'balance' }\n" READING_TRIGGER             \
+    "function P.objective(c) local n = #c.hosts " objective " end\nreturn P"
 
 /* Returns the number of the chosen host, or -1. */
 static long host_for(struct cluster *c, const char *request)
@@ -171,7 +174,7 @@ static void reservations_survive_a_leader_change(void **state _unused_)
     }
 }
 
-static void guards_are_binding(void **state _unused_)
+static void policies_see_the_hosts_that_they_need(void **state _unused_)
 {
     static const struct {
         const char *policy;
@@ -188,6 +191,11 @@ static void guards_are_binding(void **state _unused_)
         {GUARD("function P.trigger(c) N = #c.hosts return false end\n"
                "function P.filter() return N < 100 end"),
          -1, 1},
+        {ADVICE("return { max_moves = n }"), 7, 0},
+        {ADVICE("return { exclude = function(h) if n > 100 and h.name == 'hv0007' then return "
+                "reject('X', 'no') end end }"),
+         9, 1},
+        {ADVICE("assert(n > 100) return { max_moves = n }"), 7, 1},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -231,34 +239,6 @@ static void neighbours_need_only_their_racks(void **state _unused_)
     assert_int_equal(c->partial_runs, 2);
     assert_int_equal(c->whole_runs, 0);
     cluster_free(c);
-}
-
-static void only_policies_that_judge_hosts_see_all(void **state _unused_)
-{
-#define ADVICE(objective)                                                                          \
-    "local P = policy { name = 'extra', api = 1, goal = 'balance' }\n" READING_TRIGGER             \
-    "function P.objective(c) local n = #c.hosts " objective " end\nreturn P"
-
-    static const struct {
-        const char *policy;
-        long host;
-        unsigned whole_runs;
-    } cases[] = {
-        {ADVICE("return { max_moves = n }"), 7, 0},
-        {ADVICE("return { exclude = function(h) if n > 100 and h.name == 'hv0007' then return "
-                "reject('X', 'no') end end }"),
-         9, 1},
-        {ADVICE("assert(n > 100) return { max_moves = n }"), 7, 1},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        struct cluster *c = cluster_new(HOSTS, 3, 1, cases[i].policy);
-        set_vms(c, 7, 0);
-        set_vms(c, 9, 0);
-        assert_int_equal(host_for(c, DRY_RUN), cases[i].host);
-        assert_int_equal(c->whole_runs, cases[i].whole_runs);
-        cluster_free(c);
-    }
 }
 
 static void assert_same_model(const struct model *a, const struct model *b)
@@ -420,10 +400,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_freed_model_is_built_again),
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
-        cmocka_unit_test(guards_are_binding),
+        cmocka_unit_test(policies_see_the_hosts_that_they_need),
         cmocka_unit_test(guards_see_reserved_migrations),
         cmocka_unit_test(neighbours_need_only_their_racks),
-        cmocka_unit_test(only_policies_that_judge_hosts_see_all),
         cmocka_unit_test(the_model_equals_a_snapshot),
         cmocka_unit_test(the_snapshot_text_is_canonical),
         cmocka_unit_test(policies_share_a_snapshot),
