@@ -1,0 +1,28 @@
+/* shell.h - builds every command line that Skein prints for an operator or passes to a shell.
+ * Pure. */
+#ifndef SKEIN_PROTO_BASE_SHELL_H
+#define SKEIN_PROTO_BASE_SHELL_H
+
+#include "proto/base/util.h"
+
+/* Appends like buf_addf(), but quotes each %s argument that a POSIX shell would interpret.
+ * The format supports %s, %.Ns, %%, and %d and %u with l, ll or z. */
+void shell_addf(struct buf *line, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+struct shell_line {
+    char text[2048];
+};
+
+/* Like shell_addf(). A command that does not fit is replaced by a note, and is never cut. */
+struct shell_line shell_line(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* A command as an argument of a message. The text is valid only until the end of the statement:
+ *     return err_set(err, ERR_CONFLICT, "try: %s", SHELL("skein drain %s", host)); */
+#define SHELL(...) (shell_line(__VA_ARGS__).text)
+
+/* Returns the argument that identifies a VM to virsh and skein: its name, or its UUID if the name
+ * looks like an option or a domain ID, cannot be displayed, or is too long for a message.
+ * Either argument can be NULL. */
+const char *shell_vm(const char *name, const char *uuid);
+
+#endif
