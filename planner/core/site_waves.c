@@ -91,7 +91,7 @@ static bool host_accepts(const struct site_waves *w, int vm, int host, struct fi
     const char *text = refusal_of_host(w, vm, host);
     if (text == NULL)
         return true;
-    blocker_read(text, vm_label(&w->base->vms[vm]), &b);
+    blocker_read_vm(text, vm_label(&w->base->vms[vm]), w->base->vms[vm].id, &b);
     enum fit_code code = fit_code_from_name(b.code);
     fit_relax(why, fit_refuse(why, code != FIT_COUNT ? code : FIT_STORAGE, "%s", b.said), NULL,
               QUANTITY_UNKNOWN, NULL, "%s", b.remedy);

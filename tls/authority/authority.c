@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_priv.h"
 #include "tls/pki/anchor.h"
@@ -370,10 +371,10 @@ int authority_issue_person(struct authority *a, const struct person_request *req
     _cleanup_(freep) char *key = xasprintf("%s/%s.key", out, request->name);
     int rc;
     if (request->public_key == NULL && file_exists(key))
-        return err_set(err, ERR_EXISTS,
-                       "%s already exists, and keys are never overwritten; to renew the "
-                       "certificate, run: skein user renew %s",
-                       key, request->name);
+        return err_set(
+            err, ERR_EXISTS,
+            "%s already exists, and keys are never overwritten; to renew the certificate, run: %s",
+            key, SHELL("skein user renew %s", request->name));
     if ((rc = authority_open_admin(a, &by, &admin, err)) < 0 ||
         (rc = authority_roster_free(a, err)) < 0 ||
         (rc = authority_make_person(a, request, now, &pair, err)) < 0 ||

@@ -6,6 +6,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/snapshot.h"
+#include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -138,10 +139,9 @@ static int check(const struct api_context *c, const char *person, const json_t *
                  struct err *err)
 {
     if (!state_admits_alerts(c->state, person, NULL, NULL, c->step->now.wall))
-        return err_set(err, ERR_DENIED,
-                       "no standing order lets %s send alerts; an admin signs one: skein order add "
-                       "--alerts-from %s --policy-file alert_relief",
-                       person, person);
+        return err_set(
+            err, ERR_DENIED, "no standing order lets %s send alerts; an admin signs one: %s",
+            person, SHELL("skein order add --alerts-from %s --policy-file alert_relief", person));
     if (!json_is_array(alerts))
         return err_set(err, ERR_INVALID,
                        "the body must be an Alertmanager webhook payload: {\"alerts\": [...]}");

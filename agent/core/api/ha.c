@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static json_t *time_json(uint64_t wall)
@@ -58,9 +59,8 @@ bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct
     if (!vm->protect || (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED)))
         return false;
     if (vm->state == HA_RECORD(CRASHED))
-        return err_set(ret_why, ERR_DENIED,
-                       "VM %s has crashed; to start it, run: skein ha restart %s", vm->name,
-                       vm->name) < 0;
+        return err_set(ret_why, ERR_DENIED, "VM %s has crashed; to start it, run: %s", vm->name,
+                       SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid))) < 0;
     if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0)
         return !is_starting(c, vm, ret_why);
     const char *why = c->duty != NULL ? leader_restart_waits(c->duty, vm->uuid) : NULL;

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 
 #define OFF_BEGIN_WITHIN_MS 2000
@@ -182,8 +183,8 @@ static void pinged(const struct fence_context *c, const char *from, const Skein_
     if (own == NULL || own->summary == NULL || !own->summary->hypervisor_ok)
         fence_text(reason, "the hypervisor of %s is not responding", conf->host);
     else if (vm != NULL)
-        fence_text(reason, "VM %s is running on %s; first run: skein drain %s", vm->name,
-                   conf->host, conf->host);
+        fence_text(reason, "VM %s is running on %s; first run: %s", vm->name, conf->host,
+                   SHELL("skein drain %s", conf->host));
     else if (own->summary->in_flight > 0)
         fence_text(reason, "a migration to or from %s is in progress", conf->host);
     pong.has_asked_at = pong.has_incarnation = 1;

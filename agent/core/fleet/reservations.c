@@ -5,6 +5,7 @@
 
 #include "agent/core/plan/plan.h"
 #include "planner/core/place.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define ENTRY_BYTES (2 * RESERVATIONS_REQUEST_BYTES) /* further VMs wait for the next log entry */
@@ -339,10 +340,8 @@ int reservations_release(struct reservations *r, const struct view *view, struct
     find_all_started(r, view, NULL);
     for (size_t i = 0; i < r->n; i++)
         if (r->items[i].plan[0] != '\0' && is_called(&r->items[i], name))
-            return err_set(
-                err, ERR_DENIED,
-                "plan %s holds this reservation until it ends; try: skein plan cancel %s",
-                r->items[i].plan, r->items[i].plan);
+            return err_set(err, ERR_DENIED, "plan %s holds this reservation until it ends; try: %s",
+                           r->items[i].plan, SHELL("skein plan cancel %s", r->items[i].plan));
     for (size_t i = r->n; i-- > 0;)
         if (is_current(&r->items[i], now.mono) && is_called(&r->items[i], name)) {
             json_array_insert_new(released, 0, describe(&r->items[i], now));

@@ -1,6 +1,7 @@
 /* loss.c - lost hosts, their proofs, and the operators' commands. */
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/orders/order.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define HOUR_MS ((msec)3600000)
@@ -194,9 +195,8 @@ static int check_not_held(const struct ha *ha, const Skein__VmRecord *vm, struct
     const char *host = vm->holders[0]->host;
     if (ha_is_lost(ha_host(ha, host)))
         return err_set(err, ERR_CONFLICT,
-                       "VM %s may still be running on %s; if that host is powered off, run: skein "
-                       "ha confirm %s",
-                       vm->name, host, host);
+                       "VM %s may still be running on %s; if that host is powered off, run: %s",
+                       vm->name, host, SHELL("skein ha confirm %s", host));
     return err_set(err, ERR_CONFLICT, "VM %s is recorded as running on %s", vm->name, host);
 }
 
@@ -210,8 +210,8 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
         if (c->verb == HA_RESTART && !vm->protect)
             return err_set(err, ERR_CONFLICT,
                            "VM %s is not protected, so Skein does not start it; to define it on "
-                           "another host yourself, run: skein ha definition %s",
-                           vm->name, vm->name);
+                           "another host yourself, run: %s",
+                           vm->name, SHELL("skein ha definition %s", shell_vm(vm->name, vm->uuid)));
         if (vm->protect && check_not_held(ha, vm, err) < 0)
             return -(int)err->code;
     }

@@ -1,6 +1,7 @@
 /* statement.c - what a host's reports and claims do to the records. */
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
+#include "proto/base/shell.h"
 
 /* ---- may the VM start? ---- */
 
@@ -11,16 +12,17 @@ static int check_interruptions(const Skein__VmRecord *vm, struct err *err)
     const char *first = NULL;
     if (vm->n_interruptions >= HA_INTERRUPTIONS_MAX)
         return err_set(err, ERR_DENIED,
-                       "VM %s was interrupted %zu times within an hour; to restart it, run: skein "
-                       "ha restart %s",
-                       vm->name, vm->n_interruptions, vm->name);
+                       "VM %s was interrupted %zu times within an hour; to restart it, run: %s",
+                       vm->name, vm->n_interruptions,
+                       SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
     for (size_t i = 0; i < vm->n_interruptions; i++) {
         const Skein__VmInterruption *event = vm->interruptions[i];
         if (first != NULL && strcmp(first, event->host) != 0)
             return err_set(err, ERR_DENIED,
                            "VM %s was running on both %s and %s when they failed within an hour, "
-                           "so it may be the cause; to restart it, run: skein ha restart %s",
-                           vm->name, first, event->host, vm->name);
+                           "so it may be the cause; to restart it, run: %s",
+                           vm->name, first, event->host,
+                           SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
         if (event->proof != HA_PROOF(REQUEST))
             first = event->host;
     }

@@ -363,7 +363,7 @@ static bool waits_for_job(const struct drive *v)
     for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
         struct blocker b;
         struct err why;
-        blocker_read(vm->blockers[i], m->vm, &b);
+        blocker_read_vm(vm->blockers[i], m->vm, m->uuid, &b);
         for (size_t k = 0; k < ARRAY_SIZE(temporary); k++) {
             if (strcmp(b.code, temporary[k]) != 0)
                 continue;

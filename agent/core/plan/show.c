@@ -4,6 +4,7 @@
 #include "agent/core/plan/failure.h"
 #include "agent/core/plan/origin.h"
 #include "agent/core/plan/plan.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static json_t *text_json(const char *text)
@@ -164,18 +165,6 @@ static void set_approvers(const struct plan *p, json_t *o)
     json_object_set_new(o, "approvers", text_json(names));
 }
 
-/* A word of a shell command: names of VMs may hold anything. */
-static void add_word(struct buf *b, const char *word)
-{
-    buf_adds(b, " '");
-    for (const char *c = word; *c != '\0'; c++)
-        if (*c == '\'')
-            buf_adds(b, "'\\''");
-        else
-            buf_add(b, c, 1);
-    buf_adds(b, "'");
-}
-
 static void add_how(struct buf *b, const struct migration_choice *how)
 {
     if (migrate_is_postcopy(how->mode)) /* a person switches with virsh migrate-postcopy */
@@ -191,7 +180,7 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         buf_adds(b, how->storage == MIGRATE_STORAGE_ALL ? " --copy-storage-all"
                                                         : " --copy-storage-inc");
     if (how->disks[0] != '\0')
-        buf_addf(b, " --migrate-disks %s", how->disks);
+        shell_addf(b, " --migrate-disks %s", how->disks);
 }
 
 /* What a person would have typed to do the same by hand. virsh's --bandwidth is MiB/s. */
@@ -200,8 +189,7 @@ static void set_virsh(const struct plan_move *m, json_t *o)
     struct buf b = {0};
     _cleanup_(freep) char *from = xasprintf("qemu+tls://%s/system", m->from);
     _cleanup_(freep) char *to = xasprintf("qemu+tls://%s/system", m->to);
-    buf_adds(&b, "virsh -c");
-    add_word(&b, from);
+    shell_addf(&b, "virsh -c %s", from);
     bool offline = m->how.mode == MIGRATE_OFFLINE;
     buf_adds(&b, offline ? " migrate --p2p --offline" : " migrate --live --p2p");
     if (!offline)
@@ -212,8 +200,8 @@ static void set_virsh(const struct plan_move *m, json_t *o)
         buf_addf(&b, " --bandwidth %u", m->how.bandwidth_mib_s);
     if (m->how.bandwidth_mib_s > 0 && migrate_is_postcopy(m->how.mode))
         buf_addf(&b, " --postcopy-bandwidth %u", m->how.bandwidth_mib_s);
-    add_word(&b, m->vm);
-    add_word(&b, to);
+    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
+    shell_addf(&b, " %s", to);
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
 }
@@ -222,13 +210,12 @@ static void set_virsh_state(const struct plan_move *m, json_t *o)
 {
     struct buf b = {0};
     _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
-    buf_adds(&b, "virsh -c");
-    add_word(&b, at);
+    shell_addf(&b, "virsh -c %s", at);
     if (m->type == PLAN_SUSPEND)
         buf_adds(&b, " managedsave --running");
     else
         buf_adds(&b, m->type == PLAN_START ? " start" : " shutdown");
-    add_word(&b, m->vm);
+    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
 }
@@ -238,11 +225,10 @@ static void set_virsh_copy(const struct plan_move *m, json_t *o)
 {
     struct buf b = {0};
     _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
-    buf_adds(&b, "virsh -c");
-    add_word(&b, at);
+    shell_addf(&b, "virsh -c %s", at);
     buf_adds(&b, " blockcopy");
-    add_word(&b, m->vm);
-    buf_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
+    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
+    shell_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
 }

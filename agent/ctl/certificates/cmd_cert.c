@@ -10,6 +10,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"
 #include "tls/authority/renew.h"
@@ -171,8 +172,8 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
     if (a->waits)
         printf("the new roster needs more signatures: %s; try: skein roster sign\n", a->lacks);
     else
-        printf("the user can connect after you run: skein cert publish --directory %s\n",
-               o->directory);
+        printf("the user can connect after you run: %s\n",
+               SHELL("skein cert publish --directory %s", o->directory));
     return 0;
 }
 
@@ -286,8 +287,8 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
     if (o->person != NULL && strcmp(o->person, a->roster->signer.name) == 0)
         return err_set(err, ERR_CONFLICT,
                        "%s signed the current roster, which would become invalid; another admin "
-                       "must first run: skein user remove %s",
-                       name, name);
+                       "must first run: %s",
+                       name, SHELL("skein user remove %s", name));
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
         return rc;
@@ -316,8 +317,8 @@ static int run_revoke(struct authority *a, const struct options *o, struct err *
             return rc;
         printf("%s revoked%s\n", o->files[i], rc < 0 ? " already" : "");
     }
-    printf("to distribute the revocation list, run: skein cert publish --directory %s\n",
-           o->directory);
+    printf("to distribute the revocation list, run: %s\n",
+           SHELL("skein cert publish --directory %s", o->directory));
     return 0;
 }
 
@@ -325,8 +326,8 @@ static int run_renew_crl(struct authority *a, const struct options *o, struct er
 {
     int rc = authority_renew_crl(a, args_now(), err);
     if (rc == 0)
-        printf("to distribute the renewed list, run: skein cert publish --directory %s\n",
-               o->directory);
+        printf("to distribute the renewed list, run: %s\n",
+               SHELL("skein cert publish --directory %s", o->directory));
     return rc;
 }
 

@@ -8,6 +8,7 @@
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"
 #include "tls/pki/file.h"
@@ -73,9 +74,10 @@ static int publish(struct job *j, const char *done, struct err *err)
     if (j->a.waits) {
         fprintf(j->to,
                 "the change needs the signature of another admin (%s)\n"
-                "to finish, run: skein roster sign --directory %s --key FILE\n"
-                "and then: skein cert publish --directory %s\n",
-                j->a.lacks, j->directory, j->directory);
+                "to finish, run: %s\n"
+                "and then: %s\n",
+                j->a.lacks, SHELL("skein roster sign --directory %s --key FILE", j->directory),
+                SHELL("skein cert publish --directory %s", j->directory));
         return 0;
     }
     if (cert_publish(&j->cli, j->directory, NULL, j->to, err) < 0)
@@ -134,8 +136,8 @@ static int check_bundle_is_free(const struct context *c, struct err *err)
 
 static void say_how_to_import(const struct job *j, const struct context *c)
 {
-    fprintf(j->to, "give the directory %s to %s, who then runs: skein context import %s\n",
-            c->directory, j->name, c->name);
+    fprintf(j->to, "give the directory %s to %s, who then runs: %s\n", c->directory, j->name,
+            SHELL("skein context import %s", c->name));
 }
 
 /* ---- add, set, remove ---- */

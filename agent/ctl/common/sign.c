@@ -6,6 +6,7 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -122,10 +123,8 @@ static void warn_of_expiry(const struct signer *s)
     if (left <= 0 || left > MIN(EXPIRY_NOTICE_MS, (subject.not_after - subject.not_before) / 3))
         return;
     time_format(subject.not_after, at);
-    fprintf(stderr,
-            "warning: your certificate expires at %s; an admin can renew it with: skein user "
-            "renew %s\n",
-            at, s->name);
+    fprintf(stderr, "warning: your certificate expires at %s; an admin can renew it with: %s\n", at,
+            SHELL("skein user renew %s", s->name));
 }
 
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,

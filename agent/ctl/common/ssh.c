@@ -6,6 +6,7 @@
 #include <wordexp.h>
 
 #include "agent/ctl/common/run.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 
 #define ARGUMENTS_MAX 64
@@ -102,13 +103,8 @@ static void end(struct ssh_task *t, struct run *run)
 static char *with_word(const char *before, const char *text)
 {
     struct buf to = {0};
-    buf_addf(&to, "%s '", before);
-    for (; *text != '\0'; text++)
-        if (*text == '\'')
-            buf_adds(&to, "'\\''");
-        else
-            buf_add(&to, text, 1);
-    buf_adds(&to, "'");
+    buf_adds(&to, before);
+    shell_addf(&to, " %s", text);
     return buf_take(&to);
 }
 

@@ -13,6 +13,7 @@
 #include "agent/ctl/show/text.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -140,11 +141,11 @@ static int check_other_host(const struct change *c, const char *file, struct err
         return 0;
     for (size_t i = 0; i < devices.n; i++)
         if (fence_device_same_target(&devices.items[i], c->device))
-            return err_set(
-                err, ERR_CONFLICT,
-                "device %s of %s already uses this address, and one device cannot power off two "
-                "hosts; correct the address, or first run: skein fence remove %s %s",
-                devices.items[i].name, host, host, devices.items[i].name);
+            return err_set(err, ERR_CONFLICT,
+                           "device %s of %s already uses this address, and one device cannot power "
+                           "off two hosts; correct the address, or first run: %s",
+                           devices.items[i].name, host,
+                           SHELL("skein fence remove %s %s", host, devices.items[i].name));
     return 0;
 }
 
@@ -189,30 +190,20 @@ static int change_here(const struct change *c, const char **ret_power, struct er
 
 /* ---- over SSH ---- */
 
-static void add_word(struct buf *command, const char *word)
-{
-    buf_adds(command, " '");
-    for (; *word != '\0'; word++)
-        if (*word == '\'')
-            buf_adds(command, "'\\''");
-        else
-            buf_add(command, word, 1);
-    buf_adds(command, "'");
-}
-
 /* The options travel on standard input. */
 static char *remote_command(const struct change *c)
 {
     struct buf command = {0};
-    buf_addf(&command, "skein fence %s -o json --directory", c->device != NULL ? "add" : "remove");
-    add_word(&command, c->directory);
+    shell_addf(&command, "skein fence %s -o json --directory",
+               c->device != NULL ? "add" : "remove");
+    shell_addf(&command, " %s", c->directory);
     if (c->device != NULL) {
         buf_addf(&command, "%s --options-file - --name", c->no_check ? " --no-check" : "");
-        add_word(&command, c->name);
+        shell_addf(&command, " %s", c->name);
     }
-    add_word(&command, c->host);
+    shell_addf(&command, " %s", c->host);
     if (c->device != NULL || c->name != NULL)
-        add_word(&command, c->device != NULL ? c->device->agent : c->name);
+        shell_addf(&command, " %s", c->device != NULL ? c->device->agent : c->name);
     return buf_take(&command);
 }
 
@@ -298,10 +289,8 @@ static void warn_of_unusable_device(const struct cli *cli, const char *host)
         if (strcmp(text_or(h, "name", ""), host) == 0)
             return;
     }
-    fprintf(stderr,
-            "warning: the cluster has no host %s; if the name is wrong, run: skein fence remove "
-            "%s\n",
-            host, host);
+    fprintf(stderr, "warning: the cluster has no host %s; if the name is wrong, run: %s\n", host,
+            SHELL("skein fence remove %s", host));
 }
 
 static int make_change(const struct cli *cli, const struct change *c)
@@ -331,7 +320,8 @@ static int make_change(const struct cli *cli, const struct change *c)
             json_pack("{s:s, s:s?, s:O}", "host", c->host, "name", c->name, "fencers", results);
         cli_print_json(doc);
     } else if (c->device != NULL && !failed) {
-        printf("Skein uses a new device only after a drill: skein fence drill %s\n", c->host);
+        printf("Skein uses a new device only after a drill: %s\n",
+               SHELL("skein fence drill %s", c->host));
         if (c->on == NULL)
             warn_of_unusable_device(cli, c->host);
     }

@@ -3,6 +3,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/site_command.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* Lines of each list; with the fixed lines at most 24. */
@@ -146,27 +147,23 @@ static void print_sites(FILE *to, const json_t *status)
     }
     json_array_foreach(json_object_get(status, "site_drains"), i, o)
     {
-        fprintf(
-            to,
-            "drain    %s -> %s: %s, active VMs left %lld;  try: skein drain --site %s --report\n",
-            text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
-            (long long)number_at(o, "vms_left"), text_or(o, "site", "?"));
+        fprintf(to, "drain    %s -> %s: %s, active VMs left %lld;  try: %s\n",
+                text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
+                (long long)number_at(o, "vms_left"),
+                SHELL("skein drain --site %s --report", text_or(o, "site", "?")));
         if (text_at(o, "next_window_at") != NULL)
             fprintf(to, "         the drain waits for the link's next time window, at %.16s UTC\n",
                     text_at(o, "next_window_at"));
         if (text_at(o, "obstacle") != NULL)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
         if (strcmp(text_or(o, "state", ""), "paused") == 0)
-            fprintf(to,
-                    "         %s;  to resume: skein drain --site %s --to-site "
-                    "%s " SITE_DRAIN_OPTIONS_HINT "\n",
-                    text_or(o, "reason", "the drain is paused"), text_or(o, "site", "?"),
-                    text_or(o, "to_site", "?"));
+            fprintf(to, "         %s;  to resume: %s " SITE_DRAIN_OPTIONS_HINT "\n",
+                    text_or(o, "reason", "the drain is paused"),
+                    SHELL("skein drain --site %s --to-site %s", text_or(o, "site", "?"),
+                          text_or(o, "to_site", "?")));
         if (strcmp(text_or(o, "state", ""), "done") == 0)
-            fprintf(to,
-                    "         the site takes no new VMs until you end the drain: skein drain "
-                    "--site %s --pause\n",
-                    text_or(o, "site", "?"));
+            fprintf(to, "         the site takes no new VMs until you end the drain: %s\n",
+                    SHELL("skein drain --site %s --pause", text_or(o, "site", "?")));
     }
 }
 
@@ -221,10 +218,10 @@ static void print_waiting(FILE *to, const json_t *status)
     json_array_foreach(waiting, i, plan)
     {
         if (i < WAITING_LINES)
-            fprintf(to, "  %s  %lld move%s: %s; try: skein plan approve %s\n",
-                    text_or(plan, "id", "?"), (long long)number_at(plan, "actions"),
+            fprintf(to, "  %s  %lld move%s: %s; try: %s\n", text_or(plan, "id", "?"),
+                    (long long)number_at(plan, "actions"),
                     number_at(plan, "actions") == 1 ? "" : "s", text_or(plan, "reason", "-"),
-                    text_or(plan, "id", "?"));
+                    SHELL("skein plan approve %s", text_or(plan, "id", "?")));
     }
     print_more(to, i, WAITING_LINES);
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define SHORTFALL_LINES 10
@@ -169,7 +170,7 @@ static void print_losses(const json_t *ha)
                                                                            : "confirmed",
                    text_or(h, "last_proof.by", "?"));
         else if (holds_protected_vms(ha, host))
-            printf("If it is powered off, run: skein ha confirm %s\n", host);
+            printf("If it is powered off, run: %s\n", SHELL("skein ha confirm %s", host));
         else
             puts("It has no protected VMs.");
     }

@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static const char cordon_help[] =
@@ -110,8 +111,9 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
         const char *host = text_at(vm, "host"), *state = text_or(vm, "state", "");
         bool paused = strcmp(state, "paused") == 0;
         if (drain_names(&hosts, host) && (paused || strcmp(state, "running") == 0))
-            return err_set(err, ERR_CONFLICT, "VM %.64s %s on %s; try: skein drain %s, or --force",
-                           text_or(vm, "name", "?"), paused ? "is paused" : "runs", host, host);
+            return err_set(err, ERR_CONFLICT, "VM %.64s %s on %s; try: %s, or --force",
+                           text_or(vm, "name", "?"), paused ? "is paused" : "runs", host,
+                           SHELL("skein drain %s", host));
     }
     *ret_shut_off = shut_off_of_vms(vms, &hosts);
     return 0;

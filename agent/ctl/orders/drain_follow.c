@@ -4,6 +4,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define STUCK_MS 20000   /* nothing moves, nothing is planned: what stays cannot move for now */
@@ -161,8 +162,8 @@ static void say_seen(struct watch *w, const struct seen *s)
     if (s->shut_off > 0)
         buf_addf(&line, ", and %zu shut off", s->shut_off);
     if (waits)
-        buf_addf(&line, "; plan %s waits for an approval; try: skein plan approve %s", s->plan,
-                 s->plan);
+        buf_addf(&line, "; plan %s waits for an approval; try: %s", s->plan,
+                 SHELL("skein plan approve %s", s->plan));
     else if (s->vms > s->blocked)
         buf_adds(&line, "; planning");
     say(w, line.data);

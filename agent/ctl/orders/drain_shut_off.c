@@ -6,6 +6,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/model/migration.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* ---- which ---- */
@@ -166,10 +167,10 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
             self_approve_for_hosts(approval, plan, "from", hosts->names, hosts->n))
             continue;
         _cleanup_(freep) char *line =
-            rc < 0 ? xasprintf("%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"), err.msg)
-                   : xasprintf("%s: the offline migration to %s needs approval: skein plan approve "
-                               "%s",
-                               text_at(o, "vm"), text_at(o, "to"), plan);
+            rc < 0
+                ? xasprintf("%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"), err.msg)
+                : xasprintf("%s: the offline migration to %s needs approval: %s", text_at(o, "vm"),
+                            text_at(o, "to"), SHELL("skein plan approve %s", plan));
         _cleanup_(freep) char *shown = text_escape(line);
         fprintf(to, "%s\n", shown);
         fflush(to);
@@ -191,9 +192,8 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, str
             answered = follow_now();
         if (until != 0 && follow_now() >= until)
             return err_set(err, ERR_TIMEOUT,
-                           "plan %s, which moves a shut-off VM, has not ended yet; see: skein plan "
-                           "show %s",
-                           plan, plan);
+                           "plan %s, which moves a shut-off VM, has not ended yet; see: %s", plan,
+                           SHELL("skein plan show %s", plan));
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
@@ -125,7 +126,8 @@ static int run_plan(struct self_approval *approval, const struct drain_hosts *ho
     const char *state = text_or(doc, "state", "");
     if (rc < 0 || strcmp(state, "SUCCEEDED") == 0 || strcmp(state, "SUPERSEDED") == 0)
         return rc;
-    return err_set(err, ERR_CONFLICT, "plan %s ended as %s; try: skein report %s", id, state, id);
+    return err_set(err, ERR_CONFLICT, "plan %s ended as %s; try: %s", id, state,
+                   SHELL("skein report %s", id));
 }
 
 int restore_follow(struct self_approval *approval, const struct drain_hosts *hosts,

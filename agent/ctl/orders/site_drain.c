@@ -13,6 +13,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define DAY_S 86400
@@ -89,9 +90,8 @@ static const json_t *find_drain(const json_t *status, const char *site)
 static int not_drained(const char *site, struct err *err)
 {
     return err_set(err, ERR_NOT_FOUND,
-                   "site %.64s is not being drained; to start or resume, run: skein drain --site "
-                   "%.64s --to-site SITE",
-                   site, site);
+                   "site %.64s is not being drained; to start or resume, run: %s", site,
+                   SHELL("skein drain --site %.64s --to-site SITE", site));
 }
 
 /* The forecast for the rest of a drain in the status. */
@@ -218,11 +218,11 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
     if (drain == NULL)
         return not_drained(site, err);
     if (strcmp(text_or(drain, "state", ""), "paused") == 0)
-        return err_set(err, ERR_NOT_FOUND,
-                       "the drain is paused%s%s; to resume, run: skein drain --site %.64s "
-                       "--to-site %.64s " SITE_DRAIN_OPTIONS_HINT,
-                       text_at(drain, "reason") != NULL ? ", because " : "",
-                       text_or(drain, "reason", ""), site, text_or(drain, "to_site", "SITE"));
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "the drain is paused%s%s; to resume, run: %s " SITE_DRAIN_OPTIONS_HINT,
+            text_at(drain, "reason") != NULL ? ", because " : "", text_or(drain, "reason", ""),
+            SHELL("skein drain --site %s --to-site %s", site, text_or(drain, "to_site", "SITE")));
     bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
     bool is_idle = text_at(drain, "reason") == NULL && follow_now() >= f->forecast_at;
     if (!is_running || is_idle) {
@@ -252,10 +252,8 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
             return rc;
         answered = rc == 0 ? follow_now() : answered;
         if (limit > 0 && follow_now() - began >= limit)
-            return err_set(err, ERR_TIMEOUT,
-                           "the drain has not ended yet, and continues; try: skein drain --site "
-                           "%s --follow",
-                           a->site);
+            return err_set(err, ERR_TIMEOUT, "the drain has not ended yet, and continues; try: %s",
+                           SHELL("skein drain --site %s --follow", a->site));
     }
     const json_t *drain = find_drain(f.status, a->site);
     if (show_report(cli, a, drain, f.rest, err) < 0)
@@ -323,7 +321,8 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        printf("The drain has started; try: skein drain --site %s --follow\n", a->site);
+        printf("The drain has started; try: %s\n",
+               SHELL("skein drain --site %s --follow", a->site));
     return 0;
 }
 

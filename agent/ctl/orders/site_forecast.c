@@ -6,6 +6,7 @@
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
 #include "planner/core/site_waves.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* The leader verifies a wave and plans the next one within this time. */
@@ -68,9 +69,10 @@ static char *remedy_of(const struct fit_refusal *why, const json_t *order)
     if (why->code != FIT_NETWORK && why->code != FIT_DISK_NO_POOL)
         return remedy;
     const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
-    char *longer = xasprintf("%s%smap the %s: skein config set links.%s.%s.%ss OLD=NEW", remedy,
-                             remedy[0] != '\0' ? ", or " : "", kind, text_or(order, "site", "?"),
-                             text_or(order, "to_site", "?"), kind);
+    char *longer =
+        xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
+                  SHELL("skein config set links.%s.%s.%ss OLD=NEW", text_or(order, "site", "?"),
+                        text_or(order, "to_site", "?"), kind));
     free(remedy);
     return longer;
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static const struct table_column move_columns[] = {{.name = "WAVE", .right = true},
@@ -88,9 +89,11 @@ static json_t *link_sentence(const json_t *doc)
                         : xstrdup("");
     if (mbps != QUANTITY_UNKNOWN)
         return json_sprintf("The link has a budget of %lld Mbit/s.%s", (long long)mbps, when);
-    return json_sprintf("The link has no budget, so migrations may saturate it. To set one, run: "
-                        "skein config set links.%s.%s.mbps MBIT_PER_SECOND.%s",
-                        text_or(doc, "site", "?"), text_or(doc, "to_site", "?"), when);
+    return json_sprintf(
+        "The link has no budget, so migrations may saturate it. To set one, run: %s.%s",
+        SHELL("skein config set links.%s.%s.mbps MBIT_PER_SECOND", text_or(doc, "site", "?"),
+              text_or(doc, "to_site", "?")),
+        when);
 }
 
 static json_t *mapping_sentence(const json_t *m, const char *site)

@@ -12,6 +12,7 @@
 #include "planner/core/model/way.h"
 #include "planner/core/place.h"
 #include "proto/base/file_read.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
@@ -314,8 +315,8 @@ static void print_summary(const json_t *answer, const char *name)
         printf("  %s-%zu: %s\n", name, i + 1,
                json_string_value(json_array_get(json_at(tidy, "hosts"), i)));
     if (seconds > 0)
-        printf("The capacity is reserved for %lld s. To release it: skein place --release %s\n",
-               (long long)seconds, text_or(tidy, "reservation", "ID"));
+        printf("The capacity is reserved for %lld s. To release it: %s\n", (long long)seconds,
+               SHELL("skein place --release %s", text_or(tidy, "reservation", "ID")));
 }
 
 static void print_for_scripts(const struct cli *cli, const struct place_args *a,

@@ -9,6 +9,7 @@
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define MOVES_MAX 150 /* what fits into one signed command */
@@ -190,10 +191,9 @@ static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_S
         return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
                        cli->operands[0], digest);
     if (!plan_has_ended(text_or(*ret, "state", "")))
-        return err_set(
-            err, ERR_CONFLICT,
-            "plan %.12s is %s and must end before a rollback; try: skein plan cancel %.12s", digest,
-            text_or(*ret, "state", "?"), digest);
+        return err_set(err, ERR_CONFLICT,
+                       "plan %.12s is %s and must end before a rollback; try: %s", digest,
+                       text_or(*ret, "state", "?"), SHELL("skein plan cancel %.12s", digest));
     text_tidy_json(ret);
     return 0;
 }

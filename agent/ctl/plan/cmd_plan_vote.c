@@ -11,6 +11,7 @@
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define ANSWER_HELP                                                                                \
@@ -123,7 +124,7 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     text_tidy_json(&tidy);
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
     printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
-    printf(plan_has_ended(state) ? "\n" : "; try: skein plan show -f %s\n", plan);
+    printf(plan_has_ended(state) ? "\n" : "; try: %s\n", SHELL("skein plan show -f %s", plan));
     if (drain && strcmp(verb->type, "cancel") == 0)
         printf("the drain continues with a new plan; to end it, run skein cordon HOST or skein "
                "restore HOST\n");

@@ -7,6 +7,7 @@
 #include "agent/survey/domain_file.h"
 #include "planner/core/place.h"
 #include "planner/worker/worker.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -225,10 +226,10 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
         return rc;
     const char *plan = text_at(answer, "plan");
     if (plan != NULL)
-        return err_set(err, ERR_EXISTS,
-                       "plan %s has already chosen a host for VM %s; approve or cancel that plan; "
-                       "try: skein plan show %s",
-                       plan, text_or(answer, "vm.name", uuid), plan);
+        return err_set(
+            err, ERR_EXISTS,
+            "plan %s has already chosen a host for VM %s; approve or cancel that plan; try: %s",
+            plan, text_or(answer, "vm.name", uuid), SHELL("skein plan show %s", plan));
     if ((rc = placement_check(answer, true, err)) < 0) {
         if (!can_override(answer))
             return rc;

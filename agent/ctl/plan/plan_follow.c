@@ -5,6 +5,7 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define STEP_PERCENT 10 /* of a move, between two plain lines */
@@ -182,9 +183,9 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
             }
         }
         if (limit > 0 && follow_now() - begin >= limit)
-            return err_set(err, ERR_TIMEOUT,
-                           "plan %s is %s after %lld s; try: skein plan show -f %s", id,
-                           text_or(doc, "state", "not known"), (long long)limit / 1000, id);
+            return err_set(err, ERR_TIMEOUT, "plan %s is %s after %lld s; try: %s", id,
+                           text_or(doc, "state", "not known"), (long long)limit / 1000,
+                           SHELL("skein plan show -f %s", id));
         follow_pause();
     }
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 bool plan_has_ended(const char *state)
@@ -417,8 +418,8 @@ void plan_view(FILE *to, const json_t *doc, bool full)
     view_hosts(to, doc);
     size_t refused = view_some_refusals(to, doc, NULL, full ? SIZE_MAX : REFUSALS_SHOWN);
     if (!full && refused > REFUSALS_SHOWN)
-        fprintf(to, "  and %zu more; try: skein plan explain %s\n", refused - REFUSALS_SHOWN,
-                text_or(doc, "id", ""));
+        fprintf(to, "  and %zu more; try: %s\n", refused - REFUSALS_SHOWN,
+                SHELL("skein plan explain %s", text_or(doc, "id", "")));
     view_approvals(to, doc);
     view_differences(to, doc);
     view_sum(to, doc);

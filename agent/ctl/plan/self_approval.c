@@ -7,6 +7,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
@@ -107,8 +108,8 @@ static int post_vote(const struct self_approval *a, const char *digest, bool app
         json_object_set_new(command, "rollback", json_false());
     int rc = sign_post(a->cli, a->signer, command, path, &answer, err);
     if (rc == 0 && plan_awaits_approval(answer))
-        fprintf(stderr, "plan %.12s needs further approvals; see: skein plan show %.12s\n", digest,
-                digest);
+        fprintf(stderr, "plan %.12s needs further approvals; see: %s\n", digest,
+                SHELL("skein plan show %.12s", digest));
     return rc;
 }
 
@@ -117,8 +118,8 @@ static void report_refusal(const char *id, const struct err *err)
     _cleanup_(freep) char *message = text_escape(err->msg);
     fprintf(stderr,
             "warning: your approval was not recorded: %s\n"
-            "the plan is waiting for approval; try: skein plan approve %s\n",
-            message, id);
+            "the plan is waiting for approval; try: %s\n",
+            message, SHELL("skein plan approve %s", id));
 }
 
 /* ---- drains and restores ---- */

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define WAIT_MAX_S (7 * 86400)
@@ -48,7 +49,7 @@ int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args 
         return 0;
     _cleanup_(freep) char *whole = text_state_of(doc);
     err_set(&err, strcmp(state, "CANCELLED") == 0 ? ERR_CANCELLED : ERR_CONFLICT,
-            "plan %s ended as %s; try: skein report %s", id, whole, id);
+            "plan %s ended as %s; try: %s", id, whole, SHELL("skein report %s", id));
     return cli_failed(&err);
 }
 
@@ -66,6 +67,7 @@ int wait_answered(const struct cli *cli, const json_t *answer, bool approval,
     else if (cli->format != CLI_JSON)
         puts(plan);
     if (approval)
-        fprintf(stderr, "the plan is waiting for approval; try: skein plan show %s\n", plan);
+        fprintf(stderr, "the plan is waiting for approval; try: %s\n",
+                SHELL("skein plan show %s", plan));
     return args->given ? wait_for_plan(cli, plan, args) : 0;
 }

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* A plan with more migrations than the hourly limit is never approved. The default therefore grows
@@ -17,8 +18,8 @@ void policy_print_automation(const json_t *policy)
     const char *problem = text_at(policy, "automation.problem");
     const char *until = text_at(policy, "automation.expires_at");
     if (problem != NULL)
-        printf("\n%s: automation is suspended: %s; to resume it, run: skein policy auto %s\n", name,
-               problem, name);
+        printf("\n%s: automation is suspended: %s; to resume it, run: %s\n", name, problem,
+               SHELL("skein policy auto %s", name));
     else if (text_at(policy, "automation.order") != NULL)
         printf("\n%s: automatic until %s, up to %lld migrations per hour, signed by %s\n", name,
                until != NULL ? until : "revoked",
@@ -29,9 +30,9 @@ void policy_print_automation(const json_t *policy)
     printf("\n%s: the shipped version differs from the active version; to activate it, run: ",
            name);
     if (text_at(policy, "automation.order") != NULL && until == NULL)
-        printf("skein policy auto --upgrade %s\n", name);
+        puts(SHELL("skein policy auto --upgrade %s", name));
     else
-        printf("skein policy promote %s.lua%s\n", name,
+        printf("%s%s\n", SHELL("skein policy promote %s.lua", name),
                json_at(policy, "active.params") != NULL ? ", with your --param options" : "");
 }
 
@@ -161,8 +162,8 @@ static void print_level(const json_t *command, const json_t *orders)
     const char *policy = text_or(command, "policy", "?");
     const json_t *o;
     size_t i;
-    printf("%s %.12s is automatic until you run: skein policy manual %s\n", policy,
-           text_or(command, "policy_digest", "?"), policy);
+    printf("%s %.12s is automatic until you run: %s\n", policy,
+           text_or(command, "policy_digest", "?"), SHELL("skein policy manual %s", policy));
     printf("limits: %lld migrations per hour", (long long)number_at(command, "moves_per_hour"));
     if (number_at(command, "max_actions") > 0)
         printf("; %lld actions per plan", (long long)number_at(command, "max_actions"));

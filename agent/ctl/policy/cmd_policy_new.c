@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/policy/cmd_policy.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 
 #define NAME_MAX_LEN 48
@@ -122,7 +123,8 @@ int cmd_policy_new(int argc, char **argv)
         unlink(policy_path);
         return cli_failed(&err);
     }
-    printf("wrote %s and %s\nto run the tests: skein policy test %s\n", policy_path, tests_path,
-           policy_path);
+    printf("wrote %s and %s\n"
+           "to run the tests: %s\n",
+           policy_path, tests_path, SHELL("skein policy test %s", policy_path));
     return 0;
 }

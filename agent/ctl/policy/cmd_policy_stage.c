@@ -11,6 +11,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
 #include "planner/worker/worker.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define SOURCE_MAX (128u << 10) /* what the voters hold of one policy */
@@ -440,8 +441,9 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
         if (strcmp(text_or(o, "policy", ""), v->name) == 0 &&
             strcmp(text_or(o, "policy_digest", ""), v->digest) != 0)
             printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
-                   "approval until you add a standing order for it, or run: skein policy auto %s\n",
-                   text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest, v->name);
+                   "approval until you add a standing order for it, or run: %s\n",
+                   text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest,
+                   SHELL("skein policy auto %s", v->name));
     }
 }
 
@@ -452,8 +454,8 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
     _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", v->name);
     struct err err = {0};
     if (cli_get(cli, path, &doc, &err) == 0 && text_at(doc, "shadow.digest") != NULL)
-        printf("version %.12s stays in shadow; to drop it: skein policy revert --shadow %s\n",
-               text_at(doc, "shadow.digest"), v->name);
+        printf("version %.12s stays in shadow; to drop it: %s\n", text_at(doc, "shadow.digest"),
+               SHELL("skein policy revert --shadow %s", v->name));
 }
 
 static const char *const held_shadow[] = {"shadow", NULL};

@@ -8,6 +8,7 @@
 
 #include "agent/ctl/show/text.h"
 #include "proto/base/process.h"
+#include "proto/base/shell.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -102,9 +103,9 @@ static unsigned fetch(const char *directory, const char *host, const char *plan)
 {
     /* The files' names begin with their host's; what is the same everywhere is here already. */
     _cleanup_(freep) char *there =
-        xasprintf("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
-                  "tar -C \"$d\" -c . && rm -r \"$d\"",
-                  plan);
+        xstrdup(SHELL("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
+                      "tar -C \"$d\" -c . && rm -r \"$d\"",
+                      plan));
     const char *const argv[] = {"bash",
                                 "-c",
                                 "set -o pipefail; ssh -o BatchMode=yes -- \"$1\" \"$2\" | "

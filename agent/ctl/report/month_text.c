@@ -52,6 +52,7 @@ void month_text(FILE *to, const json_t *o)
         fputc('\n', to);
     }
     if (text_at(o, "forgotten_before") != NULL)
-        fprintf(to, "missing   plans before %s; try: systemctl enable --now %s\n",
-                text_at(o, "forgotten_before"), "skein-report-keep.timer");
+        fprintf(to,
+                "missing   plans before %s; try: systemctl enable --now skein-report-keep.timer\n",
+                text_at(o, "forgotten_before"));
 }

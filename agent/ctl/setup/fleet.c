@@ -8,6 +8,7 @@
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "agent/ctl/setup/witness.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -200,8 +201,8 @@ static int check_all_reached(const struct fleet *f, struct err *err)
         if (!reached)
             return err_set(err, ERR_UNAVAILABLE,
                            "%s must learn the new issuer, but ssh does not reach it or its Skein "
-                           "is too old; upgrade it and run skein setup %s, or use --force",
-                           name, name);
+                           "is too old; upgrade it and run %s, or use --force",
+                           name, SHELL("skein setup %s", name));
     }
     return 0;
 }

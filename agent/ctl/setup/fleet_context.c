@@ -5,6 +5,7 @@
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/setup/fleet_priv.h"
+#include "proto/base/shell.h"
 
 /* An admin whose key is in the identity directory, preferably the one that --admin names. */
 static const char *admin_with_key(const struct fleet *f)
@@ -54,12 +55,12 @@ static void show_variables(const struct fleet *f, const char *admin)
 {
     const char *directory = f->options->directory;
     _cleanup_(freep) char *api = fleet_with_port(f->hosts[0].address, "7443");
-    printf("\nTo work with the cluster from here:\n"
-           "  export SKEIN_URL=https://%s SKEIN_TLS_CA=%s/machines.pem\n"
-           "  export SKEIN_KEY=%s/people/%s.key SKEIN_TLS_CERT=%s/people/%s.pem\n",
-           api, directory, directory, admin, directory, admin);
+    printf("\nTo work with the cluster from here:\n  %s\n  %s\n",
+           SHELL("export SKEIN_URL=https://%s SKEIN_TLS_CA=%s/machines.pem", api, directory),
+           SHELL("export SKEIN_KEY=%s/people/%s.key SKEIN_TLS_CERT=%s/people/%s.pem", directory,
+                 admin, directory, admin));
     if (f->options->passphrase_file != NULL)
-        printf("  export SKEIN_PASSPHRASE_FILE=%s\n", f->options->passphrase_file);
+        printf("  %s\n", SHELL("export SKEIN_PASSPHRASE_FILE=%s", f->options->passphrase_file));
 }
 
 void fleet_write_context(const struct fleet *f)

@@ -7,6 +7,7 @@
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -127,8 +128,9 @@ static int check_unknown(const struct fleet *f, struct err *err)
         if (!known)
             return err_set(err, ERR_CONFLICT,
                            "cluster %s already has hosts, and the new hosts need their addresses; "
-                           "list the existing hosts too (skein setup %s %s)",
-                           f->authority.cluster.name, name, f->hosts[0].to->name);
+                           "list the existing hosts too (%s)",
+                           f->authority.cluster.name,
+                           SHELL("skein setup %s %s", name, f->hosts[0].to->name));
     }
     return 0;
 }

@@ -16,6 +16,7 @@
 #include "agent/ctl/survey/survey_text.h"
 #include "agent/survey/collect.h"
 #include "planner/core/advice.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -167,9 +168,9 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
         {"--inventory", o->inventory}, {"--hosts", o->hosts}, {"--limit", o->limit}};
     for (size_t i = 0; i < ARRAY_SIZE(named); i++)
         for (size_t k = 0; k < 2 && named[i][1] != NULL; k++)
-            survey_add_word(&all, named[i][k]);
+            shell_addf(&all, " %s", named[i][k]);
     for (int i = 0; i < cli->n_operands; i++)
-        survey_add_word(&all, cli->operands[i]);
+        shell_addf(&all, " %s", cli->operands[i]);
     if (all.len == 0)
         return xstrdup("HOST...");
     text_tidy(all.data);

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_policy.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static void say(json_t *to, char *sentence)
@@ -30,37 +31,11 @@ char *survey_names(const json_t *names, size_t most)
     return buf_take(&out);
 }
 
-void survey_add_word(struct buf *out, const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
-    if (word[0] != '\0' && word[strspn(word, plain)] == '\0') {
-        buf_addf(out, " %s", word);
-        return;
-    }
-    buf_adds(out, " '");
-    for (; *word != '\0'; word++)
-        if (*word == '\'')
-            buf_adds(out, "'\\''");
-        else
-            buf_add(out, word, 1);
-    buf_adds(out, "'");
-}
-
 static void add_uri(struct buf *out, const json_t *uris, const char *host)
 {
     const char *known = json_string_value(json_object_get(uris, host));
     _cleanup_(freep) char *usual = xasprintf("qemu+ssh://%s/system", host);
-    survey_add_word(out, known != NULL ? known : usual);
-}
-
-/* Its UUID where virsh would take the name for an option or a number, or where it was tidied. */
-static const char *domain_of(const json_t *move)
-{
-    const char *name = text_or(move, "vm", "?");
-    bool unfit =
-        name[0] == '-' || name[strspn(name, "0123456789")] == '\0' || strchr(name, '?') != NULL;
-    return unfit ? text_or(move, "uuid", name) : name;
+    shell_addf(out, " %s", known != NULL ? known : usual);
 }
 
 char *survey_command(const json_t *move, const json_t *uris)
@@ -69,7 +44,7 @@ char *survey_command(const json_t *move, const json_t *uris)
     buf_adds(&out, "virsh -c");
     add_uri(&out, uris, text_or(move, "from", "?"));
     buf_adds(&out, " migrate --live --persistent --undefinesource");
-    survey_add_word(&out, domain_of(move));
+    shell_addf(&out, " %s", shell_vm(text_or(move, "vm", "?"), text_at(move, "uuid")));
     add_uri(&out, uris, text_or(move, "to", "?"));
     return buf_take(&out);
 }

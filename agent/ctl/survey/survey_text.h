@@ -18,8 +18,6 @@ json_t *survey_sentences(const json_t *advice);
 
 /* The command that makes a move by hand; to be freed. uris: {HOST: URI}, where they are known. */
 char *survey_command(const json_t *move, const json_t *uris);
-/* A blank and a word of a command, quoted where a shell needs that. */
-void survey_add_word(struct buf *out, const char *word);
 
 /* What would be missing, were this host of the advice lost; to be freed. NULL: nothing. */
 char *survey_loss(const json_t *advice, const json_t *host);

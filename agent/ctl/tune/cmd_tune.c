@@ -13,6 +13,7 @@
 #include "agent/ctl/tune/tune_show.h"
 #include "agent/ctl/tune/verdict.h"
 #include "planner/core/model/way.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define HOSTS_MAX 8
@@ -261,10 +262,11 @@ static void say_trial(const json_t *raw)
     if (strcmp(text_or(trial, "state", ""), "SUCCEEDED") != 0)
         fprintf(stderr, "  %s: %s\n", text_or(trial, "state", "?"), text_or(trial, "message", ""));
     else
-        fprintf(stderr, "  %s, downtime %s, copied %s; migrating back (skein plan rollback %s)\n",
+        fprintf(stderr, "  %s, downtime %s, copied %s; migrating back (%s)\n",
                 text_ms(number_at(trial, "duration_ms"), a),
                 text_ms(number_at(trial, "downtime_ms"), b),
-                text_mib(number_at(trial, "transferred_mib"), c), text_at(trial, "plan"));
+                text_mib(number_at(trial, "transferred_mib"), c),
+                SHELL("skein plan rollback %s", text_at(trial, "plan")));
 }
 
 /* Half the bandwidth that the first move had; false: none has succeeded. Where the guest writes
@@ -377,9 +379,8 @@ static int tune(const struct tuning *t, const struct programme *p, FILE *page, s
     if (rc == 0 && text_at(doc, "stopped") != NULL)
         return err_set(err, ERR_CANCELLED, "not all trials ran: %s", text_at(doc, "stopped"));
     if (rc == 0 && text_at(doc, "best") == NULL)
-        return err_set(err, ERR_CONFLICT,
-                       "no profile succeeded in every trial; try: skein doctor %s %s", t->uuid,
-                       p->hosts[0]);
+        return err_set(err, ERR_CONFLICT, "no profile succeeded in every trial; try: %s",
+                       SHELL("skein doctor %s %s", t->uuid, p->hosts[0]));
     return rc;
 }
 

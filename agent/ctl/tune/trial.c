@@ -6,6 +6,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define LOOK_MS 250                 /* hosts tell progress every second: none of it is missed */
@@ -330,15 +331,14 @@ int trial_go_home(const struct tuning *t, const json_t *trial, const struct migr
         struct err lost;
         _cleanup_(freep) char *host = find_vm(t, expected, &lost);
         if (host == NULL)
-            return err_set(err, lost.code,
-                           "cannot confirm that %s is running (%s); try: skein report %s", t->vm,
-                           lost.msg, text_or(trial, "plan", ""));
+            return err_set(err, lost.code, "cannot confirm that %s is running (%s); try: %s", t->vm,
+                           lost.msg, SHELL("skein report %s", text_or(trial, "plan", "")));
         if (strcmp(host, t->home) == 0)
             return 0;
         if (rc == -ERR_CANCELLED || failed >= HOME_PLANS ||
             (rc < 0 && follow_now() - begin > HOME_REFUSED_MS))
-            return err_wrap(err, "%s is still on %s (to migrate it back, run: skein migrate %s %s)",
-                            t->vm, host, t->uuid, t->home);
+            return err_wrap(err, "%s is still on %s (to migrate it back, run: %s)", t->vm, host,
+                            SHELL("skein migrate %s %s", t->uuid, t->home));
         bool back = moved && failed == 0 && strcmp(host, text_at(trial, "to")) == 0;
         enum err_code before = rc < 0 ? err->code : ERR_OK;
         rc = try_home(t, back ? trial : NULL, moved && failed == 1 ? &again : NULL, err);

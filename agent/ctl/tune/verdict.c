@@ -2,6 +2,7 @@
 
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/way.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define VIRSH "virsh metadata %s https://skein.dev/domain/1 --key skein --live --config"
@@ -125,9 +126,10 @@ static const char *best_of(const json_t *ways, const char *key)
 static json_t *metadata_of(const char *uuid, const char *way)
 {
     _cleanup_(freep) char *element = xasprintf("<tag name=\"" WAY_TAG "\" value=\"%s\"/>", way);
+    _cleanup_(freep) char *metadata = xasprintf("<vm>%s</vm>", element);
     return json_pack("{s:s, s:o, s:o}", "element", element, "edit",
-                     json_sprintf(VIRSH " --edit", uuid), "set",
-                     json_sprintf(VIRSH " --set '<vm>%s</vm>'", uuid, element));
+                     json_string(SHELL(VIRSH " --edit", uuid)), "set",
+                     json_string(SHELL(VIRSH " --set %s", uuid, metadata)));
 }
 
 void verdict_add(json_t *doc, const struct goal *goal)

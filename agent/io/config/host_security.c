@@ -4,6 +4,7 @@
 
 #include "agent/io/base/command_run.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -80,7 +81,7 @@ void host_security_check_labels(const char *root, const char *directory, struct 
         if (getxattr(path, FILE_SELINUX_LABEL, label, sizeof label - 1) < 0 ||
             !is_foreign_label(label))
             continue;
-        _cleanup_(freep) char *remedy = xasprintf("restorecon -R %s/", directory);
+        _cleanup_(freep) char *remedy = xstrdup(SHELL("restorecon -R %s/", directory));
         finding_add(
             f, "NO_CERTIFICATE", remedy,
             "%s has the SELinux label %s, which QEMU may not read, so every migration fails", path,

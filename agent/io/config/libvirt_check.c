@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
@@ -191,8 +192,9 @@ static void check_qemu_reads(const struct check *c)
     for (size_t i = 0; group != NULL && i < ARRAY_SIZE(paths); i++) {
         if (!is_shut(paths[i], user, group->gr_gid))
             continue;
-        _cleanup_(freep) char *remedy = xasprintf("chmod a+x %s; chgrp -R %s %s; chmod -R g+rX %s",
-                                                  c->host->pki, group->gr_name, folder, folder);
+        _cleanup_(freep) char *remedy =
+            xstrdup(SHELL("chmod a+x %s; chgrp -R %s %s; chmod -R g+rX %s", c->host->pki,
+                          group->gr_name, folder, folder));
         finding_add(c->f, "NO_CERTIFICATE", remedy,
                     "%s is not accessible to QEMU's user %s: QEMU cannot read its TLS keys, so "
                     "every migration fails",
@@ -220,9 +222,9 @@ static void check_apparmor(const struct check *c)
         file_mentions("/etc/apparmor.d/abstractions/libvirt-qemu", "libvirt-migrate") ||
         file_mentions("/etc/apparmor.d/local/abstractions/libvirt-qemu", "libvirt-migrate"))
         return;
-    _cleanup_(freep) char *remedy =
-        xasprintf("run skein setup again, or: mv -T %s %s/qemu/skein && ln -s qemu/skein %s",
-                  legacy, c->host->pki, legacy);
+    _cleanup_(freep) char *remedy = xasprintf(
+        "run skein setup again, or: %s",
+        SHELL("mv -T %s %s/qemu/skein && ln -s qemu/skein %s", legacy, c->host->pki, legacy));
     finding_advise(
         c->f, "NO_CERTIFICATE", remedy,
         "libvirt's AppArmor profile does not let QEMU read %s, so migrations over TLS fail",

@@ -18,6 +18,9 @@ void xml_add_blocker(Skein__VmDetail *vm, const char *code, const char *remedy, 
     va_start(ap, said);
     vsnprintf(what, sizeof what, said, ap);
     va_end(ap);
+    /* The first "; " starts the remedy, so a file name must not contain one. */
+    for (char *at = what; (at = strstr(at, "; ")) != NULL;)
+        *at = ',';
     int n = snprintf(text, sizeof text, "%s: %s; %s", code, what, remedy);
     if (n >= (int)sizeof text) /* the name in it is long */
         snprintf(text, sizeof text, "%s: %.60s...; %.100s", code, what, remedy);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/io/host/boot.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 #include "tls/pki/file.h"
 
@@ -20,14 +21,6 @@ char *start_gate_path(const char *state_dir, const char *prefix, const char *nam
     return xasprintf("%s/" START_GATE_DIRECTORY "/%s%s", state_dir, prefix, name);
 }
 
-static void add_quoted(struct buf *b, const char *word)
-{
-    buf_adds(b, "'");
-    for (; *word != '\0'; word++)
-        buf_addf(b, *word == '\'' ? "'\\%c'" : "%c", *word);
-    buf_adds(b, "'");
-}
-
 /* A failure in any later phase, such as "reconnect", would make libvirt kill a running VM.
  * libvirtd's AppArmor profile runs env unconfined, but no programs from /usr/local. */
 static char *hook_script(const char *program, const char *state_dir)
@@ -38,10 +31,10 @@ static char *hook_script(const char *program, const char *state_dir)
                  "# skein-agent maintains this file, and `skein ha disable` removes it.\n"
                  "case $2 in prepare | migrate) ;; *) exit 0 ;; esac\n"
                  "agent=");
-    add_quoted(&b, program);
+    shell_addf(&b, "%s", program);
     buf_adds(&b, "\n[ -x \"$agent\" ] || exit 0\nexec /usr/bin/env \"$agent\" " START_GATE_ARGUMENT
                  " ");
-    add_quoted(&b, state_dir);
+    shell_addf(&b, "%s", state_dir);
     buf_adds(&b, " \"$1\" \"$2\"\n");
     return buf_take(&b);
 }

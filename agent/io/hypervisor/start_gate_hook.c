@@ -11,6 +11,7 @@
 
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/hash.h"
+#include "proto/base/shell.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -150,12 +151,11 @@ static int prepare(const struct gate_vm *vm)
               "host. ",
               stderr);
     if (answered)
-        fprintf(stderr, "To see where the VM runs, run: skein ha status %s\n", vm->name);
+        fprintf(stderr, "To see where the VM runs, run: %s\n",
+                SHELL("skein ha status %s", shell_vm(vm->name, vm->uuid)));
     else
-        fprintf(stderr,
-                "If you are certain that the VM runs on no other host, run as root: "
-                "skein-agent --override-start-gate %s\n",
-                vm->uuid);
+        fprintf(stderr, "If you are certain that the VM runs on no other host, run as root: %s\n",
+                SHELL("skein-agent --override-start-gate %s", vm->uuid));
     return 1;
 }
 

@@ -16,6 +16,7 @@
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -68,7 +69,7 @@ static void describe_processor(virConnectPtr conn, const struct domain_xml *d,
 
 /* ---- files ---- */
 
-#define EJECT "eject it: virsh change-media {vm} %s --eject --live"
+#define EJECT "virsh change-media {vm} %s --eject --live"
 
 static bool is_shared(const struct host_pools *pools, const char *path, struct probe_mount *ret)
 {
@@ -146,7 +147,7 @@ static void describe_shared_file(const Skein__HostCapability *home, const struct
         describe_link(home, pools, "link/file", f->of, f->path, d->vm);
     if (strcmp(f->kind, "file/cd") != 0 || pools->far || !files_is_gone_far(f->path))
         return;
-    _cleanup_(freep) char *eject = xasprintf(EJECT, f->of);
+    _cleanup_(freep) char *eject = xasprintf("eject it: %s", SHELL(EJECT, f->of));
     xml_add_blocker(d->vm, "MEDIUM", eject, "the medium in drive %s was removed: %s", f->of,
                     f->path);
 }
@@ -176,7 +177,7 @@ static void describe_disk(const Skein__HostCapability *home, const struct host_p
         describe_link(home, pools, "link", disk->target, disk->path, d->vm);
     if (shared || disk->readonly || !d->active)
         return;
-    _cleanup_(freep) char *eject = xasprintf(EJECT, disk->target);
+    _cleanup_(freep) char *eject = xasprintf("eject it: %s", SHELL(EJECT, disk->target));
     if (disk->cdrom)
         xml_add_blocker(d->vm, "MEDIUM", eject,
                         "the medium in drive %s is writable and is a local file", disk->target);

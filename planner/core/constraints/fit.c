@@ -7,6 +7,7 @@
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
+#include "proto/base/shell.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -126,7 +127,9 @@ static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusa
     const char *text = vm->blockers.items[i];
     if (is_block_job(text))
         return fit_refuse(ret, FIT_BLOCK_JOB, "%s: %s", vm_label(vm), text);
-    blocker_read(text, vm_label(vm), &b);
+    if (ret == NULL)
+        return fit_blocker_code(text);
+    blocker_read_vm(text, vm_label(vm), vm->id, &b);
     enum fit_code c = fit_refuse(ret, fit_blocker_code(text), "%s: %s", vm_label(vm), b.said);
     if (b.remedy[0] != '\0')
         return fit_relax(ret, c, "blocker", QUANTITY_UNKNOWN, text, "%s", b.remedy);
@@ -142,13 +145,15 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
             const char *type = vm->devices[i].type;
             enum fit_code c = fit_refuse(
                 ret, FIT_DEVICE, "%s has a device that cannot be migrated: %s", vm_label(vm), type);
+            if (ret == NULL)
+                return c;
             if (vm->carried) /* virsh would change the VM without its manager's knowledge */
                 return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
                                  "migrate %s with its manager, or detach the device there",
                                  vm_label(vm));
-            return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
-                             "detach %s from %s (virsh detach-device %s)", type, vm_label(vm),
-                             vm_label(vm));
+            return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type, "detach %s from %s (%s)",
+                             type, shell_vm(vm->name, vm->id),
+                             SHELL("virsh detach-device %s", shell_vm(vm->name, vm->id)));
         }
     return FIT_OK;
 }
@@ -301,16 +306,19 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
     if (vm->state == VM_STOPPED || vm->vcpus == QUANTITY_UNKNOWN || h->cores == QUANTITY_UNKNOWN ||
         sat_mul(vm->vcpus, 1000) <= h->cores || (home > 0 && home <= h->cores))
         return FIT_OK;
+    if (ret == NULL) /* the search asks often, and needs no text */
+        return FIT_VCPUS;
     enum fit_code c =
         fit_refuse(ret, FIT_VCPUS, "%s has %" PRId64 " vCPUs, more than %s has cores (%" PRId64 ")",
                    vm_label(vm), vm->vcpus, h->name, h->cores / 1000);
     if (vm->carried)
         return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
                          "choose a larger host");
-    return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
-                     "give %s at most %" PRId64 " vCPUs (virsh setvcpus %s %" PRId64
-                     " --live), or choose a larger host",
-                     vm_label(vm), h->cores / 1000, vm_label(vm), h->cores / 1000);
+    return fit_relax(
+        ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
+        "give %s at most %" PRId64 " vCPUs (%s), or choose a larger host",
+        shell_vm(vm->name, vm->id), h->cores / 1000,
+        SHELL("virsh setvcpus %s %" PRId64 " --live", shell_vm(vm->name, vm->id), h->cores / 1000));
 }
 
 static enum fit_code check_networks(const struct model_vm *vm, const struct model_host *h,
@@ -471,8 +479,8 @@ static enum fit_code check_name(const struct model *m, const struct model_vm *vm
         enum fit_code c = fit_refuse(ret, FIT_NAME_TAKEN, "another VM on %s is called %s (%s)",
                                      h->name, vm->name, other->id);
         return fit_relax(ret, c, "name", QUANTITY_UNKNOWN, vm->name,
-                         "rename one of the two while it is shut off: virsh domrename %s NAME",
-                         vm->name);
+                         "rename one of the two while it is shut off: %s",
+                         SHELL("virsh domrename %s NAME", shell_vm(vm->name, vm->id)));
     }
     return FIT_OK;
 }

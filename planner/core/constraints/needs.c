@@ -6,6 +6,7 @@
 
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 
 struct kind {
@@ -176,7 +177,8 @@ struct names {
     const char *vm, *host, *of, *value;
 };
 
-static void expand(const char *text, const struct names *names, char ret[FIT_TEXT_MAX])
+/* quote: the text is a remedy, whose names can be arguments of a command. */
+static void expand(const char *text, const struct names *names, bool quote, char ret[FIT_TEXT_MAX])
 {
     const struct {
         const char *word, *value;
@@ -192,8 +194,13 @@ static void expand(const char *text, const struct names *names, char ret[FIT_TEX
         while (i < ARRAY_SIZE(words) && strncmp(text, words[i].word, strlen(words[i].word)) != 0)
             i++;
         bool found = i < ARRAY_SIZE(words);
-        int k = found ? snprintf(ret + n, FIT_TEXT_MAX - n, "%s", words[i].value)
-                      : snprintf(ret + n, FIT_TEXT_MAX - n, "%c", *text);
+        int k;
+        if (!found)
+            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%c", *text);
+        else if (quote)
+            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%s", SHELL("%s", words[i].value));
+        else
+            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%s", words[i].value);
         n += (size_t)k;
         text += found ? strlen(words[i].word) : 1;
     }
@@ -220,7 +227,7 @@ static bool has_other_file(const struct model_need *need, const struct model_hos
 static enum fit_code refuse(const struct model_vm *vm, const struct model_host *h,
                             const struct model_need *need, struct fit_refusal *ret)
 {
-    char said[FIT_TEXT_MAX], remedy[FIT_TEXT_MAX], quoted[256];
+    char said[FIT_TEXT_MAX], remedy[FIT_TEXT_MAX];
     bool pending = is_same_file(need) && compare_file(need, h) == FIT_CHECKSUM_PENDING;
     const struct kind *kind = find_kind(pending ? "same/pending" : need->kind);
     const char *value = need->offer + strcspn(need->offer, ":") + 1;
@@ -235,12 +242,12 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     if (ret == NULL)
         return code;
     bool differs = has_other_file(need, h);
-    expand(differs ? find_kind("same")->said : kind->said, &names, said);
-    names.vm = blocker_quote(names.vm, quoted);
+    expand(differs ? find_kind("same")->said : kind->said, &names, false, said);
+    names.vm = shell_vm(vm->name, vm->id);
     expand(next ? "provide the missing resource on {host}, change the persistent definition (virsh "
                   "edit {vm}), or use --accept-loss next-start"
                 : kind->remedy,
-           &names, remedy);
+           &names, true, remedy);
     fit_refuse(ret, code, "%s%s", next && !differs ? "the VM's next start would fail: " : "", said);
     return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
 }

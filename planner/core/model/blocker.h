@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/shell.h"
+
 struct blocker {
     char code[32]; /* "": the text has none */
     char said[256], remedy[256];
@@ -26,31 +28,24 @@ static inline void blocker_expand(const char *text, size_t len, const char *vm, 
     }
 }
 
-/* Remedies are commands: a name like "Windows 11" stands in them as a shell wants it. */
-static inline const char *blocker_quote(const char *name, char ret[256])
+/* A remedy contains commands, so it identifies the VM as shell_vm() does. uuid can be NULL. */
+static inline void blocker_read_vm(const char *text, const char *vm, const char *uuid,
+                                   struct blocker *ret)
 {
-    size_t n = 0;
-    if (strpbrk(name, " '\"\\`$&;|<>()[]{}*?!#~") == NULL)
-        return name;
-    ret[n++] = '\'';
-    for (; *name != '\0' && n < 250; name++)
-        n += (size_t)(*name == '\'' ? snprintf(ret + n, 5, "'\\''")
-                                    : snprintf(ret + n, 2, "%c", *name));
-    snprintf(ret + n, 2, "'");
-    return ret;
-}
-
-static inline void blocker_read(const char *text, const char *vm, struct blocker *ret)
-{
-    char quoted[256];
     size_t n = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
     bool coded = n > 1 && n < sizeof ret->code && text[n] == ':' && text[n + 1] == ' ';
     const char *said = coded ? text + n + 2 : text;
     const char *mend = coded ? strstr(said, "; ") : NULL;
     snprintf(ret->code, sizeof ret->code, "%.*s", coded ? (int)n : 0, text);
     blocker_expand(said, mend != NULL ? (size_t)(mend - said) : strlen(said), vm, ret->said);
-    blocker_expand(mend != NULL ? mend + 2 : "", mend != NULL ? strlen(mend + 2) : 0,
-                   blocker_quote(vm, quoted), ret->remedy);
+    ret->remedy[0] = '\0';
+    if (mend != NULL)
+        blocker_expand(mend + 2, strlen(mend + 2), SHELL("%s", shell_vm(vm, uuid)), ret->remedy);
+}
+
+static inline void blocker_read(const char *text, const char *vm, struct blocker *ret)
+{
+    blocker_read_vm(text, vm, NULL, ret);
 }
 
 #endif

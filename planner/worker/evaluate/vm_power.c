@@ -2,6 +2,7 @@
 
 #include "planner/core/model/tag_key.h"
 #include "planner/core/place.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* Each start costs one placement. Later plans handle the remaining VMs. */
@@ -55,9 +56,9 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
     const char *allowed = model_tag(&vm->tags, TAG_POWER_POLICY), *name = vm_label(vm);
     if (allowed == NULL || strcmp(allowed, e->policy.name) != 0)
         return fit_refuse(ret, FIT_POLICY,
-                          "this policy may not stop or start %s; to allow it, run: skein tag %s "
-                          "%s=%s",
-                          name, name, TAG_POWER_POLICY, e->policy.name);
+                          "this policy may not stop or start %s; to allow it, run: %s", name,
+                          SHELL("skein tag %s %s=%s", shell_vm(vm->name, vm->id), TAG_POWER_POLICY,
+                                e->policy.name));
     if (e->objective.stop != NULL && e->objective.start != NULL && e->objective.stop[v] &&
         e->objective.start[v])
         return fit_refuse(ret, FIT_POLICY, "the objective lists %s in both `stop` and `start`",

@@ -40,7 +40,7 @@ check "it succeeds" wait_until 60 plan_is "$plan" SUCCEEDED
 check "what could move runs elsewhere" eval '[ "$(guest_host web1)" != hv1 ]'
 check "what could not is shut off, where it was" wait_until 20 vm_is gpu1 stopped hv1
 check "the report says how a person would have done it" eval 'skein report "$plan" -o json |
-    jq -e "any(.moves[]; .type == \"shutdown\" and (.virsh | endswith(\" shutdown '"'gpu1'"'\")) and .state == \"SUCCEEDED\")"'
+    jq -e "any(.moves[]; .type == \"shutdown\" and (.virsh | endswith(\" shutdown gpu1\")) and .state == \"SUCCEEDED\")"'
 audited() { sim skein "$1" audit list --limit 200 -o json | jq -e --arg e "$2" 'any(.entries[]; .record.event == $e)'; }
 check "its host has it in the audit" audited hv1 shutdown.succeeded
 

@@ -5,6 +5,7 @@
 #include "agent/io/managers/kubevirt/instance.h"
 #include "agent/io/managers/kubevirt/placement.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/shell.h"
 
 /* KubeVirt waits five minutes for room on a node; the plan's node has it now or has not. */
 #define UNSCHEDULABLE_SECONDS "30"
@@ -134,9 +135,10 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
     else if (why[0] != '\0')
         say(ret, failed, "%s", why);
     else
-        say(ret, failed, "the VM's new pod %s on %s: see kubectl describe -n %s vmim %s",
+        say(ret, failed, "the VM's new pod %s on %s: see %s",
             target[0] != '\0' ? "failed" : "could not be scheduled or did not start", move->to,
-            kube_text(migration, "metadata.namespace"), kube_text(migration, "metadata.name"));
+            SHELL("kubectl describe -n %s vmim %s", kube_text(migration, "metadata.namespace"),
+                  kube_text(migration, "metadata.name")));
 }
 
 void vmim_progress(const struct manager_move *move, const json_t *migration, const json_t *vmi,

@@ -1,6 +1,7 @@
 #include "agent/io/managers/nova/server.h"
 
 #include "agent/io/managers/nova/member.h"
+#include "proto/base/shell.h"
 
 #define SERVER_STATE "OS-EXT-STS:vm_state"
 
@@ -51,13 +52,14 @@ char *nova_server_refusal(const json_t *server)
     if (json_is_true(json_object_get(server, "locked"))) {
         const char *why = member_text(server, "locked_reason");
         int len = (int)MIN(strcspn(why, ";"), (size_t)80); /* a semicolon would begin the remedy */
-        return xasprintf("the server is locked in Nova%s%.*s%s; openstack server unlock %s",
-                         len > 0 ? " (" : "", len, why, len > 0 ? ")" : "", id);
+        return xasprintf("the server is locked in Nova%s%.*s%s; %s", len > 0 ? " (" : "", len, why,
+                         len > 0 ? ")" : "", SHELL("openstack server unlock %s", id));
     }
     if (nova_server_runs(server) || nova_server_busy(server) != NULL)
         return NULL;
     return xasprintf("the server's status in Nova is %.20s, but only active and paused servers can "
-                     "be live-migrated; openstack server %s %s",
+                     "be live-migrated; %s",
                      member_text(server, "status"),
-                     member_is(server, SERVER_STATE, "stopped") ? "migrate" : "show", id);
+                     SHELL("openstack server %s %s",
+                           member_is(server, SERVER_STATE, "stopped") ? "migrate" : "show", id));
 }

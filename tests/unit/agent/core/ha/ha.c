@@ -7,6 +7,7 @@
 #include "agent/core/ha/ha.h"
 #include "agent/core/ha/protection.h"
 #include "proto/codec.h"
+#include "tests/lib/shell_run.h"
 
 #define DB1 "00000001-0000-4000-8000-000000000000"
 #define DB2 "00000002-0000-4000-8000-000000000000"
@@ -20,6 +21,7 @@ struct fixture {
     uint64_t boot; /* of the next statement */
     size_t definition_bytes;
     const char *dictionary; /* of the next definition; NULL: none */
+    const char *name;       /* of the next reported VM; NULL: db1 */
     bool keeps_state;       /* no snapshot after each change */
     struct err err;
 };
@@ -90,7 +92,7 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
         definition.dictionary =
             (ProtobufCBinaryData){strlen(f->dictionary), (uint8_t *)f->dictionary};
     r.uuid = (char *)uuid;
-    r.name = (char *)"db1";
+    r.name = (char *)(f->name != NULL ? f->name : "db1");
     r.presence = presence;
     r.protect = protect;
     r.fingerprint = FINGERPRINT;
@@ -367,6 +369,17 @@ static void a_shutdown_after_a_migration_keeps_the_protection(void **arg)
     assert_stopped_on(f, "hv3");
 }
 
+static void the_command_to_restart_a_vm_quotes_its_name(void **arg)
+{
+    struct fixture *f = *arg;
+    f->name = hostile_names[0];
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    fence(f, "hv2");
+    assert_err(check_restart(f), &f->err, ERR_DENIED, "skein ha restart");
+    assert_command_passes(f->err.msg, "skein ha", f->name);
+}
+
 static void a_vm_that_may_kill_hosts_waits(void **arg)
 {
     struct fixture *f = *arg;
@@ -512,6 +525,7 @@ int main(void)
         TEST(a_shutdown_before_a_migration_keeps_the_protection),
         TEST(a_shutdown_after_a_migration_keeps_the_protection),
         TEST(a_vm_that_may_kill_hosts_waits),
+        TEST(the_command_to_restart_a_vm_quotes_its_name),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
         TEST(a_dictionary_is_stored_once_while_it_is_used),
