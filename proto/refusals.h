@@ -87,11 +87,11 @@ enum refusal_by {
     X(CHECKPOINTS, OF_VM, ADVICE, BY_DOCTOR,                                                       \
       "the VM has backup checkpoints, which migrate with it but do not survive a pool move",       \
       "after a pool move with --accept-loss checkpoints, take a full backup")                      \
-    X(NO_DISK_LOCK, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                      \
+    X(NO_DISK_LOCK, OF_VM, FINAL, BY_ALL,                                                          \
       "a disk has no lock that is visible to other hosts, so a second copy of the VM could "       \
       "write to the disk",                                                                         \
-      "use a lease or (for block devices) a lock manager with a shared "                           \
-      "directory, or grant an exception (skein except)")                                           \
+      "allow such disks (skein config set storage.unlocked allow), or use a lease or (for block "  \
+      "devices) a lock manager with a shared directory")                                           \
     X(DISK_UNSUPPORTED, OF_VM, FINAL, BY_ALL,                                                      \
       "a disk has a feature that Skein cannot preserve in a copy or compare between hosts",        \
       "move the disk by hand")                                                                     \
@@ -192,7 +192,8 @@ enum refusal_by {
       "the destination lacks a storage pool or shared device that the VM needs",                   \
       "attach the storage to the destination")                                                     \
     X(LOCAL_DISK, OF_MOVE, FINAL, BY_ALL,                                                          \
-      "the VM has a local disk, and copying disks is not allowed", "allow the disk to be copied")  \
+      "the VM has a local disk, and copying disks is not allowed",                                 \
+      "allow copies (skein config set storage.local drain), or use skein migrate --copy-storage")  \
     X(NETWORK, OF_MOVE, FINAL, BY_ALL, "the destination lacks a network that the VM needs",        \
       "attach the network to the destination")                                                     \
     X(MACHINE, OF_MOVE, FINAL, BY_ALL,                                                             \

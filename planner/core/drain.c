@@ -2,6 +2,7 @@
  * best host. If a VM fits nowhere, other VMs move to make room for it. */
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/room.h"
 #include "proto/base/util.h"
@@ -105,7 +106,7 @@ static bool suits_a_host(const struct solve *x, int vm)
 {
     for (int h = 0; h < x->l->m->n_hosts; h++)
         if (h != x->s->at[vm] && !x->l->in.closed[h] &&
-            fit_compatible(x->l->m, vm, h, x->p->copy_storage, NULL) == FIT_OK)
+            copy_rule_fit(x->l->p, vm, h, NULL) == FIT_OK)
             return true;
     return false;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "proto/base/util.h"
@@ -148,8 +149,7 @@ static int by_step(const void *a, const void *b)
 static int64_t add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
                           int64_t in, struct planner_action *a)
 {
-    const struct model_vm *vm = &l->m->vms[move->vm];
-    bool copies = l->p->copy_storage && fit_has_local_disk(vm, &l->m->hosts[move->from]);
+    bool copies = copy_rule_allows(l->p, move->vm);
     *a = (struct planner_action){.type = PLAN_MIGRATE,
                                  .vm = move->vm,
                                  .from = move->from,

@@ -4,6 +4,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/site_mapping.h"
+#include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
@@ -101,6 +102,16 @@ static void wait_for_job(const struct exec *e, struct action *a, struct step *s,
     action_progress(e, a, s, phase);
 }
 
+/* The cluster's rule also covers VMs with locks, which need none of the extra precautions. */
+static bool moves_unlocked(const struct exec *e, const struct action *a, const struct step *s)
+{
+    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    if (admin_excepts(state_admin(e->state), a->record->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall))
+        return true;
+    return vm != NULL && vm->unlocked &&
+           storage_allows_unlocked(s->conf->settings, NULL, vm, s->now.wall);
+}
+
 /* True: forgotten. */
 static bool looked(struct exec *e, struct action *a, struct step *s, const struct hv_seen *seen)
 {
@@ -136,8 +147,7 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     a->record->has_persistent = 1;
     a->record->persistent = a->move.persistent = seen->persistent;
     a->record->has_unlocked = 1;
-    a->record->unlocked = a->move.unlocked =
-        admin_excepts(state_admin(e->state), a->record->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall);
+    a->record->unlocked = a->move.unlocked = moves_unlocked(e, a, s);
     view_find_way(e->view, &a->move);
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");

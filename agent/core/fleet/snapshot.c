@@ -4,6 +4,7 @@
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/sites.h"
+#include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
@@ -537,6 +538,9 @@ static json_t *begin(const struct view *view, const struct state *state, const s
         json_object_set(o, "site_links", links);
     }
     json_object_set_new(o, "limits", limits_part(conf));
+    if (state != NULL)
+        put_text(o, "storage_local",
+                 storage_local_name(storage_local_of(state_settings(state), NULL)));
     return o;
 }
 

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/fleet/stopped_by.h"
+#include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
@@ -68,19 +69,18 @@ void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm, const json_t *like
     put_bool(o, "postcopy_allowed", vm->has_postcopy_allowed, vm->postcopy_allowed);
 }
 
-/* No lock guards its disks: what an admin has not excepted from that stays where it is. */
 static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct state *state,
                          const struct moment *now)
 {
-    bool excepted = state != NULL && vm->uuid != NULL &&
-                    admin_excepts(state_admin(state), vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall);
+    const struct settings *settings = state != NULL ? state_settings(state) : NULL;
+    const struct admin *orders = state != NULL ? state_admin(state) : NULL;
     put_texts(o, "blockers", vm->blockers, vm->n_blockers);
-    if (!vm->unlocked || excepted)
+    if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
         return;
     json_t *list = json_object_get(o, "blockers");
     if (list == NULL)
         json_object_set_new(o, "blockers", list = json_array());
-    json_array_append_new(list, json_string("disks that no lock guards (see skein doctor)"));
+    json_array_append_new(list, json_string(storage_unlocked_blocker(settings, vm)));
 }
 
 static void put_load(json_t *o, const Skein__VmDetail *vm)

@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/orders/storage.h"
 #include "proto/codec.h"
 
 /* ---- hashes ---- */
@@ -92,9 +93,9 @@ static uint64_t detail_hash(const struct placement_source *from, const struct vi
 #undef X
         vm.local_disk_mib = 0;
         vm.n_disks = vm.n_block_disks = 0;
-        vm.unlocked = vm.unlocked && vm.uuid != NULL &&
-                      !admin_excepts(state_admin(from->state), vm.uuid, ADMIN_WITHOUT_DISK_LOCK,
-                                     from->step->now.wall);
+        vm.unlocked = vm.unlocked &&
+                      !storage_allows_unlocked(state_settings(from->state),
+                                               state_admin(from->state), &vm, from->step->now.wall);
         hash += message_hash(&vm.base);
     }
     return hash;

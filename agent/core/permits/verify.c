@@ -4,6 +4,7 @@
 
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/power_policy.h"
+#include "agent/core/permits/storage_check.h"
 
 static int check_permit_form(const Skein__Permit *p, struct err *err)
 {
@@ -165,7 +166,8 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     /* That it began within a window is what the voters' majority says with the permit. */
     rc = gate_when(trust_gates(s->conf->trust), &facts, parsed, true, s->now.wall, err);
     if (rc < 0 || (rc = check_hold(s, parsed, facts.vm, err)) < 0 ||
-        (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0)
+        (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0 ||
+        (rc = storage_check_move(s, known->orders, parsed, move, facts.vm, err)) < 0)
         return rc;
     *ret_move = move;
     *ret_body = TAKE_PTR(parsed);

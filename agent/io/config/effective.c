@@ -9,6 +9,8 @@
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
+#include "planner/core/model/storage_rule.h"
+#include "planner/core/model/tag_key.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -361,6 +363,22 @@ static void describe_sites(struct effective *e, json_t *values, struct err *prob
     }
 }
 
+static void describe_storage(struct effective *e, json_t *values, struct err *problem)
+{
+    static const char *const defaults[][2] = {{STORAGE_LOCAL_KEY, "stay"},
+                                              {STORAGE_UNLOCKED_KEY, "refuse"}};
+    for (size_t i = 0; i < ARRAY_SIZE(defaults); i++) {
+        const char *key = defaults[i][0], *text = json_string_value(json_object_get(values, key));
+        struct err err;
+        if (text == NULL)
+            show(e, key, json_string(defaults[i][1]), "default", false);
+        else if (storage_check_setting(key, text, &err) == 0)
+            show(e, key, json_string(text), "cluster", false);
+        else if (problem->code == ERR_OK)
+            *problem = err;
+    }
+}
+
 /* ---- the whole ---- */
 
 static struct effective *copy_of(const struct config *file)
@@ -406,6 +424,7 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
         describe(e, &shared[i], file, accepted);
     describe_prometheus(e, values, problem);
     describe_sites(e, values, problem);
+    describe_storage(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
                         count_and_checksum(json_array_size(file->policies_params), "group",
@@ -442,11 +461,11 @@ json_t *effective_compared(const struct effective *e)
 
 static int check_key(const char *key, struct err *err)
 {
-    const char *names[ARRAY_SIZE(shared) + 1] = {0};
+    const char *names[ARRAY_SIZE(shared) + 3] = {STORAGE_LOCAL_KEY, STORAGE_UNLOCKED_KEY};
     for (size_t i = 0; i < ARRAY_SIZE(foreign_prefixes); i++)
         if (starts_with(key, foreign_prefixes[i]))
             return 0;
-    if (shared_of(key) != NULL)
+    if (shared_of(key) != NULL || storage_is_setting(key))
         return 0;
     if (sites_is_setting(key))
         return sites_check_setting(key, NULL, err);
@@ -457,7 +476,7 @@ static int check_key(const char *key, struct err *err)
                        "%.*s is not a cluster setting; change it in each host's agent.conf",
                        (int)strspn(key, NAME_CHARACTERS "[]"), key);
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-        names[i] = shared[i].name;
+        names[i + 2] = shared[i].name;
     const char *near = nearest_word(key, names);
     /* What follows the name could be a secret in the wrong place. */
     return err_set(err, ERR_NOT_FOUND, "there is no setting \"%.*s%s\"; %s%s%s",
@@ -467,13 +486,23 @@ static int check_key(const char *key, struct err *err)
                    near != NULL ? near : "", near != NULL ? "?" : "");
 }
 
+static int check_storage_tag(const char *key, const json_t *value, struct err *err)
+{
+    struct tag_key tag;
+    if (!json_is_string(value) || !tag_setting_parse(key, &tag) || !storage_is_setting(tag.key))
+        return 0;
+    if (tag.kind != TAG_VM)
+        return err_set(err, ERR_INVALID, "the tag %s applies to VMs, not to hosts", tag.key);
+    return storage_check_setting(tag.key, json_string_value(value), err);
+}
+
 int effective_check(const struct config *file, json_t *changes, struct err *err)
 {
     const char *key;
     json_t *value;
     json_object_foreach(changes, key, value)
     {
-        if (check_key(key, err) < 0)
+        if (check_key(key, err) < 0 || check_storage_tag(key, value, err) < 0)
             return -(int)err->code;
     }
     effective_free(effective_new(file, changes, err));

@@ -237,17 +237,11 @@ static int wave_body(const struct evaluation *e, struct model *model, struct eva
     return canon_dump(body, &ret->body, &ret->body_len, err);
 }
 
-/* A user has named these destinations, so they may be in any site. Returns true if all are. */
-static bool allow_other_sites(struct model *model, const struct planner_move *moves, int n)
+/* A user has named these destinations, so they may be in any site. */
+static void allow_other_sites(struct model *model, const struct planner_move *moves, int n)
 {
-    bool all_cross = true;
-    for (int i = 0; i < n; i++) {
-        struct model_vm *vm = &model->vms[moves[i].vm];
-        vm->reach = REACH_ANY_SITE;
-        all_cross = all_cross && vm->host != MODEL_NONE &&
-                    model->hosts[vm->host].site != model->hosts[moves[i].to].site;
-    }
-    return all_cross;
+    for (int i = 0; i < n; i++)
+        model->vms[moves[i].vm].reach = REACH_ANY_SITE;
 }
 
 static int explicit_body(const struct evaluation *e, struct evaluated *ret, struct err *err)
@@ -271,8 +265,10 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
     _cleanup_(freep) struct planner_move *moves = NULL;
     if ((rc = find_moves(model, e, &moves, &n_moves, err)) < 0)
         return rc;
-    bool copies_back =
-        allow_other_sites(model, moves, n_moves) && strcmp(e->class, "rollback") == 0;
+    allow_other_sites(model, moves, n_moves);
+    /* A VM with a local disk has left with a copy, so it returns with one. */
+    bool is_restore = strcmp(e->class, "restore") == 0;
+    bool copies_back = is_restore || strcmp(e->class, "rollback") == 0;
     if (how.accepted != 0) /* only a request for one VM has parameters */
         fit_accept_losses(&model->vms[moves[0].vm], how.accepted);
     if (goes_back_offline(e, model, moves, n_moves))
@@ -284,10 +280,11 @@ static int explicit_body(const struct evaluation *e, struct evaluated *ret, stru
         .mode = PLANNER_MOVES,
         .how = e->parameters != NULL ? &how : NULL,
         .copy_storage = how.storage != MIGRATE_STORAGE_NONE || copies_back,
+        .job_class = is_restore ? e->class : NULL,
         .deadline_ms = (msec)how.deadline_s * 1000, /* what cannot end by then is not begun */
         .now = e->at,
         /* what comes home does so without those that are held: the checker would refuse them all */
-        .override_holds = strcmp(e->class, "restore") != 0,
+        .override_holds = !is_restore,
         .moves = moves,
         .n_moves = n_moves,
         .n_plus = QUANTITY_UNKNOWN,

@@ -101,8 +101,7 @@ static bool read_to(const char *query, char *ret, size_t size)
 
 static bool is_unlocked(const struct doctor *d, const char *uuid)
 {
-    return d->conf.node != NULL && admin_excepts(state_admin(node_state(d->conf.node)), uuid,
-                                                 ADMIN_WITHOUT_DISK_LOCK, wall_now());
+    return d->conf.node != NULL && node_allows_unlocked(d->conf.node, uuid, wall_now());
 }
 
 /* The hypervisor's part; the answer follows. */

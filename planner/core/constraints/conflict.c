@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
 
@@ -115,9 +116,9 @@ static void offer(struct conflict *c, int i, int host)
     bool stays = host == now && (!c->l->in.closed[host] || is_fixed(c, vm));
     if (c->n_hosts[i] == HOSTS_MAX || has_host(c, i, host))
         return;
-    if (stays || (!is_fixed(c, vm) && !c->l->in.closed[host] &&
-                  (host == c->l->m->vms[vm].host ||
-                   fit_compatible(c->l->m, vm, host, c->l->p->copy_storage, NULL) == FIT_OK)))
+    if (stays ||
+        (!is_fixed(c, vm) && !c->l->in.closed[host] &&
+         (host == c->l->m->vms[vm].host || copy_rule_fit(c->l->p, vm, host, NULL) == FIT_OK)))
         c->hosts[i][c->n_hosts[i]++] = host;
 }
 

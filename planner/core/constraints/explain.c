@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower.h"
 #include "proto/base/util.h"
 
@@ -160,7 +161,7 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
     enum fit_code c = explain_vm(l, vm, ret);
     if (c != FIT_OK)
         return c;
-    c = fit_compatible(l->m, vm, host, l->p->copy_storage, ret);
+    c = copy_rule_fit(l->p, vm, host, ret);
     if (c != FIT_OK)
         return c;
     if (l->in.closed[host])

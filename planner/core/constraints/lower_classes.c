@@ -1,5 +1,6 @@
 #include "planner/core/constraints/lower_classes.h"
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/physical_memory.h"
 
 static inline void add_word(struct class_key *key, uint64_t word)
@@ -50,6 +51,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     int64_t at_home = vm->home != MODEL_NONE ? l->m->hosts[vm->home].cores : 0;
     int64_t numbers[] = {wide ? vm->vcpus : 0,
                          fit_has_local_disk(vm, from),
+                         copy_rule_allows(l->p, v),
                          vm->local_disk_mib == QUANTITY_UNKNOWN,
                          fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
                          vm->numa_nodes,
@@ -152,7 +154,7 @@ bool lower_class_allows(struct lower *l, int vm, int host)
     if (*row == NULL)
         *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
     if ((*row)[host] == 0) {
-        enum fit_code c = fit_compatible(l->m, vm, host, l->p->copy_storage, NULL);
+        enum fit_code c = copy_rule_fit(l->p, vm, host, NULL);
         if (c == FIT_HOST_IS_SOURCE) /* says nothing about others of its class */
             return false;
         (*row)[host] = c == FIT_OK && lower_place_rule(l, vm, host) == MODEL_NONE ? 1 : 2;

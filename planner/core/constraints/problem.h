@@ -89,8 +89,11 @@ struct planner_problem {
     msec now;            /* wall clock: the snapshot's time or --at */
     msec cooldown_ms;    /* no second move of a VM within; 0 = none */
     bool override_holds; /* class safety, drain or user */
-    bool copy_storage;   /* local disks may be copied */
-    bool power;          /* hosts may be woken for it, and put on standby where it empties them */
+    bool copy_storage;   /* the caller asks for local disks to be copied */
+    /* The class of a job that is subject to storage.local (copy_rule.h). If NULL, copy_storage is a
+     * user's request, which needs no rule; without that request, the mode implies the class. */
+    const char *job_class;
+    bool power;  /* hosts may be woken for it, and put on standby where it empties them */
     bool packed; /* mode moves: they are what packing found, so that hosts may sleep after them */
     const bool *wake;  /* [n_hosts] sleeping hosts that are woken first, whatever follows; NULL =
                         * none.    They take VMs then */

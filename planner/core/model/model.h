@@ -16,6 +16,7 @@
 #include "planner/core/model/arena.h"
 #include "planner/core/model/metrics.h"
 #include "planner/core/model/rule_types.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
 #include "proto/base/units.h"
@@ -293,6 +294,7 @@ struct model {
     struct model_rule *rules; /* sorted by name */
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
+    enum storage_local storage_local;
     struct model_values external;
     struct model_reservation *reservations;
     int n_reservations;

@@ -203,6 +203,16 @@ static int read_external(struct fields_ctx *c, const struct jnode *v, const stru
     return fields_values(c, v, w, &((struct parser *)obj)->m->external);
 }
 
+static int read_storage_local(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                              void *obj)
+{
+    struct err why;
+    if (v->type != J_STRING || storage_check_setting(STORAGE_LOCAL_KEY, v->text, &why) < 0)
+        return fields_bad(c, w, "must be \"stay\", \"drain\" or \"always\"");
+    ((struct parser *)obj)->m->storage_local = storage_local_read(v->text);
+    return 0;
+}
+
 static const struct field top_fields[] = {
     {"schema", FIELD_CALL, 0, read_schema},
     {"cluster", FIELD_CALL, 0, read_cluster},
@@ -212,6 +222,7 @@ static const struct field top_fields[] = {
     {"vms", FIELD_CALL, 0, refuse_streamed},
     {"rules", FIELD_CALL, 0, refuse_streamed},
     {"limits", FIELD_CALL, 0, read_limits},
+    {"storage_local", FIELD_CALL, 0, read_storage_local},
     {"external", FIELD_CALL, 0, read_external},
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
@@ -257,8 +258,7 @@ static int64_t move_ms(const struct step *t, int vm, int from, int to, int out, 
 {
     struct migration_choice p;
     struct planner_estimate e;
-    bool copies =
-        t->l->p->copy_storage && fit_has_local_disk(&t->l->m->vms[vm], &t->l->m->hosts[from]);
+    bool copies = copy_rule_allows(t->l->p, vm);
     predict_move(t->l->m, vm, from, to, copies, out, in, &p, &e);
     return e.ms;
 }

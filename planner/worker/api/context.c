@@ -141,6 +141,7 @@ int l_destinations(lua_State *L)
                                       .now = a->now,
                                       .cooldown_ms = a->cooldown_ms,
                                       .override_holds = policy_overrides_holds(a->policy),
+                                      .job_class = a->policy->class,
                                       .n_plus = reserve ? QUANTITY_UNKNOWN : 0});
     lua_Integer n = 0;
     lua_newtable(L);
@@ -169,7 +170,8 @@ int l_seconds_to(lua_State *L)
         lua_pushnil(L);
         return 1;
     }
-    predict_move(m, vm.index, from, to.index, false, 1, 1, &how, &estimate);
+    bool copies = fit_has_local_disk(&m->vms[vm.index], &m->hosts[from]);
+    predict_move(m, vm.index, from, to.index, copies, 1, 1, &how, &estimate);
     lua_pushnumber(L, (double)estimate.ms / 1000);
     return 1;
 }

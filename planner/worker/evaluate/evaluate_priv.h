@@ -23,6 +23,8 @@ bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
 void evaluation_place(struct evaluation *e, int vm, int host);
 void evaluation_show(struct evaluation *e, const int *at);
 
+/* fit_compatible() with the disk copies that the policy may plan. */
+bool evaluation_is_compatible(const struct evaluation *e, int vm, int host);
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
 /* Search, ask the policy about what came of it, forbid what it refuses, and search again, until

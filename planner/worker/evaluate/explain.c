@@ -47,8 +47,7 @@ static void add_refusal(json_t *list, json_t *o, const char *code, const char *m
 /* Of a host that could never run it a policy is not asked: what it looks at may not be known. */
 static bool could_run(const struct evaluation *e, int vm, int host)
 {
-    return e->model->vms[vm].host != MODEL_NONE &&
-           fit_compatible(e->model, vm, host, e->objective.copy_storage, NULL) == FIT_OK;
+    return e->model->vms[vm].host != MODEL_NONE && evaluation_is_compatible(e, vm, host);
 }
 
 /* The host would do; that does not move a VM which the policy leaves out. */

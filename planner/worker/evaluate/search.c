@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "planner/core/tiers.h"
@@ -187,6 +188,16 @@ static bool comfort_gives_way_first(const struct evaluation *e)
     return all;
 }
 
+bool evaluation_is_compatible(const struct evaluation *e, int vm, int host)
+{
+    const struct planner_problem p = {.model = e->model,
+                                      .mode = e->objective.goal,
+                                      .copy_storage = e->objective.copy_storage,
+                                      .job_class = e->policy.class,
+                                      .urgent = e->objective.urgent};
+    return copy_rule_fit(&p, vm, host, NULL) == FIT_OK;
+}
+
 void evaluation_problem(struct evaluation *e, struct planner_problem *p)
 {
     const struct objective *o = &e->objective;
@@ -196,6 +207,7 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .cooldown_ms = e->policy.cooldown_ms,
                                   .override_holds = policy_overrides_holds(&e->policy),
                                   .copy_storage = o->copy_storage,
+                                  .job_class = e->policy.class,
                                   .power = e->req->power,
                                   .wake = e->req->power ? o->wake : NULL,
                                   .alternatives = true,

@@ -114,6 +114,7 @@ static const struct {
     {"BACKUP", "{'v':{'blockers':['BACKUP: a backup']}}"},
     {"JOB_RUNS", "{'v':{'blockers':['JOB_RUNS: a dump']}}"},
     {"DEVICE_UNNAMED", "{'v':{'blockers':['DEVICE_UNNAMED: disk vda; name it']}}"},
+    {"NO_DISK_LOCK", "{'v':{'blockers':['NO_DISK_LOCK: no lock guards its disks; allow that']}}"},
     {"CACHE_MODE", "{'v':{'blockers':['CACHE_MODE: disk vda is cached; set cache=none on {vm}']}}"},
     {"LISTEN_ADDRESS", "{'v':{'needs':['address@vnc:192.0.2.1']},'b':{'offers':['address:']}}"},
     {"NAME_TAKEN", "{'w':{'name':'v','state':'stopped'}}"},
@@ -243,6 +244,75 @@ static void one_thing_is_wrong(void **state)
         struct planner_problem p = move_of(m, &move);
         expect(&p, cases[i].code);
     }
+}
+
+#define LOCAL(setting) "{'v':{'storage':['own'],'local_disk_mib':100},'storage_local':" setting "}"
+#define TAGGED(tag, setting)                                                                       \
+    "{'v':{'storage':['own'],'local_disk_mib':100,'tags':{'storage.local':'" tag "'}},"            \
+    "'storage_local':" setting "}"
+
+/* The remedy is NULL if v moves with a copy of its disk. */
+static const struct {
+    const char *snapshot, *class;
+    bool is_urgent, asks_to_copy;
+    const char *remedy;
+} copies[] = {
+    {LOCAL("null"), "drain", .remedy = "skein config set storage.local drain"},
+    {LOCAL("null"), "drain", .asks_to_copy = true},
+    {LOCAL("'stay'"), "drain", .asks_to_copy = true, .remedy = "storage.local drain"},
+    {LOCAL("'stay'"), NULL, .asks_to_copy = true},
+    {LOCAL("'drain'"), "drain", .remedy = NULL},
+    {LOCAL("'drain'"), "restore", .remedy = NULL},
+    {LOCAL("'drain'"), "thermal", .is_urgent = true},
+    {LOCAL("'drain'"), "thermal", .remedy = "skein config set storage.local always"},
+    {LOCAL("'drain'"), "optimise", .is_urgent = true, .remedy = "storage.local always"},
+    {LOCAL("'always'"), "optimise", .remedy = NULL},
+    {TAGGED("stay", "'always'"), "drain", .remedy = "skein tag v storage.local=drain"},
+    {TAGGED("never", "'always'"), "drain", .remedy = "skein tag v storage.local=drain"},
+    {TAGGED("Always", "'stay'"), "optimise", .remedy = NULL},
+};
+
+static void the_storage_rule_decides_on_copies(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(copies); i++) {
+        struct planner_move move;
+        struct err err = {0};
+        const bool urgent[3] = {copies[i].is_urgent};
+        _cleanup_(model_freep) struct model *m = model_with(copies[i].snapshot);
+        _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+        struct planner_problem p = move_of(m, &move);
+        p.job_class = copies[i].class;
+        p.copy_storage = copies[i].asks_to_copy;
+        p.urgent = urgent;
+        assert_ok(planner_run(&p, &r, &err), &err);
+        assert_int_equal(r->n_actions, copies[i].remedy == NULL);
+        if (copies[i].remedy == NULL)
+            assert_int_equal(r->actions[0].how.storage, MIGRATE_STORAGE_ALL);
+        else
+            assert_non_null(strstr(find(r, "LOCAL_DISK")->why.relax, copies[i].remedy));
+    }
+}
+
+/* The two VMs differ only in the tag, so the search must not treat them as one class. */
+static void a_drain_copies_only_the_untagged_vm(void **state)
+{
+    (void)state;
+    struct err err = {0};
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'storage_local':'drain','x':{'host':'a','storage':['own'],'local_disk_mib':9},"
+                   "'w':{'host':'a','storage':['own'],'local_disk_mib':9,"
+                   "'tags':{'storage.local':'stay'}}}");
+    const int source = model_find_host(m, "a");
+    const struct planner_problem p = {
+        .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &source, .n_sources = 1};
+    assert_ok(planner_run(&p, &r, &err), &err);
+    assert_int_equal(r->n_actions, 2);
+    for (int i = 0; i < r->n_actions; i++)
+        assert_int_equal(r->actions[i].how.storage != MIGRATE_STORAGE_NONE,
+                         r->actions[i].vm == model_find_vm(m, "x"));
+    assert_int_equal(find(r, "LOCAL_DISK")->vm, model_find_vm(m, "w"));
 }
 
 static void what_is_asked_is_wrong(void **state)
@@ -411,6 +481,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_thing_is_wrong),
+        cmocka_unit_test(the_storage_rule_decides_on_copies),
+        cmocka_unit_test(a_drain_copies_only_the_untagged_vm),
         cmocka_unit_test(what_is_asked_is_wrong),
         cmocka_unit_test(a_local_disk_stays_unless_it_may_be_copied),
         cmocka_unit_test(a_vm_that_is_shut_off_wants_no_network),

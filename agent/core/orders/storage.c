@@ -1,0 +1,58 @@
+#include "agent/core/orders/storage.h"
+
+#include "agent/core/orders/tags.h"
+
+/* Operators may set tags, but only an admin may lift the lock requirement. */
+static bool exceeds_role(const struct settings *settings, const char *setting, const char *key)
+{
+    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 &&
+           storage_unlocked_read(settings_get(settings, setting)) &&
+           (settings_vote(settings, setting)->roles & TRUST_ADMIN) == 0;
+}
+
+static const char *tag_of(const struct settings *settings, const Skein__VmDetail *vm,
+                          const char *key)
+{
+    if (vm == NULL)
+        return NULL;
+    const char *value = tags_get(settings, TAG_VM, vm->uuid, key);
+    if (value != NULL) {
+        _cleanup_(freep) char *setting = tag_setting(TAG_VM, vm->uuid, key);
+        if (!exceeds_role(settings, setting, key))
+            return value;
+    }
+    for (size_t i = 0; i < vm->n_tags; i++)
+        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, key) == 0)
+            return vm->tags[i]->value;
+    return NULL;
+}
+
+static const char *rule_of(const struct settings *settings, const Skein__VmDetail *vm,
+                           const char *key)
+{
+    const char *tag = tag_of(settings, vm, key);
+    return tag != NULL ? tag : settings_get(settings, key);
+}
+
+enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    return storage_local_read(rule_of(settings, vm, STORAGE_LOCAL_KEY));
+}
+
+bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
+                             const Skein__VmDetail *vm, msec wall)
+{
+    if (storage_unlocked_read(rule_of(settings, vm, STORAGE_UNLOCKED_KEY)))
+        return true;
+    return orders != NULL && vm != NULL && vm->uuid != NULL &&
+           admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);
+}
+
+const char *storage_unlocked_blocker(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    if (tag_of(settings, vm, STORAGE_UNLOCKED_KEY) != NULL)
+        return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein tag "
+               "{vm} " STORAGE_UNLOCKED_KEY "=allow)";
+    return "NO_DISK_LOCK: no lock guards its disks; allow disks without locks "
+           "(" STORAGE_COMMAND_UNLOCKED ")";
+}

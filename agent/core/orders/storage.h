@@ -1,0 +1,20 @@
+/* storage.h - the storage rules of a VM (planner/core/model/storage_rule.h), read from the signed
+ * cluster settings. Pure. A signed tag overrides a tag in the VM's metadata, which overrides the
+ * setting. Every `settings` and `vm` may be NULL. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_STORAGE_H
+#define SKEIN_AGENT_CORE_ORDERS_STORAGE_H
+
+#include "agent/core/orders/admin.h"
+#include "agent/core/orders/settings.h"
+#include "planner/core/model/storage_rule.h"
+
+enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm);
+
+/* May the VM migrate although no lock guards its disks, by the rule or by an admin's exception? */
+bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
+                             const Skein__VmDetail *vm, msec wall);
+
+/* The blocker (planner/core/model/blocker.h) of a VM that may not. */
+const char *storage_unlocked_blocker(const struct settings *settings, const Skein__VmDetail *vm);
+
+#endif

@@ -1,0 +1,58 @@
+#include "planner/core/constraints/copy_rule.h"
+
+#include "proto/base/shell.h"
+
+/* Returns false if the storage rule does not apply, so that p->copy_storage alone decides. */
+static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
+                     struct storage_job *ret)
+{
+    *ret = (struct storage_job){.class = p->job_class,
+                                .is_urgent = p->urgent != NULL && vm->home != MODEL_NONE &&
+                                             p->urgent[vm->home],
+                                .asks_to_copy = p->copy_storage};
+    if (p->mode == PLANNER_RESTART)
+        return false;
+    if (ret->class != NULL)
+        return true;
+    ret->class = p->mode == PLANNER_DRAIN ? "drain" : "optimise";
+    return !p->copy_storage && p->mode != PLANNER_MOVES;
+}
+
+bool copy_rule_allows(const struct planner_problem *p, int v)
+{
+    const struct model_vm *vm = &p->model->vms[v];
+    struct storage_job job;
+    if (vm->host == MODEL_NONE || !fit_has_local_disk(vm, &p->model->hosts[vm->host]))
+        return false;
+    if (!find_job(p, vm, &job))
+        return p->copy_storage;
+    const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
+    return storage_local_allows(tag != NULL ? storage_local_read(tag) : p->model->storage_local,
+                                &job);
+}
+
+static void recommend(const struct planner_problem *p, const struct model_vm *vm,
+                      struct fit_refusal *ret)
+{
+    struct storage_job job;
+    if (!find_job(p, vm, &job))
+        return;
+    bool drain_suffices = storage_local_allows(STORAGE_LOCAL_DRAIN, &job);
+    const char *value = drain_suffices ? "drain" : "always";
+    if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
+        fit_relax(
+            ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
+            SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s", shell_vm(vm->name, vm->uuid), value));
+    else
+        fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",
+                  drain_suffices ? STORAGE_COMMAND_DRAIN : STORAGE_COMMAND_ALWAYS);
+}
+
+enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
+                            struct fit_refusal *ret)
+{
+    enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows(p, vm), ret);
+    if (code == FIT_LOCAL_DISK && ret != NULL && vm_can_migrate_live(&p->model->vms[vm]))
+        recommend(p, &p->model->vms[vm], ret);
+    return code;
+}

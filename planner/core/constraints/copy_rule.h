@@ -1,0 +1,15 @@
+/* copy_rule.h - applies the setting storage.local (model/storage_rule.h) to a planning problem.
+ * Pure. */
+#ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_COPY_RULE_H
+#define SKEIN_PLANNER_CORE_CONSTRAINTS_COPY_RULE_H
+
+#include "planner/core/constraints/problem.h"
+
+/* Does the VM have a local disk that this problem may copy? */
+bool copy_rule_allows(const struct planner_problem *p, int vm);
+
+/* fit_compatible() under that rule. A refused copy names the command that would allow it. */
+enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
+                            struct fit_refusal *ret);
+
+#endif

@@ -1,0 +1,73 @@
+#include "planner/core/model/storage_rule.h"
+
+#include <strings.h>
+
+#include "proto/base/util.h"
+
+static const char *const local_names[] = {[STORAGE_LOCAL_STAY] = "stay",
+                                          [STORAGE_LOCAL_DRAIN] = "drain",
+                                          [STORAGE_LOCAL_ALWAYS] = "always"};
+
+static enum storage_local find_local(const char *text)
+{
+    for (size_t i = STORAGE_LOCAL_STAY; i < ARRAY_SIZE(local_names); i++)
+        if (strcasecmp(text, local_names[i]) == 0)
+            return (enum storage_local)i;
+    return STORAGE_LOCAL_UNSET;
+}
+
+enum storage_local storage_local_read(const char *text)
+{
+    if (text == NULL)
+        return STORAGE_LOCAL_UNSET;
+    enum storage_local rule = find_local(text);
+    return rule == STORAGE_LOCAL_UNSET ? STORAGE_LOCAL_STAY : rule;
+}
+
+bool storage_unlocked_read(const char *text)
+{
+    return text != NULL && strcasecmp(text, "allow") == 0;
+}
+
+const char *storage_local_name(enum storage_local rule)
+{
+    return local_names[rule];
+}
+
+bool storage_is_setting(const char *key)
+{
+    return strcmp(key, STORAGE_LOCAL_KEY) == 0 || strcmp(key, STORAGE_UNLOCKED_KEY) == 0;
+}
+
+int storage_check_setting(const char *key, const char *text, struct err *err)
+{
+    if (strcmp(key, STORAGE_LOCAL_KEY) == 0) {
+        if (find_local(text) == STORAGE_LOCAL_UNSET)
+            return err_set(err, ERR_INVALID, "%s: expected stay, drain or always", key);
+    } else if (!storage_unlocked_read(text) && strcasecmp(text, "refuse") != 0) {
+        return err_set(err, ERR_INVALID, "%s: expected refuse or allow", key);
+    }
+    return 0;
+}
+
+/* Rolling updates and host shutdowns are drains, so their plans have the class "drain". */
+static bool empties_or_refills_host(const struct storage_job *job)
+{
+    return strcmp(job->class, "drain") == 0 || strcmp(job->class, "restore") == 0 ||
+           (strcmp(job->class, "thermal") == 0 && job->is_urgent);
+}
+
+bool storage_local_allows(enum storage_local rule, const struct storage_job *job)
+{
+    switch (rule) {
+    case STORAGE_LOCAL_UNSET:
+        return job->asks_to_copy;
+    case STORAGE_LOCAL_STAY:
+        return false;
+    case STORAGE_LOCAL_DRAIN:
+        return empties_or_refills_host(job);
+    case STORAGE_LOCAL_ALWAYS:
+        break;
+    }
+    return true;
+}
