@@ -66,7 +66,7 @@ Skein migrates virtual machines between KVM hosts. It relieves hot hosts,
 consolidates the fleet at night, and drains hosts for maintenance.
 
 This package contains the agent, which runs on every host. Stopping, upgrading
-or removing the agent does not affect any VM or any running migration.
+or removing the agent does not affect a running VM or a running migration.
 
 %prep
 %setup -q
