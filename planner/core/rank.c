@@ -12,7 +12,7 @@
  * - Skew. A host that runs out of one resource strands the other.
  *
  * The weights were fitted to the workloads of tests/bench/admission.c. Never fit them with the
- * seeds of the figures in docs/reference/performance.md. */
+ * seeds of the figures in tests/bench/README.md. */
 #include "planner/core/rank.h"
 
 #include <math.h>
