@@ -2,6 +2,11 @@
 . "$(dirname "$0")/lib.sh"
 
 awk -v OUT="$tmp" -f "$src/tests/e2e/lib/lua-files.awk" "$src/README.md" "$src"/docs/*/*.md
+for example in "$policies"/examples/*.lua; do
+    shown=$tmp/${example##*/}
+    [ ! -e "$shown" ] || tail -n +2 "$shown" | cmp -s - "$example" || fail "the guide's ${example##*/} differs from $example"
+    cp "$example" "$shown"
+done
 for policy in "$tmp"/*.lua; do
     [[ $policy == *_test.lua ]] || "$skein" policy check "$policy" >/dev/null || fail "check $(basename "$policy")"
 done
@@ -14,11 +19,10 @@ for test in "$tmp"/*_test.lua; do
 done
 [ $n -ge 3 ] || fail "$n examples were found"
 
-# The cookbook's policies are short, and the skeleton works and overwrites nothing.
-mkdir "$tmp/cookbook" "$tmp/new"
-awk -v OUT="$tmp/cookbook" -f "$src/tests/e2e/lib/lua-files.awk" "$src/docs/how-to/policy-cookbook.md"
-for policy in "$tmp"/cookbook/*.lua; do
-    [ "$(wc -l <"$policy")" -lt 30 ] || fail "$(basename "$policy") has 30 lines or more"
+# The examples for common tasks are short, and the skeleton works and overwrites nothing.
+mkdir "$tmp/new"
+for policy in $(sed -nE 's/^\| .* \| \[`([a-z_]+\.lua)`.*/\1/p' "$src/docs/how-to/write-policies.md" | grep -vE 'gold_apart|rack_power'); do
+    [ "$(grep -vc '^--' "$tmp/$policy")" -lt 30 ] || fail "$policy has 30 lines of code or more"
 done
 program=$(realpath "$skein")
 (cd "$tmp/new" && "$program" policy new mine && "$program" policy check mine.lua && "$program" policy test mine.lua) ||

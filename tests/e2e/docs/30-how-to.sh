@@ -61,7 +61,7 @@ follow san-storage prints db1 skein except --list
 follow deploy-policies listed policy '^balance '
 check "the policy is retired" terminal 'skein policy revert balance'
 
-lua_files how-to/write-policies.md "$SIM_FOLDER"
+cp "$REPO"/policies/examples/*.lua "$SIM_FOLDER"
 mkdir "$SIM_FOLDER/week"
 for hour in 10 11 12; do jq ".taken_at = \"2026-11-22T$hour:00:00Z\"" "$SIM_FOLDER/fleet.json" >"$SIM_FOLDER/week/$hour.json"; done
 chmod -R a+rX "$SIM_FOLDER"/{*.lua,week}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The cookbook's policy shuts a tagged VM down on battery and starts it again.
+# The example policy shuts a tagged VM down on battery and starts it again.
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -14,7 +14,7 @@ export EYE=hv1
 check "the VMs are known" wait_until 60 vm_is web1 running
 
 # A host tag stands in for the value from Prometheus.
-awk -v OUT="$SIM_FOLDER" -f "$E2E/lib/lua-files.awk" "$REPO/docs/how-to/policy-cookbook.md"
+cp "$REPO/policies/examples/shed_load.lua" "$SIM_FOLDER"
 sed -i 's/vm.host.external.on_battery/tonumber(vm.host.tags.battery)/' "$SIM_FOLDER/shed_load.lua"
 chmod a+r "$SIM_FOLDER/shed_load.lua"
 check "the policy is active" skein policy promote --yes "$SIM_FOLDER/shed_load.lua" $(as admin)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starting and stopping VMs on real libvirt: the cookbook's policy shuts a tagged VM down and starts it again, and skein start
+# Starting and stopping VMs on real libvirt: the example policy shuts a tagged VM down and starts it again, and skein start
 # starts a shut-off VM on another host and defines a new VM.
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
@@ -22,8 +22,7 @@ start() { # ARGUMENTS...: requested, approved and waited for
 put_file() { lab exec hv1 sh -c "cat >/run/$1"; }
 
 # A host tag stands in for the value from Prometheus.
-awk -v OUT="$WORK" -f "$E2E/lib/lua-files.awk" "$REPO/docs/how-to/policy-cookbook.md"
-sed 's/vm.host.external.on_battery/tonumber(vm.host.tags.battery)/' "$WORK/shed_load.lua" | put_file shed_load.lua
+sed 's/vm.host.external.on_battery/tonumber(vm.host.tags.battery)/' "$REPO/policies/examples/shed_load.lua" | put_file shed_load.lua
 check "the policy is active" wait_until 10 skein policy promote --yes /run/shed_load.lua $(as admin)
 check "and automatic" skein policy auto --yes shed_load $(as admin)
 check "the guest has booted" wait_until 20 counts_beyond batch 0

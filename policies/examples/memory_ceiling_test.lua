@@ -1,0 +1,5 @@
+test("the smallest sufficient VM leaves", function()
+    given("three-hosts"):with{ vms = { vm1 = { memory_mib = 49152 } } }:run()
+    expect.moves(1)
+    expect.move("vm2")
+end)

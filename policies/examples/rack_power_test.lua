@@ -1,0 +1,17 @@
+local function racks(vms) -- h1 and h2 draw 400 W, the other two racks 360
+    return given("six-hosts"):params{ high = 385, low = 375 }:with{
+        hosts = { h1 = { power = { watts = 220 } } }, vms = vms,
+    }
+end
+
+test("two VMs leave, and no rack takes both", function()
+    racks():run()
+    expect.move("vm1"):to("h3")
+    expect.move("vm2"):to("h5")
+end)
+
+test("a VM that fits nowhere makes way for the next", function()
+    racks{ vm1 = { networks = { "only-here" } } }:run()
+    expect.stays("vm1")
+    expect.moves(2)
+end)

@@ -1,0 +1,10 @@
+test("by itself it goes to h3", function()
+    given("three-hosts"):run()
+    expect.move("vm1"):to("h3")
+end)
+
+test("the guard keeps it off h3", function()
+    given("three-hosts"):guarded_by("keeper.lua"):run()
+    expect.rejected("vm1", "h3", "KEPT_FREE")
+    expect.move("vm1"):to("h2")
+end)
