@@ -330,6 +330,13 @@ static int find_created(struct place_job *job, struct err *err)
         }
         if (v == MODEL_NONE || job->base->vms[v].host == MODEL_NONE)
             continue;
+        const struct model_vm *found = &job->base->vms[v];
+        if (uuid != NULL && strcmp(uuid, found->id) == 0 && name != NULL && found->name != NULL &&
+            strcmp(name, found->name) != 0)
+            return err_set(
+                err, ERR_EXISTS,
+                "VM %s already exists with the UUID of %s; remove <uuid> from a copied definition",
+                found->name, name);
         if (job->count > 1)
             return err_set(err, ERR_EXISTS,
                            "VM %s already exists; choose another name for the group",

@@ -33,7 +33,7 @@ target_link_libraries(test_agent_core_roll_snapshot PRIVATE skein_planner_worker
 target_link_libraries(test_agent_setup_inventory PRIVATE skein_agent_inventory)
 
 # Parts of the module that holds libvirt.
-foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files test_agent_io_needs_paths test_agent_io_hypervisor_xml test_agent_io_xml_disk test_agent_io_xml_map test_agent_io_reachable test_agent_io_replica test_agent_io_vm_load)
+foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files test_agent_io_needs_paths test_agent_io_hypervisor_xml test_agent_io_xml_disk test_agent_io_xml_map test_agent_io_xml_placement test_agent_io_reachable test_agent_io_replica test_agent_io_vm_load)
     target_link_libraries(${name} PRIVATE skein_libvirt)
 endforeach()
 target_link_libraries(test_agent_io_hypervisor PRIVATE PkgConfig::libvirt ${CMAKE_DL_LIBS})

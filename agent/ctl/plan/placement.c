@@ -25,6 +25,8 @@ static void warn(const char *text)
 int placement_read_xml(const char *path, json_t **ret, struct err *err)
 {
     int rc = domain_file_read(path, ret, err);
+    if (rc == 0 && text_at(*ret, "warning") != NULL)
+        warn(text_at(*ret, "warning"));
     if (rc == 0 && json_object_get(*ret, "host_devices") != NULL)
         warn("the VM uses a passed-through device, and Skein does not know which hosts have that "
              "device; use a run-on rule to select these hosts");

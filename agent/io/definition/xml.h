@@ -67,7 +67,7 @@ struct domain_xml {
     bool locked_by_lease; /* a <lease>: a lock manager guards it */
     bool has_cpu_option;  /* "-cpu" goes to QEMU past libvirt */
     bool of_cloudstack;   /* CloudStack has made it, and may still run it */
-    char warning[256];    /* the first thing wrong with our metadata, or "" */
+    char warning[256];    /* the problems with Skein's metadata, or "" */
 };
 
 /* Adds to ret what a live definition says, in lines (agent/core/base/baseline.h). */

@@ -15,11 +15,21 @@
 
 #define TAGS_MAX 64
 
+/* The warning lists as many problems as fit. */
 static void warn(struct domain_xml *d, const char *element, const char *why)
 {
-    if (d->warning[0] != '\0')
+    static const char more[] = "; and more";
+    _cleanup_(freep) char *problem = xasprintf("metadata <%s>: %s", element, why);
+    size_t used = strlen(d->warning), left = sizeof d->warning - used;
+    if (strstr(d->warning, problem) != NULL || strstr(d->warning, more) != NULL)
         return;
-    snprintf(d->warning, sizeof d->warning, "metadata <%s>: %s", element, why);
+    if (used == 0)
+        snprintf(d->warning, left, "%s", problem);
+    else if (2 + strlen(problem) + sizeof more <= left)
+        snprintf(d->warning + used, left, "; %s", problem);
+    else if (sizeof more <= left)
+        memcpy(d->warning + used, more, sizeof more);
+    free(d->vm->metadata_warning);
     d->vm->metadata_warning = xstrdup(d->warning);
 }
 
@@ -105,10 +115,15 @@ static void metadata_hold(struct domain_xml *d, const char *text)
     d->vm->hold_until_ms = MAX(d->vm->hold_until_ms, (uint64_t)MIN(at, TIME_MAX));
 }
 
+static bool is_hold(const xmlChar *name)
+{
+    return strncasecmp((const char *)name, "hold", 4) == 0;
+}
+
 static void metadata_unknown(struct domain_xml *d, const char *name)
 {
     const char *shown = codec_text_ok(name, 64) ? name : "?";
-    if (strncasecmp(name, "hold", 4) == 0)
+    if (is_hold((const xmlChar *)name))
         hold_indefinitely(d, shown,
                           "unknown element, did you mean <hold_until>? The VM is held until this "
                           "is corrected");
@@ -153,6 +168,63 @@ static void metadata_element(struct domain_xml *d, node_t n)
     }
 }
 
+/* ---- metadata in a form that is nearly right ---- */
+
+/* A hold applies wherever it is written, because ignoring it would move the VM. */
+static void read_hold_attributes(struct domain_xml *d, node_t n)
+{
+    for (const xmlAttr *a = n->properties; a != NULL; a = a->next) {
+        _xml_text_ value = xml_content((node_t)a);
+        if (is_hold(a->name))
+            metadata_hold(d, value != NULL ? value : "");
+    }
+}
+
+static void read_misplaced_holds(struct domain_xml *d, node_t n)
+{
+    read_hold_attributes(d, n);
+    if (is_hold(n->name))
+        metadata_element(d, n);
+    for (node_t e = n->children; e != NULL; e = e->next)
+        if (e->type == XML_ELEMENT_NODE)
+            read_misplaced_holds(d, e);
+}
+
+/* libvirt drops an element without a namespace, but a file for a new VM can still have one. */
+static bool is_meant_for_skein(node_t n)
+{
+    if (n->ns != NULL)
+        return strcasestr((const char *)n->ns->href, "skein.dev") != NULL ||
+               strcasecmp((const char *)n->ns->href, "skein") == 0;
+    return xml_is(n, "vm") || xml_is(n, "skein") || xml_is(n, "tag") || is_hold(n->name) ||
+           strncmp((const char *)n->name, "skein:", 6) == 0;
+}
+
+/* Returns NULL if n has the documented form. The name of the outer element does not matter. */
+static const char *find_wrong_form(node_t n)
+{
+    if (n->ns == NULL || strcmp((const char *)n->ns->href, LIBVIRT_METADATA_URI) != 0)
+        return "the namespace must be " LIBVIRT_METADATA_URI "; only a hold applies";
+    bool has_text = false;
+    for (node_t e = n->children; e != NULL; e = e->next)
+        has_text |= e->type == XML_TEXT_NODE && !xmlIsBlankNode(e);
+    if (has_text || n->properties != NULL)
+        return "each setting must be an element within <vm>; only a hold applies elsewhere";
+    return NULL;
+}
+
+static void read_skein_element(struct domain_xml *d, node_t n)
+{
+    const char *wrong = find_wrong_form(n), *name = (const char *)n->name;
+    if (n->ns != NULL && strcmp((const char *)n->ns->href, LIBVIRT_METADATA_URI) == 0)
+        for (node_t e = n->children; e != NULL; e = e->next)
+            if (e->type == XML_ELEMENT_NODE)
+                metadata_element(d, e);
+    if (wrong != NULL)
+        warn(d, codec_text_ok(name, 64) ? name : "?", wrong);
+    read_misplaced_holds(d, n);
+}
+
 static int compare_tags(const void *a, const void *b)
 {
     return strcmp((*(Skein__Tag *const *)a)->key, (*(Skein__Tag *const *)b)->key);
@@ -178,12 +250,8 @@ void xml_read_metadata(struct domain_xml *d, node_t root)
                                   : NULL;
         if (manager != NULL && d->vm->manager == NULL)
             d->vm->manager = xstrdup(manager);
-        if (n->type != XML_ELEMENT_NODE || n->ns == NULL ||
-            strcmp((const char *)n->ns->href, LIBVIRT_METADATA_URI) != 0)
-            continue;
-        for (node_t e = n->children; e != NULL; e = e->next)
-            if (e->type == XML_ELEMENT_NODE)
-                metadata_element(d, e);
+        if (n->type == XML_ELEMENT_NODE && is_meant_for_skein(n))
+            read_skein_element(d, n);
     }
     d->of_cloudstack = is_of_cloudstack(root);
     if (d->vm->n_tags > 1)

@@ -1,21 +1,81 @@
 #include "agent/io/definition/xml_placement.h"
 
+#include <ctype.h>
+#include <inttypes.h>
+
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/hash.h"
 #include "proto/canon.h"
 
-/* libvirt fills in a missing UUID and vCPU count when a domain is defined. virt-v2v and
- * hand-written XML rely on that. */
+static void set_child(xmlNode *root, const char *name, const char *text)
+{
+    xmlNode *child = (xmlNode *)xml_child(root, name);
+    if (child == NULL)
+        child = xmlNewChild(root, NULL, (const xmlChar *)name, NULL);
+    xmlNodeSetContent(child, (const xmlChar *)text);
+}
+
+/* libvirt accepts capitals, and dashes and spaces anywhere. */
+static void complete_uuid(xmlNode *root, const char *generated)
+{
+    _xml_text_ typed = xml_content(xml_child(root, "uuid"));
+    _cleanup_(buf_done) struct buf uuid = {0};
+    for (const char *c = typed; c != NULL && *c != '\0'; c++) {
+        if (*c == '-' || isspace((unsigned char)*c))
+            continue;
+        if (uuid.len == 8 || uuid.len == 13 || uuid.len == 18 || uuid.len == 23)
+            buf_adds(&uuid, "-");
+        buf_addf(&uuid, "%c", tolower((unsigned char)*c));
+    }
+    if (uuid.len == 0)
+        set_child(root, "uuid", generated);
+    else if (uuid_is_valid(uuid.data))
+        set_child(root, "uuid", uuid.data);
+}
+
+/* The memory of the NUMA cells and the memory devices, or 0 if there are no valid cells. */
+static uint64_t numa_kib(node_t root)
+{
+    uint64_t sum = 0, amount;
+    foreach (cell, xml_child(xml_child(root, "cpu"), "numa"), "cell") {
+        _xml_text_ unit = xml_attr(cell, "unit");
+        _xml_text_ memory = xml_attr(cell, "memory");
+        uint64_t scale = xml_unit(unit != NULL ? unit : "KiB");
+        if (scale == 0 || !xml_number(memory, XML_BYTES_MAX / scale, &amount))
+            return 0;
+        sum = MIN(sum + (amount * scale + 1023) / 1024, XML_BYTES_MAX);
+    }
+    foreach (device, xml_child(root, "devices"), "memory")
+        if (sum > 0 && xml_kib(xml_child(xml_child(device, "target"), "size"), &amount))
+            sum = MIN(sum + amount, XML_BYTES_MAX);
+    return sum;
+}
+
+/* When libvirt's QEMU driver defines a domain, the NUMA cells override <memory>. */
+static void complete_memory(xmlNode *root)
+{
+    uint64_t kib = numa_kib(root);
+    if (kib == 0)
+        return;
+    _cleanup_(freep) char *text = xasprintf("%" PRIu64, kib);
+    set_child(root, "memory", text);
+    xmlSetProp((xmlNode *)xml_child(root, "memory"), (const xmlChar *)"unit",
+               (const xmlChar *)"KiB");
+}
+
+/* Fills in the values that libvirt derives when a domain is defined. virt-v2v and hand-written XML
+ * rely on that. */
 static int complete(const char *text, const char *uuid, char **ret, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
         return -(int)err->code;
     xmlNode *root = xmlDocGetRootElement(doc);
-    if (xml_child(root, "uuid") == NULL)
-        xmlNewTextChild(root, NULL, (const xmlChar *)"uuid", (const xmlChar *)uuid);
+    complete_uuid(root, uuid);
+    complete_memory(root);
     if (xml_child(root, "vcpu") == NULL)
-        xmlNewTextChild(root, NULL, (const xmlChar *)"vcpu", (const xmlChar *)"1");
+        set_child(root, "vcpu", "1");
     xmlUnsetProp(root, (const xmlChar *)"id"); /* the XML of a running VM may serve as a template */
     *ret = xml_dump(root);
     return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "domain: the XML cannot be written");
@@ -84,6 +144,7 @@ int xml_placement_read(const char *text, const char *uuid, json_t **ret, struct 
     *ret = json_pack("{s:o, s:s}", "request", request_of(&d, &needs), "definition", definition);
     if (*ret == NULL)
         return err_set(err, ERR_INVALID, "domain: the XML is not valid UTF-8");
+    put_text(*ret, "warning", d.warning);
     for (size_t i = 0; i < d.vm->n_devices; i++)
         if (strncmp(d.vm->devices[i]->type, "hostdev", strlen("hostdev")) == 0)
             append(*ret, "host_devices", d.vm->devices[i]->type);

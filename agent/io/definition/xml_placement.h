@@ -6,8 +6,9 @@
 
 #include "proto/base/err.h"
 
-/* Returns {"request", "definition", "host_devices"}: the body of POST /v1/placements, the XML with
- * `uuid` added if the XML had no UUID, and the types of the devices that belong to one host. */
+/* Returns {"request", "definition", "host_devices", "warning"}: the body of POST /v1/placements,
+ * the XML with `uuid` added if the XML had no UUID, the types of the devices that belong to one
+ * host, and the problems with Skein's metadata. */
 typedef int xml_placement_reader(const char *text, const char *uuid, json_t **ret, struct err *err);
 xml_placement_reader xml_placement_read;
 

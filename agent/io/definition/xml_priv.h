@@ -41,7 +41,7 @@ static inline void xml_text_freep(char **p)
 
 bool xml_text_is(const char *text, const char *want);
 bool xml_attr_is(node_t n, const char *name, const char *want);
-/* Digits only, at most limit; false otherwise. */
+/* Reads an unsigned decimal number of at most limit. */
 bool xml_number(const char *text, uint64_t limit, uint64_t *ret);
 uint64_t xml_unit(const char *unit); /* in bytes; 0: not known */
 /* <x unit='KiB'>N</x> in KiB, rounded up. */

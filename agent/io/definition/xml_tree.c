@@ -1,5 +1,9 @@
 /* definition/xml_tree.c - a text of libvirt's as a tree: what is common to all of them. */
+#include <ctype.h>
+#include <strings.h>
+
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 #define ATTRIBUTES_MAX 256 /* libxml2 needs quadratic time for the attributes of an element */
@@ -33,6 +37,39 @@ static bool is_too_deep(const char *text)
     return depth > DEPTH_MAX;
 }
 
+/* libxml2 continues after an error, and its later errors are only consequences of the first. */
+static void keep_first_error(void *parser, const xmlError *error)
+{
+    struct err *first = ((xmlParserCtxt *)parser)->_private;
+    if (first->code != ERR_OK || error->level != XML_ERR_FATAL || error->message == NULL)
+        return;
+    _cleanup_(freep) char *line = strndup(error->message, strcspn(error->message, "\n"));
+    _cleanup_(freep) char *escaped = text_escape(line);
+    const char *cause = escaped;
+    if (error->code == XML_ERR_DOCUMENT_END)
+        cause = "a second definition or other text follows; if virt-install --print-xml printed "
+                "two definitions, select the installed VM with --print-xml 2";
+    else if (error->code == XML_ERR_ENTITYREF_SEMICOL_MISSING || strstr(line, "EntityRef") != NULL)
+        cause = "write the character & as &amp;";
+    err_set(first, ERR_INVALID, "not well-formed XML in line %d: %s", error->line, cause);
+}
+
+static xmlDoc *read_document(const char *text, size_t len, struct err *ret_why)
+{
+    xmlDoc *doc = NULL;
+    xmlParserCtxt *parser = xmlNewParserCtxt();
+    if (parser != NULL) {
+        parser->_private = ret_why;
+        parser->sax->serror = (xmlStructuredErrorFunc)keep_first_error;
+        doc = xmlCtxtReadMemory(parser, text, (int)len, NULL, NULL,
+                                XML_PARSE_NONET | XML_PARSE_NOCDATA);
+        xmlFreeParserCtxt(parser);
+    }
+    if (doc == NULL && ret_why->code == ERR_OK)
+        err_set(ret_why, ERR_INVALID, "not well-formed XML");
+    return doc;
+}
+
 int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret, struct err *err)
 {
     size_t len = strlen(text);
@@ -42,13 +79,13 @@ int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret
         if (at[1] != '!' && count_attributes(at + 1) > ATTRIBUTES_MAX)
             return err_set(err, ERR_LIMIT, "%s: an element has more than %d attributes", what,
                            ATTRIBUTES_MAX);
-    int options = XML_PARSE_NONET | XML_PARSE_NOERROR | XML_PARSE_NOWARNING | XML_PARSE_NOCDATA;
-    _cleanup_(xmlFreeDocp) xmlDoc *doc = xmlReadMemory(text, (int)len, NULL, NULL, options);
+    struct err why = {0};
+    _cleanup_(xmlFreeDocp) xmlDoc *doc = read_document(text, len, &why);
     if (doc == NULL && is_too_deep(text))
         return err_set(err, ERR_INVALID, "%s: the XML is nested more than %d levels deep", what,
                        DEPTH_MAX);
     if (doc == NULL)
-        return err_set(err, ERR_INVALID, "%s: not well-formed XML", what);
+        return err_set(err, ERR_INVALID, "%s: %s", what, why.msg);
     if (doc->intSubset != NULL)
         return err_set(err, ERR_INVALID,
                        "%s: the XML must not contain a document type declaration (DOCTYPE)", what);
@@ -100,7 +137,11 @@ bool xml_attr_is(node_t n, const char *name, const char *want)
 bool xml_number(const char *text, uint64_t limit, uint64_t *ret)
 {
     uint64_t v = 0;
-    if (text == NULL || *text == '\0')
+    if (text == NULL)
+        return false;
+    text += strspn(text, " \t\r\n"); /* libvirt reads numbers with strtoull() */
+    text += *text == '+';
+    if (*text == '\0')
         return false;
     for (; *text >= '0' && *text <= '9'; text++) {
         if (v > limit / 10)
@@ -113,31 +154,23 @@ bool xml_number(const char *text, uint64_t limit, uint64_t *ret)
     return true;
 }
 
+/* The units of libvirt's virScaleInteger(). */
 uint64_t xml_unit(const char *unit)
 {
-    static const struct {
-        const char *name;
-        uint64_t bytes;
-    } units[] = {
-        {"b", 1},
-        {"bytes", 1},
-        {"KB", 1000},
-        {"k", 1024},
-        {"KiB", 1024},
-        {"MB", 1000000},
-        {"M", 1 << 20},
-        {"MiB", 1 << 20},
-        {"GB", 1000000000},
-        {"G", 1 << 30},
-        {"GiB", 1 << 30},
-        {"T", UINT64_C(1) << 40},
-        {"TiB", UINT64_C(1) << 40},
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++)
-        if (strcmp(unit, units[i].name) == 0)
-            return units[i].bytes;
-    return 0;
+    static const char prefixes[] = "kmgtpe";
+    if (strcasecmp(unit, "b") == 0 || strcasecmp(unit, "byte") == 0 ||
+        strcasecmp(unit, "bytes") == 0)
+        return 1;
+    if (unit[0] == '\0')
+        return 1024;
+    const char *prefix = strchr(prefixes, tolower((unsigned char)unit[0]));
+    bool is_decimal = strcasecmp(unit + 1, "B") == 0;
+    if (prefix == NULL || (unit[1] != '\0' && !is_decimal && strcasecmp(unit + 1, "iB") != 0))
+        return 0;
+    uint64_t bytes = 1;
+    for (const char *p = prefixes; p <= prefix; p++)
+        bytes *= is_decimal ? 1000 : 1024;
+    return bytes;
 }
 
 bool xml_kib(node_t n, uint64_t *ret)

@@ -59,6 +59,17 @@ static void expect(const char *cluster, const char *request, const char *reserve
     assert_string_equal(got.data, want);
 }
 
+static void test_a_copied_definition_is_not_the_original(void **state)
+{
+    (void)state;
+#define UUID ",'uuid':'00000000-0000-4000-8000-000000000001'"
+    const char *cluster = THREE_HOSTS ",'vms':[" VM("web1", "b", 100, UUID) "]";
+    expect(cluster, "{'name':'web1'," SMALL UUID "}", NULL, "b;");
+    expect(cluster, "{'name':'web9'," SMALL UUID "}", NULL,
+           "VM web1 already exists with the UUID of web9; remove <uuid> from a copied definition");
+#undef UUID
+}
+
 static void test_rules_see_the_new_vm(void **state)
 {
     (void)state;
@@ -211,6 +222,7 @@ static void test_bad_requests(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_copied_definition_is_not_the_original),
         cmocka_unit_test(test_rules_see_the_new_vm),
         cmocka_unit_test(test_group_rules_see_the_new_vm),
         cmocka_unit_test(test_spread_counts_the_new_vm),

@@ -54,8 +54,8 @@ static void recorded_domain_is_understood(void **state)
     assert_int_equal(d.vm->n_cpu_features, 2);
     assert_int_equal(d.vm->memory_mib, 64);
     assert_int_equal(d.vm->vcpus, 1);
-    assert_int_equal(d.vm->n_tags, 0); /* its metadata is somebody else's */
-    assert_string_equal(d.warning, "");
+    assert_int_equal(d.vm->n_tags, 0); /* its metadata has another namespace */
+    assert_non_null(strstr(d.warning, "the namespace must be"));
     assert_int_equal(d.n_disks, 1);
     assert_int_equal(d.disks[0].kind, DISK_FILE);
     assert_string_equal(d.disks[0].path, "/srv/shared/g1.raw");
