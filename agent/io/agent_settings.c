@@ -295,7 +295,9 @@ static void test_free(void *arg)
 static int check_test(const struct agent *a, const struct trust_command *c, struct err *err)
 {
     const char *wanted = json_string_value(json_object_get(c->command, "version"));
-    if ((c->roles & (TRUST_OPERATOR | TRUST_ADMIN)) == 0)
+    char reason[COMMAND_REASON_MAX];
+    int rc = command_begin(c, FAMILY_SHELL, reason, err);
+    if (rc == -ERR_DENIED)
         return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
                        c->person);
     if (wanted != NULL && strtoll(wanted, NULL, 10) > settings_changed_at(a->settings->held))
@@ -303,7 +305,7 @@ static int check_test(const struct agent *a, const struct trust_command *c, stru
             err, ERR_STALE,
             "%s does not have the latest cluster settings; for the cause, run: skein status",
             a->config->host);
-    return command_members(c->command, "version", err);
+    return MIN(rc, 0);
 }
 
 static int start_test(struct agent *a, uint64_t token, const struct trust_command *c,

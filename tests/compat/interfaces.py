@@ -94,7 +94,8 @@ def configuration_keys(release: Release) -> list[str]:
 
 def routes(release: Release) -> list[str]:
     rows = re.findall(r'^ *\{"(GET|POST|PUT|DELETE)", "(/[^"]*)",', release.text("agent/core/**/api.c"), re.M)
-    return [" ".join(row) for row in rows]
+    signed = re.findall(r'^ *X\(\w+, "[a-z-]+", "(/[^"]*)",', release.text("agent/core/**/command_types.h"), re.M)
+    return [" ".join(row) for row in rows] + [f"POST {path}" for path in signed]
 
 
 def metrics(release: Release) -> list[str]:

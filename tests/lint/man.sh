@@ -48,7 +48,8 @@ while read -r path; do
         echo "deploy/man/skein-agent.8: $path is not described"
         bad=1
     }
-done < <(sed -nE 's/^    \{"(GET|POST)", "(\/[^"]*)",.*/\2/p' agent/core/api/api.c | sed 's/\*/[A-Z]+/g' | sort -u)
+done < <(sed -nE 's/^    (\{"GET"|\{"POST"|X\([A-Z_]+, "[a-z-]+"), "(\/[^"]*)",.*/\2/p' \
+    agent/core/api/api.c agent/core/orders/command_types.h | sed 's/\*/[A-Z]+/g' | sort -u)
 table agent/core/api/api.c
 while read -r word; do
     needs skein-sim.1 "$word"

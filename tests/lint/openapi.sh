@@ -3,16 +3,17 @@
 set -eu
 cd "$(dirname "$0")/../.."
 
-# Those of the table, "*" being a variable segment.
+# Those of the table and of the signed commands, "*" being a variable segment.
 routes() {
     sed -n 's/^ *{"\([A-Z]*\)", "\(\/[^"]*\)",.*/\1 \2/p' agent/core/api/api.c
+    sed -n 's/^ *X([A-Z_]*, "[a-z-]*", "\(\/[^"]*\)",.*/POST \1/p' agent/core/orders/command_types.h
 }
 documented() {
     jq -r '.paths | to_entries[] | .key as $p | .value | keys[] | "\(ascii_upcase) \($p)"' docs/openapi.json |
         sed 's/{[^}]*}/*/g'
 }
 if ! diff <(routes | sort -u) <(documented | sort -u); then
-    echo "docs/openapi.json: \"<\" stands only in agent/core/api/api.c, \">\" only in the document"
+    echo "docs/openapi.json: \"<\" stands only in api.c or command_types.h, \">\" only in the document"
     exit 1
 fi
 # Each reference leads somewhere.

@@ -213,87 +213,73 @@ static bool wait_for_roster(struct api *api, struct api_context *c, const struct
 /* ---- routes ---- */
 
 enum place {
-    HERE,    /* any agent */
-    PLANNER, /* the planner; the others hand on */
-    BETTER,  /* the planner knows more; without one, what is known here */
-    SHELL,   /* the agent's shell: it never comes here */
+    HERE,           /* any agent */
+    PLANNER,        /* the planner; the others hand on */
+    BETTER,         /* the planner knows more; without one, what is known here */
+    SHELL,          /* the agent's shell: it never comes here */
+    SIGNED_COMMAND, /* a row of command_types.h; the planner proposes the command */
 };
+
+#define SIGNED(verb, type, route, ...) {"POST", route, SIGNED_COMMAND, NULL, NULL},
+#define SIGNED_ROUTES(family, ROWS, admit, apply) ROWS(SIGNED)
 
 static const struct route {
     const char *method, *pattern; /* "*": a plan's id */
     enum place place;
     api_show *show; /* GET */
-    unsigned verbs; /* POST: the signed commands that belong here */
+    /* POST without a signature */
+    void (*post)(struct api *api, struct api_context *c, const struct caller *caller,
+                 const struct api_request *r);
 } routes[] = {
-    {"GET", "/v1/status", HERE, api_show_status, 0},
-    {"GET", "/v1/hosts", HERE, api_show_hosts, 0},
-    {"GET", "/v1/vms", BETTER, api_show_vms, 0},
-    {"GET", "/v1/vms/*/places", SHELL, NULL, 0},
-    {"GET", "/v1/vms/*/definition", PLANNER, api_show_definition, 0},
-    {"GET", "/v1/ha", PLANNER, api_show_ha, 0},
-    {"POST", "/v1/ha", PLANNER, NULL, API_HA},
-    {"GET", "/v1/leftovers", BETTER, api_show_leftovers, 0},
-    {"POST", "/v1/leftovers/release", SHELL, NULL, 0},
-    {"GET", "/v1/snapshot", BETTER, api_show_snapshot, 0},
-    {"GET", "/v1/plans", PLANNER, api_show_plans, 0},
-    {"GET", "/v1/plans/*", PLANNER, api_show_plan, 0},
-    {"GET", "/v1/plans/*/report", PLANNER, api_show_plan_report, 0},
-    {"POST", "/v1/plans/*/approvals", PLANNER, NULL, API_VERB(APPROVE) | API_VERB(REJECT)},
-    {"POST", "/v1/plans/*/cancel", PLANNER, NULL, API_VERB(CANCEL)},
-    {"POST", "/v1/plans/*/pause", PLANNER, NULL, API_VERB(PAUSE)},
-    {"POST", "/v1/plans/*/resume", PLANNER, NULL, API_VERB(RESUME)},
-    {"POST", "/v1/plans/*/rollback", PLANNER, NULL, API_VERB(ROLLBACK)},
-    {"POST", "/v1/migrations", PLANNER, NULL, API_VERB(MIGRATE)},
-    {"POST", "/v1/placements", PLANNER, NULL, 0},
-    {"GET", "/v1/reservations", PLANNER, api_show_reservations, 0},
-    {"POST", "/v1/reservations/release", PLANNER, NULL, 0},
-    {"POST", "/v1/drills", PLANNER, NULL, API_VERB(DRILL)},
-    {"GET", "/v1/fence", PLANNER, api_show_fence, 0},
-    {"GET", "/v1/maintenance", PLANNER, api_show_maintenance, 0},
-    {"POST", "/v1/maintenance", PLANNER, NULL,
-     API_ORDER(CORDON) | API_ORDER(UNCORDON) | API_ORDER(DRAIN) | API_ORDER(MAINTENANCE) |
-         API_ORDER(RESTORE)},
-    {"GET", "/v1/roll", PLANNER, api_show_roll, 0},
-    {"POST", "/v1/roll", PLANNER, NULL, API_ROLL},
-    {"GET", "/v1/freezes", PLANNER, api_show_freezes, 0},
-    {"POST", "/v1/freezes", PLANNER, NULL, API_ORDER(FREEZE) | API_ORDER(UNFREEZE)},
-    {"GET", "/v1/holds", PLANNER, api_show_holds, 0},
-    {"POST", "/v1/holds", PLANNER, NULL, API_ORDER(HOLD) | API_ORDER(RELEASE)},
-    {"GET", "/v1/exceptions", PLANNER, api_show_exceptions, 0},
-    {"POST", "/v1/exceptions", PLANNER, NULL, API_ORDER(EXCEPT) | API_ORDER(INCLUDE)},
-    {"GET", "/v1/orders", PLANNER, api_show_orders, 0},
-    {"POST", "/v1/orders", PLANNER, NULL, API_VERB(ORDER) | API_VERB(ORDER_REMOVE)},
-    {"GET", "/v1/alerts", PLANNER, api_show_alerts, 0},
-    {"POST", "/v1/alerts", PLANNER, NULL, 0},
-    {"GET", "/v1/policies", PLANNER, api_show_policies, 0},
-    {"GET", "/v1/policies/*", PLANNER, api_show_policy, 0},
-    {"POST", "/v1/policies", PLANNER, NULL,
-     API_POLICY(SHADOW) | API_POLICY(PROMOTE) | API_POLICY(REVERT)},
-    {"GET", "/v1/rules", PLANNER, api_show_rules, 0},
-    {"POST", "/v1/rules", PLANNER, NULL, API_RULE(ADD) | API_RULE(REMOVE)},
-    {"GET", "/v1/config", BETTER, api_show_config, 0},
-    {"POST", "/v1/config", PLANNER, NULL, API_SETTINGS},
-    {"POST", "/v1/config/test", SHELL, NULL, 0},
-    {"GET", "/v1/tags", PLANNER, api_show_tags, 0},
-    {"GET", "/v1/tokens", PLANNER, api_show_tokens, 0},
-    {"POST", "/v1/tokens", PLANNER, NULL, API_TOKEN(CREATE) | API_TOKEN(REVOKE)},
-    {"POST", "/v1/tokens/use", PLANNER, NULL, 0},
-    {"GET", "/v1/timeline", PLANNER, api_show_timeline, 0},
-    {"GET", "/v1/report", PLANNER, api_show_report, 0},
-    {"GET", "/v1/audit", SHELL, NULL, 0},
-    {"GET", "/v1/audit/verify", SHELL, NULL, 0},
-    {"GET", "/v1/audit/export", SHELL, NULL, 0},
-    {"GET", "/v1/audit/proof", SHELL, NULL, 0},
-    {"GET", "/v1/audit/consistency", SHELL, NULL, 0},
-    {"GET", "/v1/events", SHELL, NULL, 0},
-    {"GET", "/v1/events/recent", SHELL, NULL, 0},
-    {"GET", "/v1/snapshots/*", SHELL, NULL, 0},
-    {"GET", "/v1/history", SHELL, NULL, 0},
-    {"GET", "/v1/doctor", SHELL, NULL, 0},
-    {"GET", "/v1/doctor/*", SHELL, NULL, 0},
-    {"GET", "/metrics", SHELL, NULL, 0},
-    {"GET", "/v1/users", SHELL, NULL, 0},
-    {"POST", "/v1/roots", SHELL, NULL, 0},
+    // clang-format off
+    {"GET", "/v1/status", HERE, api_show_status, NULL},
+    {"GET", "/v1/hosts", HERE, api_show_hosts, NULL},
+    {"GET", "/v1/vms", BETTER, api_show_vms, NULL},
+    {"GET", "/v1/vms/*/places", SHELL, NULL, NULL},
+    {"GET", "/v1/vms/*/definition", PLANNER, api_show_definition, NULL},
+    {"GET", "/v1/ha", PLANNER, api_show_ha, NULL},
+    {"GET", "/v1/leftovers", BETTER, api_show_leftovers, NULL},
+    {"GET", "/v1/snapshot", BETTER, api_show_snapshot, NULL},
+    {"GET", "/v1/plans", PLANNER, api_show_plans, NULL},
+    {"GET", "/v1/plans/*", PLANNER, api_show_plan, NULL},
+    {"GET", "/v1/plans/*/report", PLANNER, api_show_plan_report, NULL},
+    {"POST", "/v1/placements", PLANNER, NULL, api_placement},
+    {"GET", "/v1/reservations", PLANNER, api_show_reservations, NULL},
+    {"POST", "/v1/reservations/release", PLANNER, NULL, api_release},
+    {"GET", "/v1/fence", PLANNER, api_show_fence, NULL},
+    {"GET", "/v1/maintenance", PLANNER, api_show_maintenance, NULL},
+    {"GET", "/v1/roll", PLANNER, api_show_roll, NULL},
+    {"GET", "/v1/freezes", PLANNER, api_show_freezes, NULL},
+    {"GET", "/v1/holds", PLANNER, api_show_holds, NULL},
+    {"GET", "/v1/exceptions", PLANNER, api_show_exceptions, NULL},
+    {"GET", "/v1/orders", PLANNER, api_show_orders, NULL},
+    {"GET", "/v1/alerts", PLANNER, api_show_alerts, NULL},
+    {"POST", "/v1/alerts", PLANNER, NULL, api_alerts},
+    {"GET", "/v1/policies", PLANNER, api_show_policies, NULL},
+    {"GET", "/v1/policies/*", PLANNER, api_show_policy, NULL},
+    {"GET", "/v1/rules", PLANNER, api_show_rules, NULL},
+    {"GET", "/v1/config", BETTER, api_show_config, NULL},
+    {"GET", "/v1/tags", PLANNER, api_show_tags, NULL},
+    {"GET", "/v1/tokens", PLANNER, api_show_tokens, NULL},
+    {"POST", "/v1/tokens/use", PLANNER, NULL, api_token_use},
+    {"GET", "/v1/timeline", PLANNER, api_show_timeline, NULL},
+    {"GET", "/v1/report", PLANNER, api_show_report, NULL},
+    {"GET", "/v1/audit", SHELL, NULL, NULL},
+    {"GET", "/v1/audit/verify", SHELL, NULL, NULL},
+    {"GET", "/v1/audit/export", SHELL, NULL, NULL},
+    {"GET", "/v1/audit/proof", SHELL, NULL, NULL},
+    {"GET", "/v1/audit/consistency", SHELL, NULL, NULL},
+    {"GET", "/v1/events", SHELL, NULL, NULL},
+    {"GET", "/v1/events/recent", SHELL, NULL, NULL},
+    {"GET", "/v1/snapshots/*", SHELL, NULL, NULL},
+    {"GET", "/v1/history", SHELL, NULL, NULL},
+    {"GET", "/v1/doctor", SHELL, NULL, NULL},
+    {"GET", "/v1/doctor/*", SHELL, NULL, NULL},
+    {"GET", "/metrics", SHELL, NULL, NULL},
+    {"GET", "/v1/users", SHELL, NULL, NULL},
+    {"POST", "/v1/roots", SHELL, NULL, NULL},
+    COMMAND_FAMILIES(SIGNED_ROUTES)
+    // clang-format on
 };
 
 /* Does path fit? Then id is what stands for "*". */
@@ -463,18 +449,12 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
         if (route->place == SHELL || strcmp(r.method, route->method) != 0 ||
             !matches(route->pattern, r.path, id, sizeof id))
             continue;
-        if (route->verbs != 0 && wait_for_roster(api, c, caller, &r))
+        if (route->place == SIGNED_COMMAND && wait_for_roster(api, c, caller, &r))
             return;
-        if (route->verbs != 0)
-            api_command(api, c, caller, &r, route->verbs);
-        else if (route->show == NULL && strcmp(route->pattern, "/v1/alerts") == 0)
-            api_alerts(api, c, caller, &r);
-        else if (route->show == NULL && strcmp(route->pattern, "/v1/placements") == 0)
-            api_placement(api, c, caller, &r);
-        else if (route->show == NULL && strcmp(route->pattern, "/v1/reservations/release") == 0)
-            api_release(api, c, caller, &r);
-        else if (route->show == NULL)
-            api_token_use(api, c, caller, &r);
+        if (route->place == SIGNED_COMMAND)
+            api_command(api, c, caller, &r, route->pattern);
+        else if (route->post != NULL)
+            route->post(api, c, caller, &r);
         else if (route->place == HERE)
             read_here(api, c, caller, &r, route);
         else

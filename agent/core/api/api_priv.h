@@ -138,31 +138,9 @@ int api_keep_having(const char *query, json_t **list, struct err *err);
 
 /* ---- api/command.c ---- */
 
-/* Signed commands that belong to a path, as a set; these are their first bits. */
-enum {
-    API_VERBS = 0,
-    API_HA_COMMANDS = 11,
-    API_ROLLS = 12,
-    API_TOKENS = 13,
-    API_ORDERS = 16,
-    API_RULES = 26,
-    API_POLICIES = 28
-};
-
-_Static_assert((int)GATE_DRILL < (int)API_HA_COMMANDS, "a bit for each");
-
-#define API_BIT(first, verb) (1u << ((unsigned)(first) + (unsigned)(verb)))
-#define API_VERB(v) API_BIT(API_VERBS, GATE_##v)
-#define API_ORDER(v) API_BIT(API_ORDERS, ADMIN_##v)
-#define API_ROLL API_BIT(API_ROLLS, 0) /* all of them */
-#define API_SETTINGS (1u << 31)
-#define API_HA API_BIT(API_HA_COMMANDS, 0) /* likewise */
-#define API_TOKEN(v) API_BIT(API_TOKENS, TOKENS_##v)
-#define API_RULE(v) API_BIT(API_RULES, RULEBOOK_##v)
-#define API_POLICY(v) API_BIT(API_POLICIES, LIBRARY_##v)
-
+/* Handles a POST to a route of command_types.h. route is the pattern that r->path matches. */
 void api_command(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r, unsigned verbs);
+                 const struct api_request *r, const char *route);
 /* True when the request has its answer, which was given. */
 bool api_answer_request(struct api_context *c, const struct call *call);
 

@@ -11,95 +11,6 @@
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 
-/* What was signed: about a plan, an order of hosts, VMs or the whole, a policy, a rule, a token. */
-struct signed_command {
-    unsigned speaks; /* which voters can judge it */
-
-    enum {
-        ABOUT_PLAN,
-        ABOUT_ORDER,
-        ABOUT_POLICY,
-        ABOUT_RULE,
-        ABOUT_HA,
-        ABOUT_TOKEN,
-        ABOUT_ROLL,
-        ABOUT_SETTINGS
-    } about;
-    struct gate_vote vote;
-    struct admin_command order;
-    struct library_command policy;
-    struct rulebook_command rule;
-    struct ha_command ha;
-    struct tokens_command token;
-    struct roll_command roll;
-    char settings_person[128];
-};
-
-static void signed_free(struct signed_command *w)
-{
-    if (w == NULL)
-        return;
-    library_command_done(&w->policy);
-    rulebook_command_done(&w->rule);
-    ha_command_done(&w->ha);
-    free(w);
-}
-DEFINE_CLEANUP(struct signed_command, signed_free)
-
-static const char *person_of(const struct signed_command *w)
-{
-    switch (w->about) {
-    case ABOUT_ORDER:
-        return w->order.person;
-    case ABOUT_POLICY:
-        return w->policy.person;
-    case ABOUT_RULE:
-        return w->rule.person;
-    case ABOUT_HA:
-        return w->ha.person;
-    case ABOUT_TOKEN:
-        return w->token.person;
-    case ABOUT_ROLL:
-        return w->roll.person;
-    case ABOUT_SETTINGS:
-        return w->settings_person;
-    case ABOUT_PLAN:
-        break;
-    }
-    return w->vote.person;
-}
-
-static const char *verb_of(const struct signed_command *w, unsigned *ret_bit)
-{
-    switch (w->about) {
-    case ABOUT_ORDER:
-        *ret_bit = API_BIT(API_ORDERS, w->order.verb);
-        return admin_verb_name(w->order.verb);
-    case ABOUT_POLICY:
-        *ret_bit = API_BIT(API_POLICIES, w->policy.verb);
-        return library_verb_name(w->policy.verb);
-    case ABOUT_RULE:
-        *ret_bit = API_BIT(API_RULES, w->rule.verb);
-        return rulebook_verb_name(w->rule.verb);
-    case ABOUT_HA:
-        *ret_bit = API_HA;
-        return ha_verb_name(w->ha.verb);
-    case ABOUT_TOKEN:
-        *ret_bit = API_BIT(API_TOKENS, w->token.verb);
-        return tokens_verb_name(w->token.verb);
-    case ABOUT_ROLL:
-        *ret_bit = API_ROLL;
-        return roll_verb_name(w->roll.verb);
-    case ABOUT_SETTINGS:
-        *ret_bit = API_SETTINGS;
-        return SETTINGS_VERB;
-    case ABOUT_PLAN:
-        break;
-    }
-    *ret_bit = API_BIT(API_VERBS, w->vote.verb);
-    return gate_verb_name(w->vote.verb);
-}
-
 static const char *known(const char *name)
 {
     return name[0] != '\0' ? name : NULL;
@@ -108,80 +19,15 @@ static const char *known(const char *name)
 /* A refusal is part of the record, wherever it was given: who signed, as far as that was verified,
  * and by whose session or agent it came. */
 static void audit_refusal(struct api_context *c, const struct caller *caller,
-                          const struct api_request *r, const struct signed_command *w,
-                          const struct err *err)
+                          const struct api_request *r, const char *person, const struct err *err)
 {
     effect_audit(c->step, "approval.refused", "{s:s, s:o, s:s, s:s*, s:s*, s:s*}", "code",
                  err_name(err->code), "reason", api_text(err->msg), "path", r->path, "who",
-                 known(person_of(w)), "guest", known(caller->guest), "from", known(caller->host));
+                 known(person), "guest", known(caller->guest), "from", known(caller->host));
 }
 
 /* The command is what this path is for. */
-static int check_path(const struct api_request *r, unsigned verbs, const struct signed_command *w,
-                      struct err *err)
-{
-    unsigned bit;
-    const char *verb = verb_of(w, &bit);
-    if ((verbs & bit) == 0)
-        return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", verb,
-                       r->path);
-    if (r->id[0] != '\0' && strncmp(w->vote.plan, r->id, strlen(r->id)) != 0)
-        return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", w->vote.plan,
-                       r->id);
-    return 0;
-}
-
-/* Reads what the command's type says it is about. */
-static int read_command(const struct trust_command *command, struct signed_command *ret,
-                        struct err *err)
-{
-    const char *type = command_type(command);
-    if (admin_is_verb(type)) {
-        ret->about = ABOUT_ORDER;
-        return admin_read(command, &ret->order, err);
-    }
-    if (library_is_verb(type)) {
-        ret->about = ABOUT_POLICY;
-        return library_read(command, &ret->policy, err);
-    }
-    if (rulebook_is_verb(type)) {
-        ret->about = ABOUT_RULE;
-        return rulebook_read(command, &ret->rule, err);
-    }
-    if (ha_is_verb(type)) {
-        ret->about = ABOUT_HA;
-        return ha_command_read(command, &ret->ha, err);
-    }
-    if (tokens_is_verb(type)) {
-        ret->about = ABOUT_TOKEN;
-        return tokens_read(command, &ret->token, err);
-    }
-    if (roll_is_verb(type)) {
-        ret->about = ABOUT_ROLL;
-        return roll_read(command, &ret->roll, err);
-    }
-    if (strcmp(type, SETTINGS_VERB) == 0) {
-        ret->about = ABOUT_SETTINGS;
-        memcpy(ret->settings_person, command->person, sizeof ret->settings_person);
-        return settings_check(command, err);
-    }
-    return gate_command(command, &ret->vote, err);
-}
-
-static int verify(const struct api_context *c, const struct api_request *r, unsigned verbs,
-                  struct signed_command *ret, struct err *err)
-{
-    const struct node_conf *conf = c->step->conf;
-    _cleanup_(trust_command_done) struct trust_command command = {0};
-    if (r->body_len == 0)
-        return err_set(err, ERR_INVALID, "the request body is empty; it must be a signed envelope");
-    if (command_open(conf->trust, conf->cluster_uuid, r->body, r->body_len, c->step->now.wall,
-                     &command, err) < 0)
-        return -(int)err->code;
-    int rc = read_command(&command, ret, err);
-    ret->speaks = command.speaks;
-    return rc < 0 ? rc : check_path(r, verbs, ret, err);
-}
+/* ---- checks that need a view of the whole fleet, which only the leader has ---- */
 
 static int check_drill(const struct api_context *c, const char *host, struct err *err)
 {
@@ -441,99 +287,174 @@ static int check_token(const struct api_context *c, const struct tokens_command 
     return 0;
 }
 
-/* What only an agent that sees the whole fleet can judge. */
-static int check(const struct api_context *c, const struct signed_command *w, struct err *err)
+/* ---- the families of command_types.h ---- */
+
+/* Reads a verified command, and checks it against the fleet if this agent is the leader. Sets
+ * call->answer to the response for the case that the voters apply the command. */
+typedef int admit_function(const struct api_context *c, const struct trust_command *t,
+                           struct call *call, struct err *err);
+
+/* The members that most responses begin with. key may be NULL. */
+static json_t *receipt(const struct trust_command *t, const char *key, const char *value)
 {
-    if (!view_voters_speak(c->view, c->step->conf, w->speaks))
+    json_t *o = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
+    if (key != NULL)
+        json_object_set_new(o, key, json_string(value));
+    return o;
+}
+
+/* Prepares no answer, because the response reports what became of the plan. */
+static int admit_vote(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err)
+{
+    _cleanup_(freep) struct gate_vote *vote = xcalloc(1, sizeof *vote);
+    if (gate_command(t, vote, err) < 0)
+        return -(int)err->code;
+    call->verb = vote->verb;
+    memcpy(call->person, vote->person, sizeof call->person);
+    memcpy(call->plan, vote->plan, sizeof call->plan);
+    memcpy(call->nonce, vote->nonce, sizeof call->nonce);
+    memcpy(call->digest, vote->envelope_digest, sizeof call->digest);
+    return api_leads(c) ? check_request(c, vote, err) : 0;
+}
+
+static int admit_admin(const struct api_context *c, const struct trust_command *t,
+                       struct call *call, struct err *err)
+{
+    _cleanup_(freep) struct admin_command *order = xcalloc(1, sizeof *order);
+    char until[TIME_TEXT_SIZE];
+    if (admin_read(t, order, err) < 0)
+        return -(int)err->code;
+    json_t *hosts = json_array();
+    for (size_t i = 0; i < order->n_hosts; i++)
+        json_array_append_new(hosts, json_string(order->hosts[i]));
+    call->answer = receipt(t, NULL, NULL);
+    json_object_set_new(call->answer, "id", json_stringn(order->nonce, ADMIN_ID_SIZE - 1));
+    json_object_set_new(call->answer, "hosts", hosts);
+    if (order->until != 0) {
+        time_format(order->until, until);
+        json_object_set_new(call->answer, "until", json_string(until));
+    }
+    return api_leads(c) ? check_order(c, order, err) : 0;
+}
+
+static int admit_policy(const struct api_context *c _unused_, const struct trust_command *t,
+                        struct call *call, struct err *err)
+{
+    _cleanup_(library_command_done) struct library_command policy = {0};
+    if (library_read(t, &policy, err) < 0)
+        return -(int)err->code;
+    call->answer = receipt(t, "policy", policy.policy);
+    json_object_set_new(call->answer, "digest", json_string(policy.digest));
+    return 0;
+}
+
+static int admit_rule(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err)
+{
+    _cleanup_(rulebook_command_done) struct rulebook_command rule = {0};
+    if (rulebook_read(t, &rule, err) < 0)
+        return -(int)err->code;
+    call->answer = receipt(t, "rule", rule.name);
+    return api_leads(c) ? check_rule(c, &rule, err) : 0;
+}
+
+static int admit_token(const struct api_context *c, const struct trust_command *t,
+                       struct call *call, struct err *err)
+{
+    struct tokens_command token;
+    if (tokens_read(t, &token, err) < 0)
+        return -(int)err->code;
+    call->answer = receipt(t, "token", token.id);
+    return api_leads(c) ? check_token(c, &token, err) : 0;
+}
+
+static int admit_roll(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err)
+{
+    _cleanup_(freep) struct roll_command *roll = xmalloc(sizeof *roll);
+    if (roll_read(t, roll, err) < 0)
+        return -(int)err->code;
+    call->answer = receipt(t, "roll", roll->id);
+    return api_leads(c) ? api_check_roll(c, roll, err) : 0;
+}
+
+static int admit_ha(const struct api_context *c, const struct trust_command *t, struct call *call,
+                    struct err *err)
+{
+    _cleanup_(ha_command_done) struct ha_command ha = {0};
+    if (ha_command_read(t, &ha, err) < 0)
+        return -(int)err->code;
+    call->answer = receipt(t, NULL, NULL);
+    return api_leads(c) ? api_check_ha(c, &ha, err) : 0;
+}
+
+static int admit_settings(const struct api_context *c _unused_, const struct trust_command *t,
+                          struct call *call, struct err *err)
+{
+    call->answer = receipt(t, NULL, NULL);
+    return settings_check(t, err);
+}
+
+#define ADMIT(family, rows, admit, apply) [family] = (admit),
+static admit_function *const admit_functions[] = {COMMAND_FAMILIES(ADMIT)};
+
+/* ---- from the request to the proposal ---- */
+
+#define VERSION(verb, type, route, roles, since, members) {type, since},
+#define VERSIONS(family, ROWS, admit, apply) ROWS(VERSION)
+
+static const struct {
+    const char *type;
+    unsigned version;
+    const char *refusal;
+} versions[] = {COMMAND_FAMILIES(VERSIONS)};
+
+/* A voter that cannot judge a command would refuse what the other voters apply. */
+static int check_versions(const struct api_context *c, const struct trust_command *t,
+                          struct err *err)
+{
+    if (!view_voters_speak(c->view, c->step->conf, t->speaks))
         return err_set(
             err, ERR_UNAVAILABLE,
             "not all voters support passkeys yet: sign with a key, or upgrade their agents");
-    switch (w->about) {
-    case ABOUT_PLAN:
-        return check_request(c, &w->vote, err);
-    case ABOUT_ORDER:
-        return check_order(c, &w->order, err);
-    case ABOUT_RULE:
-        return check_rule(c, &w->rule, err);
-    case ABOUT_HA:
-        return api_check_ha(c, &w->ha, err);
-    case ABOUT_TOKEN:
-        return check_token(c, &w->token, err);
-    case ABOUT_ROLL:
-        return api_check_roll(c, &w->roll, err);
-    case ABOUT_SETTINGS:
-        if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_SETTINGS))
-            return err_set(err, ERR_UNAVAILABLE,
-                           "not all voters are known to support cluster settings; start or "
-                           "upgrade their agents");
-        break;
-    case ABOUT_POLICY:
-        break;
+    for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
+        if (versions[i].version > 0 && strcmp(versions[i].type, command_type(t)) == 0 &&
+            !view_voters_speak(c->view, c->step->conf, versions[i].version))
+            return err_set(err, ERR_UNAVAILABLE, "%s", versions[i].refusal);
     }
     return 0;
 }
 
-static json_t *order_answer(const struct admin_command *order)
+static int admit(const struct api_context *c, const struct api_request *r, const char *route,
+                 struct trust_command *t, struct call *call, struct err *err)
 {
-    json_t *hosts = json_array();
-    for (size_t i = 0; i < order->n_hosts; i++)
-        json_array_append_new(hosts, json_string(order->hosts[i]));
-    json_t *o =
-        json_pack("{s:s, s:s, s:s%, s:o}", "order", admin_verb_name(order->verb), "person",
-                  order->person, "id", order->nonce, (size_t)(ADMIN_ID_SIZE - 1), "hosts", hosts);
-    char until[TIME_TEXT_SIZE];
-    if (order->until != 0) {
-        time_format(order->until, until);
-        json_object_set_new(o, "until", json_string(until));
-    }
-    return o;
+    const struct node_conf *conf = c->step->conf;
+    enum command_family family;
+    if (r->body_len == 0)
+        return err_set(err, ERR_INVALID, "the request body is empty; it must be a signed envelope");
+    if (command_open(conf->trust, conf->cluster_uuid, r->body, r->body_len, c->step->now.wall, t,
+                     err) < 0)
+        return -(int)err->code;
+
+    const struct command_row *row = command_find(command_type(t), &family);
+    if (row == NULL)
+        return command_unknown(command_type(t), err);
+    if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
+        return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
+                       r->path);
+    if ((api_leads(c) && check_versions(c, t, err) < 0) ||
+        admit_functions[family](c, t, call, err) < 0)
+        return -(int)err->code;
+    if (strncmp(call->plan, r->id, strlen(r->id)) != 0)
+        return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,
+                       r->id);
+    return 0;
 }
 
-static json_t *policy_answer(const struct library_command *c)
-{
-    return json_pack("{s:s, s:s, s:s, s:s}", "order", library_verb_name(c->verb), "person",
-                     c->person, "policy", c->policy, "digest", c->digest);
-}
-
-static json_t *rule_answer(const struct rulebook_command *c)
-{
-    return json_pack("{s:s, s:s, s:s}", "order", rulebook_verb_name(c->verb), "person", c->person,
-                     "rule", c->name);
-}
-
-static json_t *token_answer(const struct tokens_command *c)
-{
-    return json_pack("{s:s, s:s, s:s}", "order", tokens_verb_name(c->verb), "person", c->person,
-                     "token", c->id);
-}
-
-/* What is answered when it was applied; NULL: what became of the plan. */
-static json_t *answer_of(const struct signed_command *w)
-{
-    switch (w->about) {
-    case ABOUT_ORDER:
-        return order_answer(&w->order);
-    case ABOUT_POLICY:
-        return policy_answer(&w->policy);
-    case ABOUT_RULE:
-        return rule_answer(&w->rule);
-    case ABOUT_HA:
-        return json_pack("{s:s, s:s}", "order", ha_verb_name(w->ha.verb), "person", w->ha.person);
-    case ABOUT_TOKEN:
-        return token_answer(&w->token);
-    case ABOUT_ROLL:
-        return json_pack("{s:s, s:s, s:s}", "order", roll_verb_name(w->roll.verb), "person",
-                         w->roll.person, "roll", w->roll.id);
-    case ABOUT_SETTINGS:
-        return json_pack("{s:s, s:s}", "order", SETTINGS_VERB, "person", w->settings_person);
-    case ABOUT_PLAN:
-        break;
-    }
-    return NULL;
-}
-
-static void propose(struct api *api, struct api_context *c, const struct caller *caller,
-                    const struct api_request *r, const struct signed_command *w)
+/* Takes what call holds. */
+static void propose(struct api *api, struct api_context *c, const struct api_request *r,
+                    struct call *call)
 {
     Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
     Skein__Entry entry = SKEIN__ENTRY__INIT;
@@ -542,43 +463,32 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     put.has_leaving = put.leaving = 1;
     entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
     entry.envelope = &put;
-    struct call call = {.stage = CALL_PROPOSED, .caller = *caller, .answer = answer_of(w)};
-    if (w->about == ABOUT_PLAN) {
-        const struct gate_vote *vote = &w->vote;
-        call.verb = vote->verb;
-        memcpy(call.person, vote->person, sizeof call.person);
-        memcpy(call.plan, vote->plan, sizeof call.plan);
-        memcpy(call.nonce, vote->nonce, sizeof call.nonce);
-        memcpy(call.digest, vote->envelope_digest, sizeof call.digest);
-    }
-    call.key = effect_propose(c->step, OWNER_API, &entry);
-    api_add_call(api, &call);
+    call->key = effect_propose(c->step, OWNER_API, &entry);
+    api_add_call(api, call);
+    call->answer = NULL;
 }
 
 /* Verified by the first agent, so that a mistake is told at once; again by the planner; and by
  * every voter when it is applied. */
 void api_command(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r, unsigned verbs)
+                 const struct api_request *r, const char *route)
 {
-    _cleanup_(signed_freep) struct signed_command *w = xcalloc(1, sizeof *w);
+    _cleanup_(trust_command_done) struct trust_command command = {0};
+    struct call call = {.stage = CALL_PROPOSED, .caller = *caller};
     struct err err = {0};
-    int rc = verify(c, r, verbs, w, &err);
-    if (rc == 0 && api_leads(c))
-        rc = check(c, w, &err);
-    if (rc < 0) {
-        audit_refusal(c, caller, r, w, &err);
+    if (admit(c, r, route, &command, &call, &err) < 0) {
+        audit_refusal(c, caller, r, command.person, &err);
         api_answer_status(c, caller,
                           r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of(err.code), &err);
-        return;
-    }
-    if (!api_leads(c)) {
+    } else if (!api_leads(c)) {
         if (api_hand_on(api, c, caller, r, false, &err) < 0)
             api_answer_err(c, caller, &err);
     } else if (api_can_wait(api, &err)) {
-        propose(api, c, caller, r, w);
+        propose(api, c, r, &call);
     } else {
         api_answer_err(c, caller, &err);
     }
+    json_decref(call.answer);
 }
 
 /* What became of the plan that somebody signed for. */

@@ -49,9 +49,6 @@ int api_show_roll(const struct api_context *c, const struct api_request *r _unus
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err)
 {
     char name[HV_NAME_MAX];
-    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ROLLS))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters support rolling updates yet: upgrade their agents");
     for (const char *at = roll->terms.hosts; *at != '\0'; at = strchr(at, ' ') + 1) {
         snprintf(name, sizeof name, "%.*s", (int)strcspn(at, " "), at);
         if (view_find(c->view, name) == NULL)

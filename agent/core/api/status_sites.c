@@ -239,10 +239,6 @@ void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
 int api_check_site_drain(const struct api_context *c, const struct order *order, struct err *err)
 {
     _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall);
-    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_SITES))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters are known to support site drains; start or upgrade their "
-                       "agents");
     for (size_t i = 0; i < view_count(c->view); i++) {
         const struct view_host *h = view_at(c->view, i);
         bool is_destination = roll_names(order->to_hosts, h->name);

@@ -8,26 +8,9 @@
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
 
-static const struct command_verb verbs[] = {
-#define X(name, type, roles, members) {type, roles},
-    HA_VERBS(X)
-#undef X
-};
-
-static const char *const verb_members[] = {
-#define X(name, type, roles, members) members,
-    HA_VERBS(X)
-#undef X
-};
-
-bool ha_is_verb(const char *type)
-{
-    return command_find_verb(verbs, ARRAY_SIZE(verbs), type) >= 0;
-}
-
 const char *ha_verb_name(enum ha_verb verb)
 {
-    return verbs[verb].name;
+    return command_rows(FAMILY_HA)[verb].type;
 }
 
 /* Copies a list of strings into an array of max items of item_size bytes. */
@@ -86,10 +69,16 @@ static int read_subjects(const json_t *command, struct ha_command *c, struct err
 
 int ha_command_read(const struct trust_command *c, struct ha_command *ret, struct err *err)
 {
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(c));
     memset(ret, 0, sizeof *ret);
+    int verb = command_begin(c, FAMILY_HA, ret->reason, err);
+    if (verb == -ERR_DENIED) {
+        const struct command_row *row = command_find(command_type(c), NULL);
+        return err_set(err, ERR_DENIED, "%s may not sign \"%s\": it requires the role %s",
+                       c->person, row->type,
+                       row->roles == BY_ADMIN ? "admin" : "operator or admin");
+    }
     if (verb < 0)
-        return err_set(err, ERR_INVALID, "command: the type is not a high availability command");
+        return verb;
     ret->verb = (enum ha_verb)verb;
     snprintf(ret->person, sizeof ret->person, "%s", c->person);
     snprintf(ret->key, sizeof ret->key, "%s", c->key);
@@ -97,13 +86,6 @@ int ha_command_read(const struct trust_command *c, struct ha_command *ret, struc
     ret->issued_at = c->issued_at;
     ret->expires_at = c->expires_at;
     ret->json = json_incref(c->command);
-    if ((c->roles & verbs[verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s may not sign \"%s\": it requires the role %s",
-                       c->person, verbs[verb].name,
-                       verbs[verb].roles == TRUST_ADMIN ? "admin" : "operator or admin");
-    if (command_members(c->command, verb_members[verb], err) < 0 ||
-        command_text(c->command, "reason", false, ret->reason, sizeof ret->reason, err) < 0)
-        return -(int)err->code;
     return verb == HA_ENABLE ? ha_consent_read(c->command, &ret->consent, err)
                              : read_subjects(c->command, ret, err);
 }

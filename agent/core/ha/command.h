@@ -19,24 +19,6 @@
 #define HA_COMMAND_VMS_MAX 200
 #define HA_FENCE_TIMEOUT_DEFAULT_S 7
 
-/* name, type, roles that may sign it, members */
-#define HA_VERBS(X)                                                                                \
-    X(ENABLE, "ha-enable", TRUST_ADMIN,                                                            \
-      "until_revoked tags fencers fence_timeout_s fences_per_hour power_on")                       \
-    X(DISABLE, "ha-disable", TRUST_ADMIN, "")                                                      \
-    X(DRILL, "ha-drill", TRUST_ADMIN, "host")                                                      \
-    X(CONFIRM, "ha-confirm", TRUST_OPERATOR | TRUST_ADMIN, "host loss")                            \
-    X(RESTART, "ha-restart", TRUST_OPERATOR | TRUST_ADMIN, "uuids")                                \
-    X(ACKNOWLEDGE, "ha-acknowledge", TRUST_OPERATOR | TRUST_ADMIN, "uuids host")
-
-enum ha_verb {
-
-#define X(name, type, roles, members) HA_##name,
-    HA_VERBS(X)
-#undef X
-        HA_VERB_COUNT
-};
-
 /* What an admin has agreed to with "ha-enable". */
 struct ha_consent {
     char tags[HA_TAGS_MAX][HA_NAME_SIZE]; /* a VM needs one of them; none: all VMs are selected */
@@ -61,7 +43,6 @@ struct ha_command {
     size_t n_uuids;
 };
 
-bool ha_is_verb(const char *type);
 const char *ha_verb_name(enum ha_verb verb);
 
 /* Checks the command's form and the signer's role. End *ret with ha_command_done(), also after a

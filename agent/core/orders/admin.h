@@ -31,28 +31,6 @@
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
                          */
 
-/* name, roles that may give it */
-#define ADMIN_VERBS(X)                                                                             \
-    X(CORDON, "cordon", TRUST_OPERATOR | TRUST_ADMIN)                                              \
-    X(UNCORDON, "uncordon", TRUST_OPERATOR | TRUST_ADMIN)                                          \
-    X(DRAIN, "drain", TRUST_OPERATOR | TRUST_ADMIN)                                                \
-    X(MAINTENANCE, "maintenance", TRUST_OPERATOR | TRUST_ADMIN)                                    \
-    X(RESTORE, "restore", TRUST_OPERATOR | TRUST_ADMIN)                                            \
-    X(FREEZE, "freeze", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)                             \
-    X(UNFREEZE, "unfreeze", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)                         \
-    X(HOLD, "hold", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)                                 \
-    X(RELEASE, "release", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)                           \
-    X(EXCEPT, "except", TRUST_ADMIN)                                                               \
-    X(INCLUDE, "include", TRUST_ADMIN)
-
-enum admin_verb {
-
-#define X(name, text, roles) ADMIN_##name,
-    ADMIN_VERBS(X)
-#undef X
-        ADMIN_VERB_COUNT
-};
-
 /* What every move wants, and an admin may let a VM do without, for a time. */
 #define ADMIN_WITHOUT(X)                                                                           \
     X(DISK_LOCK, "disk-lock") /* that excludes a second running copy */                            \
@@ -69,7 +47,6 @@ enum admin_without {
 const char *admin_without_name(enum admin_without w);
 
 const char *admin_verb_name(enum admin_verb v);
-bool admin_is_verb(const char *type); /* is this command read here? */
 
 /* Letters, digits and what stands in host names; nothing that a log or path would mistake. */
 bool admin_is_host_name(const char *name);

@@ -264,8 +264,6 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
         return apply_hold(&a->exceptions, c, envelope, at, err);
     case ADMIN_INCLUDE:
         return apply_release(&a->exceptions, c, err);
-    case ADMIN_VERB_COUNT:
-        break;
     }
     return err_set(err, ERR_UNSUPPORTED, "this version of Skein does not support the command");
 }

@@ -3,36 +3,9 @@
 
 #include "agent/core/orders/admin.h"
 
-static const struct command_verb verbs[] = {
-
-#define X(name, text, roles) [ADMIN_##name] = {text, roles},
-    ADMIN_VERBS(X)
-#undef X
-};
-
-static const char *const members[ADMIN_VERB_COUNT] = {
-    [ADMIN_CORDON] = "hosts",
-    [ADMIN_UNCORDON] = "hosts",
-    [ADMIN_DRAIN] = "hosts concurrency deadline_seconds fallback fallbacks",
-    [ADMIN_MAINTENANCE] = "hosts",
-    [ADMIN_RESTORE] = "hosts no_return",
-    [ADMIN_FREEZE] = "seconds",
-    [ADMIN_UNFREEZE] = "freeze",
-    [ADMIN_HOLD] = "vm uuid seconds",
-    [ADMIN_RELEASE] = "vm uuid",
-    [ADMIN_EXCEPT] = "vm uuid seconds without",
-    [ADMIN_INCLUDE] = "vm uuid",
-};
-
 const char *admin_verb_name(enum admin_verb v)
 {
-    REQUIRE((size_t)v < ARRAY_SIZE(verbs));
-    return verbs[v].name;
-}
-
-bool admin_is_verb(const char *type)
-{
-    return command_find_verb(verbs, ARRAY_SIZE(verbs), type) >= 0;
+    return command_rows(FAMILY_ADMIN)[v].type;
 }
 
 bool admin_is_host_name(const char *name)
@@ -211,8 +184,6 @@ static int read_rest(const json_t *command, struct admin_command *c, struct err 
     case ADMIN_RELEASE:
     case ADMIN_INCLUDE:
         return read_vm(command, c, err);
-    case ADMIN_VERB_COUNT:
-        break;
     }
     return err_set(err, ERR_UNSUPPORTED, "command: the command type is unknown to this version");
 }
@@ -226,17 +197,9 @@ int admin_read(const struct trust_command *t, struct admin_command *ret, struct 
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->nonce, t->nonce, sizeof c->nonce);
     memcpy(c->digest, t->digest, sizeof c->digest);
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
+    int verb = command_begin(t, FAMILY_ADMIN, c->reason, err);
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "command: the command type is unknown to this version");
+        return verb;
     c->verb = (enum admin_verb)verb;
-    if (command_members(t->command, members[verb], err) < 0 ||
-        command_text(t->command, "reason", false, c->reason, sizeof c->reason, err) < 0 ||
-        read_rest(t->command, c, err) < 0)
-        return -(int)err->code;
-    if ((c->roles & verbs[c->verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", c->person,
-                       verbs[c->verb].name);
-    return 0;
+    return read_rest(t->command, c, err);
 }

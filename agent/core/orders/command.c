@@ -31,13 +31,55 @@ const char *command_type(const struct trust_command *c)
     return json_string_value(json_object_get(c->command, "type"));
 }
 
-int command_find_verb(const struct command_verb *verbs, size_t n, const char *type)
+/* ---- the table ---- */
+
+#define ROW(verb, type, route, roles, since, members) {verb, type, route, roles, members},
+#define FAMILY(family, ROWS, admit, apply) [family] = (const struct command_row[]){ROWS(ROW){0}},
+
+/* The rows of each family, up to a row without a type. */
+static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
+
+const struct command_row *command_rows(enum command_family family)
 {
-    for (size_t i = 0; type != NULL && i < n; i++)
-        if (strcmp(type, verbs[i].name) == 0)
-            return (int)i;
-    return -1;
+    REQUIRE((size_t)family < ARRAY_SIZE(families));
+    return families[family];
 }
+
+const struct command_row *command_find(const char *type, enum command_family *ret_family)
+{
+    for (size_t family = 0; type != NULL && family < ARRAY_SIZE(families); family++) {
+        for (const struct command_row *row = families[family]; row->type != NULL; row++) {
+            if (strcmp(row->type, type) != 0)
+                continue;
+            if (ret_family != NULL)
+                *ret_family = (enum command_family)family;
+            return row;
+        }
+    }
+    return NULL;
+}
+
+int command_unknown(const char *type, struct err *err)
+{
+    return err_set(err, ERR_UNSUPPORTED, "command: \"%s\" is unknown to this version", type);
+}
+
+int command_begin(const struct trust_command *c, enum command_family family,
+                  char ret_reason[COMMAND_REASON_MAX], struct err *err)
+{
+    enum command_family actual;
+    const struct command_row *row = command_find(command_type(c), &actual);
+    if (row == NULL || actual != family)
+        return command_unknown(command_type(c), err);
+    if ((c->roles & row->roles) == 0)
+        return err_set(err, ERR_DENIED, "%s has no role that may %s", c->person, row->type);
+    if (command_members(c->command, row->type, err) < 0 ||
+        command_text(c->command, "reason", false, ret_reason, COMMAND_REASON_MAX, err) < 0)
+        return -(int)err->code;
+    return row->verb;
+}
+
+/* ---- members ---- */
 
 static bool has_word(const char *words, const char *word)
 {
@@ -65,10 +107,11 @@ static int check_members(const json_t *object, const char *name, const char *com
     return 0;
 }
 
-int command_members(const json_t *command, const char *members, struct err *err)
+int command_members(const json_t *command, const char *type, struct err *err)
 {
-    const char *type = json_string_value(json_object_get(command, "type"));
-    return check_members(command, type, "type cluster reason", members, err);
+    const struct command_row *row = command_find(type, NULL);
+    REQUIRE(row != NULL);
+    return check_members(command, type, "type cluster reason", row->members, err);
 }
 
 int command_part(const json_t *command, const char *key, const char *members, struct err *err)

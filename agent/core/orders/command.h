@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agent/core/base/trust.h"
+#include "agent/core/orders/command_types.h"
 #include "proto/base/err.h"
 #include "proto/base/units.h"
 #include "proto/skein.pb-c.h"
@@ -23,19 +23,31 @@ int command_open(const struct trust *trust, const char *cluster_uuid, const uint
 /* "type" of the command, or NULL. */
 const char *command_type(const struct trust_command *c);
 
-struct command_verb {
-    const char *name; /* the command's "type" */
-    unsigned roles;   /* any of them may give it */
+/* A row of command_types.h. */
+struct command_row {
+    int verb; /* a constant of the family's enum */
+    const char *type, *route;
+    unsigned roles;
+    const char *members;
 };
 
-/* Which of them it is; -1: none. type may be NULL. */
-int command_find_verb(const struct command_verb *verbs, size_t n, const char *type);
+/* The rows of a family, up to a row without a type. A verb is the index of its row. */
+const struct command_row *command_rows(enum command_family family);
+/* Returns NULL if the type is NULL or unknown. ret_family may be NULL. */
+const struct command_row *command_find(const char *type, enum command_family *ret_family);
 
-/* All that is signed has to be understood: a bound that a version ignores would make the command
- * mean more there than the person said, and a word that is misspelt nothing. members: those that
- * belong to it, with a space between; beside "type", "cluster" and "reason". */
-int command_members(const json_t *command, const char *members, struct err *err);
-/* The same of an object in it. */
+/* The first step of every reader: checks the command against its row, which must be of this family,
+ * and copies the reason. Returns the verb. ERR_DENIED means that the signer lacks the role. */
+int command_begin(const struct trust_command *c, enum command_family family,
+                  char ret_reason[COMMAND_REASON_MAX], struct err *err);
+/* Sets ERR_UNSUPPORTED for a type that the caller cannot handle. */
+int command_unknown(const char *type, struct err *err);
+
+/* Refuses a member that the row of this type does not list. All that is signed has to be
+ * understood: a limit that a version ignores would make the command mean more than the user said,
+ * and a misspelt member would mean nothing. */
+int command_members(const json_t *command, const char *type, struct err *err);
+/* The same of an object in it. members are separated by spaces. */
 int command_part(const json_t *command, const char *key, const char *members, struct err *err);
 /* The same of an object in a list of it, which is called name. */
 int command_item(const json_t *item, const char *name, const char *members, struct err *err);

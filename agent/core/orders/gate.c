@@ -6,52 +6,30 @@
 #include "agent/core/orders/start_request.h"
 #include "proto/canon.h"
 
-static const struct command_verb verbs[] = {
-    [GATE_APPROVE] = {"approve", TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_REJECT] = {"reject", TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_CANCEL] = {"cancel", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_MIGRATE] = {"migrate", TRUST_OPERATOR | TRUST_ADMIN},
-    [GATE_ORDER] = {"order", TRUST_ADMIN},
-    [GATE_ORDER_REMOVE] = {"order-remove", TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_PAUSE] = {"pause", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_RESUME] = {"resume", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN},
-    [GATE_ROLLBACK] = {"rollback", TRUST_OPERATOR | TRUST_ADMIN},
-    [GATE_DRILL] = {"drill", TRUST_OPERATOR | TRUST_ADMIN},
-};
-
-#define OF_PLAN "plan digest ticket"
-
-/* Of an order: order.c. */
-static const char *const members[ARRAY_SIZE(verbs)] = {
-    [GATE_APPROVE] = OF_PLAN " rollback",
-    [GATE_REJECT] = OF_PLAN,
-    [GATE_CANCEL] = OF_PLAN,
-    [GATE_MIGRATE] = "vm uuid to parameters start source placement",
-    [GATE_ORDER_REMOVE] = "order",
-    [GATE_PAUSE] = OF_PLAN,
-    [GATE_RESUME] = OF_PLAN,
-    [GATE_ROLLBACK] = OF_PLAN " moves",
-    [GATE_DRILL] = "host",
-};
-
 const char *gate_verb_name(enum gate_verb v)
 {
-    REQUIRE((size_t)v < ARRAY_SIZE(verbs));
-    return verbs[v].name;
+    return command_rows(FAMILY_GATE)[v].type;
 }
 
-static int read_verb(const json_t *command, struct gate_vote *v, struct err *err)
+static bool has_role(const struct gate_vote *v)
 {
-    const char *type = json_string_value(json_object_get(command, "type"));
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), type);
-    if (type != NULL && strcmp(type, ROLL_TYPE) == 0) /* to plans it is a standing order */
-        verb = GATE_ORDER;
-    if (type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
-        verb = GATE_ORDER;
-    if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED, "command: \"%s\" is unknown to this version", type);
-    v->verb = (enum gate_verb)verb;
-    return 0;
+    return (v->roles & command_rows(FAMILY_GATE)[v->verb].roles) != 0;
+}
+
+static int read_verb(const struct trust_command *c, struct gate_vote *v, struct err *err)
+{
+    const char *type = command_type(c);
+    if (type != NULL && strcmp(type, ROLL_TYPE) == 0) { /* to plans it is a standing order */
+        v->verb = GATE_ORDER;
+        return command_begin(c, FAMILY_ROLL, v->reason, err);
+    }
+    int verb = command_begin(c, FAMILY_GATE, v->reason, err);
+    if (verb == -ERR_DENIED && type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
+        return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
+                       v->person);
+    if (verb >= 0)
+        v->verb = (enum gate_verb)verb;
+    return verb;
 }
 
 /* How it is to be moved: checked here, so that nothing illegal enters the state. */
@@ -91,13 +69,8 @@ static int read_request(const json_t *command, struct gate_vote *v, struct err *
 
 static int read_command(const json_t *command, struct gate_vote *v, struct err *err)
 {
-    if (read_verb(command, v, err) < 0 ||
-        command_text(command, "reason", false, v->reason, sizeof v->reason, err) < 0)
-        return -(int)err->code;
     if (v->verb == GATE_ORDER)
         return order_read(command, &v->order, err);
-    if (command_members(command, members[v->verb], err) < 0)
-        return -(int)err->code;
     if (v->verb == GATE_MIGRATE)
         return read_request(command, v, err);
     if (v->verb == GATE_DRILL)
@@ -121,13 +94,8 @@ int gate_command(const struct trust_command *c, struct gate_vote *ret, struct er
     memcpy(v.key, c->key, sizeof v.key);
     memcpy(v.nonce, c->nonce, sizeof v.nonce);
     memcpy(v.envelope_digest, c->digest, sizeof v.envelope_digest);
-    if (read_command(c->command, &v, err) < 0)
+    if (read_verb(c, &v, err) < 0 || read_command(c->command, &v, err) < 0)
         return -(int)err->code;
-    if (v.order.to_hosts[0] != '\0' && (v.roles & TRUST_ADMIN) == 0)
-        return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
-                       v.person);
-    if ((v.roles & verbs[v.verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", v.person, verbs[v.verb].name);
     /* A domain definition can give its guest any file or device of the host. */
     if (v.verb == GATE_MIGRATE && json_object_get(c->command, "source") != NULL &&
         (v.roles & TRUST_ADMIN) == 0)
@@ -182,7 +150,7 @@ bool gate_is_drill(const struct plan_body *body, const char *host)
 
 static bool counts(const struct gate_vote *v, const struct plan_body *body, msec wall)
 {
-    if (wall >= v->expires_at || (v->roles & verbs[v->verb].roles) == 0)
+    if (wall >= v->expires_at || !has_role(v))
         return false;
     if (v->verb == GATE_MIGRATE && start_request_concerns(v->parameters, body))
         return start_request_matches(v->parameters, v->uuid, v->to, body);
@@ -234,7 +202,7 @@ static bool includes_rollback(const struct gate_vote *v, const struct gate_vote 
     bool own = !alone && facts != NULL && facts->orders != NULL && author != NULL &&
                same_person(v, author);
     return author != NULL && !own && author->verb == GATE_ROLLBACK && v->verb == GATE_APPROVE &&
-           v->rollback && wall < v->expires_at && (v->roles & verbs[v->verb].roles) != 0 &&
+           v->rollback && wall < v->expires_at && has_role(v) &&
            strcmp(v->plan, author->plan) == 0 && strcmp(v->digest, author->digest) == 0;
 }
 

@@ -35,19 +35,6 @@
 #define GATE_REASON_MAX COMMAND_REASON_MAX
 #define GATE_PARAMETERS_MAX 512
 
-enum gate_verb {
-    GATE_APPROVE,
-    GATE_REJECT,
-    GATE_CANCEL,
-    GATE_MIGRATE,
-    GATE_ORDER,
-    GATE_ORDER_REMOVE,
-    GATE_PAUSE,
-    GATE_RESUME,
-    GATE_ROLLBACK,
-    GATE_DRILL
-};
-
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 

@@ -14,17 +14,16 @@ int leftover_release_read(const struct trust_command *c, const char *host,
     const json_t *o = c->command;
     if (command_type(c) == NULL || strcmp(command_type(c), TYPE) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" TYPE "\"");
-    if ((c->roles & (TRUST_OPERATOR | TRUST_ADMIN)) == 0)
+    int rc = command_begin(c, FAMILY_SHELL, r.reason, err);
+    if (rc == -ERR_DENIED)
         return err_set(err, ERR_DENIED,
                        "%s has no role that may release disks; this requires the operator or "
                        "admin role",
                        c->person);
-    if (command_members(o, "host path uuid since_ms runs_on", err) < 0 ||
-        command_text(o, "host", true, named, sizeof named, err) < 0 ||
+    if (rc < 0 || command_text(o, "host", true, named, sizeof named, err) < 0 ||
         command_text(o, "path", true, r.path, sizeof r.path, err) < 0 ||
         command_text(o, "uuid", true, r.uuid, sizeof r.uuid, err) < 0 ||
         command_text(o, "runs_on", true, r.runs_on, sizeof r.runs_on, err) < 0 ||
-        command_text(o, "reason", false, r.reason, sizeof r.reason, err) < 0 ||
         command_number(o, "since_ms", TIME_MAX, &r.since, err) < 0)
         return -(int)err->code;
     if (strcmp(named, host) != 0)

@@ -5,13 +5,6 @@
 #include "planner/core/model/shipped.h"
 #include "proto/codec.h"
 
-static const struct command_verb verbs[] = {
-    [LIBRARY_SHADOW] = {"policy-shadow", TRUST_OPERATOR | TRUST_ADMIN},
-    [LIBRARY_PROMOTE] = {"policy-promote", TRUST_ADMIN},
-    /* It leads back to what an admin promoted before, or to nothing. */
-    [LIBRARY_REVERT] = {"policy-revert", TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN},
-};
-
 struct library {
     Skein__PolicyRecord **items; /* sorted by name */
     size_t n, cap;
@@ -22,13 +15,7 @@ struct library {
 
 const char *library_verb_name(enum library_verb v)
 {
-    REQUIRE((size_t)v < ARRAY_SIZE(verbs));
-    return verbs[v].name;
-}
-
-bool library_is_verb(const char *type)
-{
-    return command_find_verb(verbs, ARRAY_SIZE(verbs), type) >= 0;
+    return command_rows(FAMILY_LIBRARY)[v].type;
 }
 
 /* A letter, then letters, digits, "_" and "-". */
@@ -87,25 +74,18 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
     memcpy(c.nonce, t->nonce, sizeof c.nonce);
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
+    int verb = command_begin(t, FAMILY_LIBRARY, c.reason, err);
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "command: the command type is unknown to this version");
+        return verb;
     c.verb = (enum library_verb)verb;
-    if (command_members(t->command,
-                        c.verb == LIBRARY_REVERT ? "policy digest shadow" : "policy digest source",
-                        err) < 0 ||
-        command_flag(t->command, "shadow", &c.drop_shadow, err) < 0 ||
+    if (command_flag(t->command, "shadow", &c.drop_shadow, err) < 0 ||
         command_text(t->command, "policy", true, c.policy, sizeof c.policy, err) < 0 ||
-        command_text(t->command, "digest", true, c.digest, sizeof c.digest, err) < 0 ||
-        command_text(t->command, "reason", false, c.reason, sizeof c.reason, err) < 0)
+        command_text(t->command, "digest", true, c.digest, sizeof c.digest, err) < 0)
         return -(int)err->code;
     if (!name_ok(c.policy))
         return err_set(err, ERR_INVALID, "command: \"policy\" is not a valid policy name");
     if (!hash_from_hex(c.digest, hash))
         return err_set(err, ERR_INVALID, "command: \"digest\" is not a valid digest");
-    if ((c.roles & verbs[c.verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", c.person, verbs[c.verb].name);
     if (read_source(t->command, &c, err) < 0)
         return -(int)err->code;
     *ret = c;

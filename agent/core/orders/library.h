@@ -23,10 +23,7 @@
 #define LIBRARY_BYTES_MAX (2u << 20)    /* of all of them */
 #define LIBRARY_NAME_SIZE 65
 
-enum library_verb { LIBRARY_SHADOW, LIBRARY_PROMOTE, LIBRARY_REVERT, LIBRARY_VERB_COUNT };
-
 const char *library_verb_name(enum library_verb v);
-bool library_is_verb(const char *type); /* is this command read here? */
 
 /* A verified command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
  * policy-shadow: source is wanted. policy-promote: a source, or the digest of a version that is

@@ -67,11 +67,7 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
         return read_roll(command, ret, err);
     if (type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
         return site_drain_read(command, ret, err);
-    if (command_members(
-            command,
-            "name policy policy_digest classes hosts max_actions moves_per_hour windows "
-            "rollback alerts_from until_revoked",
-            err) < 0 ||
+    if (command_members(command, "order", err) < 0 ||
         command_flag(command, "rollback", &o.rollback, err) < 0 ||
         command_flag(command, "until_revoked", &o.until_revoked, err) < 0 ||
         command_text(command, "name", true, o.name, sizeof o.name, err) < 0 ||

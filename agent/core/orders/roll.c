@@ -4,24 +4,11 @@
 
 #include "agent/core/orders/admin.h"
 
-#define ANYBODY (TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)
 #define LIMIT_MAX_S 86400
-
-static const struct command_verb verbs[] = {
-    [ROLL_START] = {ROLL_TYPE, TRUST_ADMIN},
-    [ROLL_PAUSE] = {"roll-pause", ANYBODY},
-    [ROLL_RESUME] = {"roll-resume", TRUST_OPERATOR | TRUST_ADMIN},
-    [ROLL_CANCEL] = {"roll-cancel", ANYBODY},
-};
-
-bool roll_is_verb(const char *type)
-{
-    return command_find_verb(verbs, ARRAY_SIZE(verbs), type) >= 0;
-}
 
 const char *roll_verb_name(enum roll_verb v)
 {
-    return verbs[v].name;
+    return command_rows(FAMILY_ROLL)[v].type;
 }
 
 bool roll_names(const char *hosts, const char *host)
@@ -88,12 +75,8 @@ int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *e
 {
     int64_t parallel, n_plus, timeout, away, settle;
     *ret = (struct roll_terms){0};
-    if (command_members(
-            command,
-            "hosts program parallel n_plus windows timeout_seconds away_seconds settle_seconds",
-            err) < 0 ||
-        read_hosts(command, ret, err) < 0 || read_program(command, ret, err) < 0 ||
-        read_windows(command, ret, err) < 0 ||
+    if (command_members(command, ROLL_TYPE, err) < 0 || read_hosts(command, ret, err) < 0 ||
+        read_program(command, ret, err) < 0 || read_windows(command, ret, err) < 0 ||
         command_number(command, "parallel", ROLL_HOSTS_MAX, &parallel, err) < 0 ||
         command_number(command, "n_plus", ROLL_N_PLUS_MAX, &n_plus, err) < 0 ||
         command_number(command, "timeout_seconds", LIMIT_MAX_S, &timeout, err) < 0 ||
@@ -110,29 +93,24 @@ int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *e
 
 int roll_read(const struct trust_command *t, struct roll_command *c, struct err *err)
 {
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
     *c = (struct roll_command){.roles = t->roles, .expires_at = t->expires_at};
     memcpy(c->person, t->person, sizeof c->person);
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->digest, t->digest, sizeof c->digest);
+    int verb = command_begin(t, FAMILY_ROLL, c->reason, err);
+    if (verb == -ERR_DENIED && strcmp(command_type(t), ROLL_TYPE) == 0)
+        return err_set(err, ERR_DENIED,
+                       "%s has no role that may roll: a rolling update approves migrations in "
+                       "advance, which requires the admin role",
+                       c->person);
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "command: the command is not a rolling update command");
+        return verb;
     c->verb = (enum roll_verb)verb;
-    if ((c->roles & verbs[verb].roles) == 0)
-        return err_set(
-            err, ERR_DENIED, "%s has no role that may %s%s", c->person, verbs[verb].name,
-            verb == ROLL_START
-                ? ": a rolling update approves migrations in advance, which requires the admin role"
-                : "");
-    if (command_text(t->command, "reason", false, c->reason, sizeof c->reason, err) < 0)
-        return -(int)err->code;
     if (verb == ROLL_START) {
         memcpy(c->id, t->digest, sizeof c->id - 1);
         return roll_read_terms(t->command, &c->terms, err);
     }
-    if (command_members(t->command, verb == ROLL_RESUME ? "roll skip" : "roll", err) < 0 ||
-        command_flag(t->command, "skip", &c->skip, err) < 0)
+    if (command_flag(t->command, "skip", &c->skip, err) < 0)
         return -(int)err->code;
     return command_text(t->command, "roll", true, c->id, sizeof c->id, err);
 }

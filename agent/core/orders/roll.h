@@ -26,8 +26,6 @@
 #define ROLL_STAGE(name) SKEIN__ROLL_STAGE__STAGE_##name
 #define ROLL_STATE(name) SKEIN__ROLL_STATE__ROLL_##name
 
-enum roll_verb { ROLL_START, ROLL_PAUSE, ROLL_RESUME, ROLL_CANCEL };
-
 struct roll_terms {
     char program[ROLL_PROGRAM_SIZE];
     char hosts[ROLL_NAMES_SIZE]; /* a blank after each */
@@ -50,7 +48,6 @@ struct roll_command {
     struct roll_terms terms; /* start */
 };
 
-bool roll_is_verb(const char *type);
 const char *roll_verb_name(enum roll_verb v);
 /* Well formed, nothing unknown, a role that may give it. */
 int roll_read(const struct trust_command *c, struct roll_command *ret, struct err *err);

@@ -4,13 +4,6 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
-static const struct command_verb verbs[] = {
-
-#define X(name, text, roles) [RULEBOOK_##name] = {text, roles},
-    RULEBOOK_VERBS(X)
-#undef X
-};
-
 struct rulebook {
     Skein__Rule **items; /* sorted by name */
     size_t n, cap;
@@ -20,13 +13,7 @@ struct rulebook {
 
 const char *rulebook_verb_name(enum rulebook_verb v)
 {
-    REQUIRE((size_t)v < ARRAY_SIZE(verbs));
-    return verbs[v].name;
-}
-
-bool rulebook_is_verb(const char *type)
-{
-    return command_find_verb(verbs, ARRAY_SIZE(verbs), type) >= 0;
+    return command_rows(FAMILY_RULEBOOK)[v].type;
 }
 
 /* Never like those of the planner's own rules ("back-off: ..."). */
@@ -77,19 +64,14 @@ int rulebook_read(const struct trust_command *t, struct rulebook_command *ret, s
                                                                   .expires_at = t->expires_at};
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
+    int verb = command_begin(t, FAMILY_RULEBOOK, c.reason, err);
     if (verb < 0)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "command: the command type is unknown to this version");
+        return verb;
     c.verb = (enum rulebook_verb)verb;
-    if (command_members(t->command, "rule", err) < 0 ||
-        command_text(t->command, "reason", false, c.reason, sizeof c.reason, err) < 0 ||
-        read_rule(t->command, &c, err) < 0)
+    if (read_rule(t->command, &c, err) < 0)
         return -(int)err->code;
     if (!name_ok(c.name))
         return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a valid rule name", c.name);
-    if ((c.roles & verbs[c.verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", c.person, verbs[c.verb].name);
     *ret = c;
     c.rule = NULL;
     return 0;

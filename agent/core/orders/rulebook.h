@@ -16,21 +16,7 @@
 #define RULEBOOK_RULE_MAX 8192 /* bytes of one, in canonical form */
 #define RULEBOOK_NAME_SIZE 65
 
-/* name, roles that may give it */
-#define RULEBOOK_VERBS(X)                                                                          \
-    X(ADD, "rule-add", TRUST_OPERATOR | TRUST_ADMIN)                                               \
-    X(REMOVE, "rule-remove", TRUST_OPERATOR | TRUST_ADMIN)
-
-enum rulebook_verb {
-
-#define X(name, text, roles) RULEBOOK_##name,
-    RULEBOOK_VERBS(X)
-#undef X
-        RULEBOOK_VERB_COUNT
-};
-
 const char *rulebook_verb_name(enum rulebook_verb v);
-bool rulebook_is_verb(const char *type); /* is this command read here? */
 
 /* A verified command: {"type": "rule-add", "rule": {...}, "reason"} with a rule as snapshots have
  * it, or {"type": "rule-remove", "rule": NAME, "reason"}. */

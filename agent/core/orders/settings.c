@@ -226,9 +226,10 @@ int settings_check(const struct trust_command *c, struct err *err)
     char reason[COMMAND_REASON_MAX];
     if (strcmp(command_type(c), SETTINGS_VERB) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" SETTINGS_VERB "\"");
-    if (command_members(c->command, "values", err) < 0 ||
-        command_text(c->command, "reason", false, reason, sizeof reason, err) < 0)
-        return -(int)err->code;
+    /* If the signer has no role at all, check_value() names the role that the first key needs. */
+    int rc = command_begin(c, FAMILY_SETTINGS, reason, err);
+    if (rc < 0 && rc != -ERR_DENIED)
+        return rc;
     if (json_object_size(values) == 0)
         return err_set(err, ERR_INVALID, "command: \"values\" must be an object with a key");
     json_object_foreach(values, key, value)
@@ -236,7 +237,7 @@ int settings_check(const struct trust_command *c, struct err *err)
         if (check_value(c, key, value, err) < 0)
             return -(int)err->code;
     }
-    return 0;
+    return MIN(rc, 0);
 }
 
 /* A command that only removes keys is always within the limits. */

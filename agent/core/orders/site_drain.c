@@ -33,8 +33,7 @@ int site_drain_read(const json_t *command, struct order *ret, struct err *err)
     char from[SITE_NAME_MAX + 1], to[SITE_NAME_MAX + 1], together[TAG_KEY_MAX + 1];
     int64_t wave_size;
     *ret = (struct order){.name = SITE_DRAIN_TYPE, .moves_per_hour = ORDER_MOVES_MAX};
-    if (command_members(command, "site to_site hosts to_hosts wave_size together forecast", err) <
-            0 ||
+    if (command_members(command, SITE_DRAIN_TYPE, err) < 0 ||
         command_text(command, "site", true, from, sizeof from, err) < 0 ||
         command_text(command, "to_site", true, to, sizeof to, err) < 0 ||
         command_text(command, "together", false, together, sizeof together, err) < 0 ||

@@ -5,13 +5,6 @@
 
 #include "proto/codec.h"
 
-static const struct command_verb verbs[] = {
-
-#define X(name, text, roles, event) [TOKENS_##name] = {text, roles},
-    TOKENS_VERBS(X)
-#undef X
-};
-
 struct tokens {
     Skein__Token **items; /* sorted by hash */
     size_t n, cap;
@@ -21,26 +14,18 @@ struct tokens {
 
 const char *tokens_verb_name(enum tokens_verb v)
 {
-    REQUIRE((size_t)v < ARRAY_SIZE(verbs));
-    return verbs[v].name;
+    return command_rows(FAMILY_TOKENS)[v].type;
 }
 
 const char *tokens_event(enum tokens_verb v)
 {
     static const char *const events[] = {
-
-#define X(name, text, roles, event) [TOKENS_##name] = event,
-        TOKENS_VERBS(X)
-#undef X
+        [TOKENS_CREATE] = "token.created",
+        [TOKENS_REVOKE] = "token.revoked",
+        [TOKENS_USE] = "token.used",
     };
     REQUIRE((size_t)v < ARRAY_SIZE(events));
     return events[v];
-}
-
-bool tokens_is_verb(const char *type)
-{
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), type);
-    return verb >= 0 && verb != TOKENS_USE;
 }
 
 /* As in certificates (tls/pki/names.h). */
@@ -133,20 +118,13 @@ int tokens_read(const struct trust_command *t, struct tokens_command *ret, struc
     struct tokens_command c = {.roles = t->roles, .expires_at = t->expires_at};
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
-    int verb = command_find_verb(verbs, ARRAY_SIZE(verbs), command_type(t));
-    if (verb < 0 || verb == TOKENS_USE)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "command: the command type is unknown to this version");
+    int verb = command_begin(t, FAMILY_TOKENS, c.reason, err);
+    if (verb < 0)
+        return verb;
     c.verb = (enum tokens_verb)verb;
-    if (command_members(t->command,
-                        c.verb == TOKENS_CREATE ? "hash host role dns addresses replace" : "token",
-                        err) < 0 ||
-        command_text(t->command, "reason", false, c.reason, sizeof c.reason, err) < 0 ||
-        (c.verb == TOKENS_CREATE ? read_create(t->command, &c, err)
+    if ((c.verb == TOKENS_CREATE ? read_create(t->command, &c, err)
                                  : read_revoke(t->command, &c, err)) < 0)
         return -(int)err->code;
-    if ((c.roles & verbs[c.verb].roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", c.person, verbs[c.verb].name);
     *ret = c;
     return 0;
 }

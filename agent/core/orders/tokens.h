@@ -18,23 +18,8 @@
 #define TOKENS_NAME_SIZE 65                     /* of a host, as certificates have it */
 #define TOKENS_ID_SIZE 13                       /* the first digits of its hash */
 
-/* name, roles that may give it, what the audit calls it */
-#define TOKENS_VERBS(X)                                                                            \
-    X(CREATE, "token-create", TRUST_ADMIN, "token.created")                                        \
-    X(REVOKE, "token-revoke", TRUST_ADMIN, "token.revoked")                                        \
-    X(USE, "token-use", 0, "token.used") /* nobody signs that: whoever has the secret may */
-
-enum tokens_verb {
-
-#define X(name, text, roles, event) TOKENS_##name,
-    TOKENS_VERBS(X)
-#undef X
-        TOKENS_VERB_COUNT
-};
-
-const char *tokens_verb_name(enum tokens_verb v);
-const char *tokens_event(enum tokens_verb v);
-bool tokens_is_verb(const char *type); /* is this command read here? */
+const char *tokens_verb_name(enum tokens_verb v); /* not for TOKENS_USE */
+const char *tokens_event(enum tokens_verb v);     /* in the audit log */
 
 /* A verified command: {"type": "token-create", "host": NAME, "role": "host" (agent, libvirt and
  * QEMU) or "agent" (a host without libvirt), "hash": HEX, "dns": [NAME], "addresses": [IP],

@@ -9,13 +9,13 @@ const struct settings *state_settings(const struct state *st)
 }
 
 int state_apply_settings(struct state *st, const struct trust_command *c,
-                         const ProtobufCBinaryData *envelope, struct err *err)
+                         const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(buf_done) struct buf keys = {0};
     const char *key;
     json_t *value;
     if (tags_check_command(state_gates(st), c, err) < 0 ||
-        settings_apply(st->settings, c, envelope, st->last.at, err) < 0)
+        settings_apply(st->settings, c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     /* For the audit log, which must not contain the values. */
     json_object_foreach(settings_command_values(c), key, value) buf_addf(

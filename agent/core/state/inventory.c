@@ -53,13 +53,14 @@ int state_apply_lost(struct state *st, const Skein__HostsLost *m, struct err *er
     return 0;
 }
 
-int state_apply_ha(struct state *st, const struct trust_command *t,
-                   const ProtobufCBinaryData *envelope, struct err *err)
+int state_apply_ha(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
+                   struct err *err)
 {
     _cleanup_(ha_command_done) struct ha_command c = {0};
     if (ha_command_read(t, &c, err) < 0 ||
-        (c.verb == HA_DRILL ? state_begin_fence_drill(st, &c, envelope, err)
-                            : ha_apply_command(st->ha, &c, envelope, state_ha_time(st), err)) < 0)
+        (c.verb == HA_DRILL
+             ? state_begin_fence_drill(st, &c, &put->envelope, err)
+             : ha_apply_command(st->ha, &c, &put->envelope, state_ha_time(st), err)) < 0)
         return -(int)err->code;
     st->last.kind = STATE_HA;
     st->last.ha = c.verb;

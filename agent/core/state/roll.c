@@ -191,13 +191,14 @@ static int steer(struct state *st, const struct roll_command *c, const Skein__Vo
     return 0;
 }
 
-int state_apply_roll(struct state *st, const struct trust_command *t,
-                     const ProtobufCBinaryData *envelope, struct err *err)
+int state_apply_roll(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
+                     struct err *err)
 {
     _cleanup_(freep) struct roll_command *c = xmalloc(sizeof *c);
     if (roll_read(t, c, err) < 0)
         return -(int)err->code;
-    Skein__Vote vote = command_vote(roll_verb_name(c->verb), COMMAND_BY(c), envelope, st->last.at);
+    Skein__Vote vote =
+        command_vote(roll_verb_name(c->verb), COMMAND_BY(c), &put->envelope, st->last.at);
     if ((c->verb == ROLL_START ? start(st, t, c, &vote, err) : steer(st, c, &vote, err)) < 0)
         return -(int)err->code;
     end_if_over(st);

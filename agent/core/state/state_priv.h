@@ -95,8 +95,8 @@ void state_pause_site_drains(struct state *st, const char *rolled_back);
 
 /* ---- state/roll.c ---- */
 
-int state_apply_roll(struct state *st, const struct trust_command *t,
-                     const ProtobufCBinaryData *envelope, struct err *err);
+int state_apply_roll(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
+                     struct err *err);
 int state_apply_roll_step(struct state *st, const Skein__RollStep *step, struct err *err);
 void state_roll_moved(struct state *st, const struct plan_move *m);
 void state_roll_clear(struct state *st);
@@ -105,7 +105,7 @@ int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
 /* ---- state/cluster_settings.c ---- */
 
 int state_apply_settings(struct state *st, const struct trust_command *c,
-                         const ProtobufCBinaryData *envelope, struct err *err);
+                         const Skein__EnvelopePut *put, struct err *err);
 /* ---- state/timeline.c ---- */
 
 int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *r, struct err *err);
@@ -167,8 +167,8 @@ void state_reservations_image(const struct state *st, Skein__StateImage *m);
 struct ha_time state_ha_time(const struct state *st); /* of the entry that is being applied */
 int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct err *err);
 int state_apply_lost(struct state *st, const Skein__HostsLost *m, struct err *err);
-int state_apply_ha(struct state *st, const struct trust_command *t,
-                   const ProtobufCBinaryData *envelope, struct err *err);
+int state_apply_ha(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
+                   struct err *err);
 
 /* ---- state/voters.c ---- */
 

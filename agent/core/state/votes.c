@@ -400,20 +400,19 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
 }
 
 static int apply_plan_command(struct state *st, const struct trust_command *c,
-                              const ProtobufCBinaryData *envelope, struct err *err)
+                              const Skein__EnvelopePut *put, struct err *err)
 {
     struct gate_vote v;
     if (gate_command(c, &v, err) < 0)
         return -(int)err->code;
     set_text(st->last.plan, sizeof st->last.plan, v.plan);
-    if (check_unused(st, c, err) < 0)
-        return -(int)err->code;
     if (v.verb == GATE_ORDER)
-        return state_apply_order(st, &v, c->command, envelope, err);
+        return state_apply_order(st, &v, c->command, &put->envelope, err);
     if (v.verb == GATE_ORDER_REMOVE)
         return state_apply_order_remove(st, &v, err);
-    bool request = v.verb == GATE_MIGRATE || v.verb == GATE_ROLLBACK || v.verb == GATE_DRILL;
-    return request ? apply_request(st, &v, envelope, err) : apply_vote(st, &v, envelope, err);
+    if (gate_asks_for_plan(v.verb))
+        return apply_request(st, &v, &put->envelope, err);
+    return apply_vote(st, &v, &put->envelope, err);
 }
 
 /* What it is about, for the audit. */
@@ -458,8 +457,7 @@ static int apply_admin(struct state *st, const struct trust_command *t,
                        const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(freep) struct admin_command *c = xcalloc(1, sizeof *c);
-    admin_expire(st->admin, st->last.at);
-    if (admin_read(t, c, err) < 0 || check_unused(st, t, err) < 0)
+    if (admin_read(t, c, err) < 0)
         return -(int)err->code;
     if (c->verb == ADMIN_RESTORE && put->leaving) /* else not all voters would */
         note_leaving(st, c);
@@ -476,11 +474,11 @@ static int apply_admin(struct state *st, const struct trust_command *t,
 }
 
 static int apply_policy(struct state *st, const struct trust_command *t,
-                        const ProtobufCBinaryData *envelope, struct err *err)
+                        const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(library_command_done) struct library_command c = {0};
-    if (library_read(t, &c, err) < 0 || check_unused(st, t, err) < 0 ||
-        library_apply(st->library, &c, envelope, st->last.at, err) < 0)
+    if (library_read(t, &c, err) < 0 ||
+        library_apply(st->library, &c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     st->last.kind = STATE_POLICY;
     st->last.policy = c.verb;
@@ -491,11 +489,11 @@ static int apply_policy(struct state *st, const struct trust_command *t,
 }
 
 static int apply_rule(struct state *st, const struct trust_command *t,
-                      const ProtobufCBinaryData *envelope, struct err *err)
+                      const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(rulebook_command_done) struct rulebook_command c = {0};
-    if (rulebook_read(t, &c, err) < 0 || check_unused(st, t, err) < 0 ||
-        rulebook_apply(st->rulebook, &c, envelope, st->last.at, err) < 0)
+    if (rulebook_read(t, &c, err) < 0 ||
+        rulebook_apply(st->rulebook, &c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     st->last.kind = STATE_RULE;
     st->last.rule = c.verb;
@@ -505,11 +503,11 @@ static int apply_rule(struct state *st, const struct trust_command *t,
 }
 
 static int apply_token(struct state *st, const struct trust_command *t,
-                       const ProtobufCBinaryData *envelope, struct err *err)
+                       const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(freep) struct tokens_command *c = xcalloc(1, sizeof *c);
-    if (tokens_read(t, c, err) < 0 || check_unused(st, t, err) < 0 ||
-        tokens_apply(st->tokens, c, envelope, st->last.at, err) < 0)
+    if (tokens_read(t, c, err) < 0 ||
+        tokens_apply(st->tokens, c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     st->last.kind = STATE_TOKEN;
     st->last.token = c->verb;
@@ -532,29 +530,28 @@ int state_apply_token_use(struct state *st, const Skein__TokenUse *use, struct e
     return 0;
 }
 
+typedef int apply_function(struct state *st, const struct trust_command *c,
+                           const Skein__EnvelopePut *put, struct err *err);
+
+#define APPLY(family, rows, admit, apply) [family] = (apply),
+static apply_function *const apply_functions[] = {COMMAND_FAMILIES(APPLY)};
+
 static int apply_command(struct state *st, const struct trust_command *c,
                          const Skein__EnvelopePut *put, struct err *err)
 {
-    const char *type = command_type(c);
-    const ProtobufCBinaryData *envelope = &put->envelope;
-    if (admin_is_verb(type))
-        return apply_admin(st, c, put, err);
-    if (library_is_verb(type))
-        return apply_policy(st, c, envelope, err);
-    if (rulebook_is_verb(type))
-        return apply_rule(st, c, envelope, err);
-    if (strcmp(type, SETTINGS_VERB) == 0)
-        return check_unused(st, c, err) < 0 ? -(int)err->code
-                                            : state_apply_settings(st, c, envelope, err);
-    if (tokens_is_verb(type))
-        return apply_token(st, c, envelope, err);
-    if (ha_is_verb(type))
-        return check_unused(st, c, err) < 0 ? -(int)err->code
-                                            : state_apply_ha(st, c, envelope, err);
-    if (roll_is_verb(type))
-        return check_unused(st, c, err) < 0 ? -(int)err->code
-                                            : state_apply_roll(st, c, envelope, err);
-    return apply_plan_command(st, c, envelope, err);
+    enum command_family family;
+    if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
+        return command_unknown(command_type(c), err);
+    /* Even a command that is refused removes what has expired, on the voters of every version. */
+    if (family == FAMILY_ADMIN)
+        admin_expire(st->admin, st->last.at);
+    if (check_unused(st, c, err) < 0) {
+        /* The audit log names the plan of a repeated command. */
+        set_text(st->last.plan, sizeof st->last.plan,
+                 json_string_value(json_object_get(c->command, "plan")));
+        return -(int)err->code;
+    }
+    return apply_functions[family](st, c, put, err);
 }
 
 int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct err *err)

@@ -1,0 +1,157 @@
+/* command_types.h - one row for each type of signed command.
+ *
+ * The API's routes, the checks of roles, members and versions, the dispatch in the API and in the
+ * replicated state, and each family's enum derive from these rows. The columns are:
+ *
+ *   verb     the constant in the family's enum
+ *   type     the command's member "type"
+ *   route    the only path that accepts the command by POST; "*" stands for the plan's ID
+ *   roles    the signer needs one of these roles
+ *   since    the protocol version that all voters need before the leader proposes the command
+ *   members  the permitted members besides "type", "cluster" and "reason"
+ *
+ * Voters of all versions must judge a command identically. If you add a member to a released row,
+ * the family's admit function must refuse that member until all voters know it. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_COMMAND_TYPES_H
+#define SKEIN_AGENT_CORE_ORDERS_COMMAND_TYPES_H
+
+#include "agent/core/base/trust.h"
+
+#define BY_ADMIN TRUST_ADMIN
+#define BY_APPROVER (TRUST_APPROVER | TRUST_ADMIN)
+#define BY_OPERATOR (TRUST_OPERATOR | TRUST_ADMIN)
+#define BY_ANY_SIGNER (TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)
+
+/* A version of fleet/view.h, and the refusal while a voter is older. */
+#define SINCE_ALWAYS 0, NULL
+#define SINCE_ROLLS                                                                                \
+    VIEW_SPEAKS_ROLLS, "not all voters support rolling updates yet: upgrade their agents"
+#define SINCE_SETTINGS                                                                             \
+    VIEW_SPEAKS_SETTINGS,                                                                          \
+        "not all voters are known to support cluster settings; start or upgrade their agents"
+#define SINCE_SITES                                                                                \
+    VIEW_SPEAKS_SITES,                                                                             \
+        "not all voters are known to support site drains; start or upgrade their agents"
+
+// clang-format off
+
+#define GATE_VERBS(X) \
+    X(GATE_APPROVE, "approve", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
+      "plan digest ticket rollback") \
+    X(GATE_REJECT, "reject", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
+      "plan digest ticket") \
+    X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, \
+      "plan digest ticket") \
+    X(GATE_MIGRATE, "migrate", "/v1/migrations", BY_OPERATOR, SINCE_ALWAYS, \
+      "vm uuid to parameters start source placement") \
+    X(GATE_ORDER, "order", "/v1/orders", BY_ADMIN, SINCE_ALWAYS, \
+      "name policy policy_digest classes hosts max_actions moves_per_hour windows rollback " \
+      "alerts_from until_revoked") \
+    X(GATE_ORDER_REMOVE, "order-remove", "/v1/orders", BY_APPROVER, SINCE_ALWAYS, "order") \
+    X(GATE_PAUSE, "pause", "/v1/plans/*/pause", BY_ANY_SIGNER, SINCE_ALWAYS, \
+      "plan digest ticket") \
+    X(GATE_RESUME, "resume", "/v1/plans/*/resume", BY_ANY_SIGNER, SINCE_ALWAYS, \
+      "plan digest ticket") \
+    X(GATE_ROLLBACK, "rollback", "/v1/plans/*/rollback", BY_OPERATOR, SINCE_ALWAYS, \
+      "plan digest ticket moves") \
+    X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, "host")
+
+/* A site drain is a standing order, so it has no verb of its own. */
+#define GATE_COMMANDS(X) \
+    GATE_VERBS(X) \
+    X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, \
+      "site to_site hosts to_hosts wave_size together forecast")
+
+#define ADMIN_COMMANDS(X) \
+    X(ADMIN_CORDON, "cordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
+    X(ADMIN_UNCORDON, "uncordon", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
+    X(ADMIN_DRAIN, "drain", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, \
+      "hosts concurrency deadline_seconds fallback fallbacks") \
+    X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
+    X(ADMIN_RESTORE, "restore", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts no_return") \
+    X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "seconds") \
+    X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "freeze") \
+    X(ADMIN_HOLD, "hold", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid seconds") \
+    X(ADMIN_RELEASE, "release", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid") \
+    X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid seconds without") \
+    X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid")
+
+/* Any signer may revert, which leads back to a version that an admin promoted, or to none. */
+#define LIBRARY_COMMANDS(X) \
+    X(LIBRARY_SHADOW, "policy-shadow", "/v1/policies", BY_OPERATOR, SINCE_ALWAYS, \
+      "policy digest source") \
+    X(LIBRARY_PROMOTE, "policy-promote", "/v1/policies", BY_ADMIN, SINCE_ALWAYS, \
+      "policy digest source") \
+    X(LIBRARY_REVERT, "policy-revert", "/v1/policies", BY_ANY_SIGNER, SINCE_ALWAYS, \
+      "policy digest shadow")
+
+#define RULEBOOK_COMMANDS(X) \
+    X(RULEBOOK_ADD, "rule-add", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule") \
+    X(RULEBOOK_REMOVE, "rule-remove", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule")
+
+#define TOKENS_COMMANDS(X) \
+    X(TOKENS_CREATE, "token-create", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, \
+      "hash host role dns addresses replace") \
+    X(TOKENS_REVOKE, "token-revoke", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, "token")
+
+#define ROLL_COMMANDS(X) \
+    X(ROLL_START, "roll", "/v1/roll", BY_ADMIN, SINCE_ROLLS, \
+      "hosts program parallel n_plus windows timeout_seconds away_seconds settle_seconds") \
+    X(ROLL_PAUSE, "roll-pause", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll") \
+    X(ROLL_RESUME, "roll-resume", "/v1/roll", BY_OPERATOR, SINCE_ROLLS, "roll skip") \
+    X(ROLL_CANCEL, "roll-cancel", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll")
+
+/* api_check_ha() checks the voters' versions, because these commands must work during an outage,
+ * when the version of a voter can be unknown. */
+#define HA_COMMANDS(X) \
+    X(HA_ENABLE, "ha-enable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, \
+      "until_revoked tags fencers fence_timeout_s fences_per_hour power_on") \
+    X(HA_DISABLE, "ha-disable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, "") \
+    X(HA_DRILL, "ha-drill", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, "host") \
+    X(HA_CONFIRM, "ha-confirm", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "host loss") \
+    X(HA_RESTART, "ha-restart", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids") \
+    X(HA_ACKNOWLEDGE, "ha-acknowledge", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids host")
+
+/* Operators may change only tags (settings.h). */
+#define SETTINGS_COMMANDS(X) \
+    X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, "values")
+
+/* The shell of one agent executes these commands, and they never enter the log.
+ * /v1/config/test also accepts a "config-set", whose values it tests without storing them. */
+#define SHELL_COMMANDS(X) \
+    X(SHELL_TEST_SETTINGS, "config-test", "/v1/config/test", BY_OPERATOR, SINCE_ALWAYS, "version") \
+    X(SHELL_RELEASE_LEFTOVER, "leftover-release", "/v1/leftovers/release", BY_OPERATOR, \
+      SINCE_ALWAYS, "host path uuid since_ms runs_on")
+
+/* The commands of a family share their functions. The columns are the family, its rows, its admit
+ * function in api/command.c, and its apply function in state/. The admit function reads a command,
+ * checks it against the fleet and prepares the answer. */
+#define COMMAND_FAMILIES(X) \
+    X(FAMILY_GATE, GATE_COMMANDS, admit_vote, apply_plan_command) \
+    X(FAMILY_ADMIN, ADMIN_COMMANDS, admit_admin, apply_admin) \
+    X(FAMILY_LIBRARY, LIBRARY_COMMANDS, admit_policy, apply_policy) \
+    X(FAMILY_RULEBOOK, RULEBOOK_COMMANDS, admit_rule, apply_rule) \
+    X(FAMILY_TOKENS, TOKENS_COMMANDS, admit_token, apply_token) \
+    X(FAMILY_ROLL, ROLL_COMMANDS, admit_roll, state_apply_roll) \
+    X(FAMILY_HA, HA_COMMANDS, admit_ha, state_apply_ha) \
+    X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, state_apply_settings) \
+    X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
+
+/* Expands a row to its first column, which makes an enum of a list. */
+#define COMMAND_CONSTANT(constant, ...) constant,
+
+enum command_family { COMMAND_FAMILIES(COMMAND_CONSTANT) FAMILY_COUNT };
+enum gate_verb { GATE_VERBS(COMMAND_CONSTANT) };
+enum admin_verb { ADMIN_COMMANDS(COMMAND_CONSTANT) };
+enum library_verb { LIBRARY_COMMANDS(COMMAND_CONSTANT) };
+enum rulebook_verb { RULEBOOK_COMMANDS(COMMAND_CONSTANT) };
+/* Nobody signs TOKENS_USE, because the token's secret is the proof. */
+enum tokens_verb { TOKENS_COMMANDS(COMMAND_CONSTANT) TOKENS_USE };
+enum roll_verb { ROLL_COMMANDS(COMMAND_CONSTANT) };
+enum ha_verb { HA_COMMANDS(COMMAND_CONSTANT) };
+enum settings_verb { SETTINGS_COMMANDS(COMMAND_CONSTANT) };
+enum shell_verb { SHELL_COMMANDS(COMMAND_CONSTANT) };
+
+// clang-format on
+
+#endif
