@@ -20,9 +20,8 @@ void ha_confirm(struct sim *s, int host)
 {
     const Skein__HostRecord *h = ha_host(inventory(s), s->hosts[host].name);
     if (s->ha->hosts[host].off && ha_is_lost(h) && !ha_is_proven_lost(h))
-        people_command(s, "/v1/ha",
-                       json_pack("{s:s, s:s, s:I}", "type", "ha-confirm", "host", h->host, "loss",
-                                 (json_int_t)h->loss));
+        people_command(s, json_pack("{s:s, s:s, s:I}", "type", "ha-confirm", "host", h->host,
+                                    "loss", (json_int_t)h->loss));
 }
 
 /* A VM that was interrupted repeatedly waits for this. */
@@ -32,7 +31,7 @@ static void release_waiting_vms(struct sim *s)
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = ha_vm(inventory(s), s->uuids[vm]);
         if (record != NULL && ha_check_restart(inventory(s), record, &err) == -ERR_DENIED)
-            people_command(s, "/v1/ha",
+            people_command(s,
                            json_pack("{s:s, s:[s]}", "type", "ha-restart", "uuids", record->uuid));
     }
 }
@@ -52,10 +51,9 @@ static bool enable(struct sim *s, int host _unused_)
 {
     if (ha_consent(inventory(s)) != NULL)
         return true;
-    people_command(s, "/v1/ha",
-                   json_pack("{s:s, s:b, s:[s, s, s], s:i}", "type", "ha-enable", "until_revoked",
-                             true, "fencers", "hv1", "hv2", "hv3", "fences_per_hour",
-                             (int)s->ha->fences_per_hour));
+    people_command(s, json_pack("{s:s, s:b, s:[s, s, s], s:i}", "type", "ha-enable",
+                                "until_revoked", true, "fencers", "hv1", "hv2", "hv3",
+                                "fences_per_hour", (int)s->ha->fences_per_hour));
     sim_wait(s, 1000);
     return false;
 }
@@ -66,8 +64,7 @@ static bool drill(struct sim *s, int host)
         return false;
     if (state_fence_verified(s->witness, s->hosts[host].name))
         return true;
-    people_command(s, "/v1/ha",
-                   json_pack("{s:s, s:s}", "type", "ha-drill", "host", s->hosts[host].name));
+    people_command(s, json_pack("{s:s, s:s}", "type", "ha-drill", "host", s->hosts[host].name));
     sim_wait(s, 1000);
     return false;
 }

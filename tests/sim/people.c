@@ -2,6 +2,7 @@
  * those who forge, replay and approve what they asked for themselves. A signature is a word of
  * honour here: an envelope says who signed it, and "forged" when nobody did. */
 #include "proto/canon.h"
+#include "tests/lib/signed_samples.h"
 #include "tests/sim/sim.h"
 
 #define LONG_MS 600000 /* what people sign is good for so long, ... */
@@ -107,6 +108,7 @@ void people_make(struct sim *s)
     s->captured_trust = (struct trust){.arg = s, .verify = believe};
     s->people.next_request = s->now + sim_between(s, 1000, 5000) * (s->power ? 6 : 1);
     s->people.order = sim_chance(s, 60000);
+    s->people.draws = s->people.order && !s->conf.ha && s->seed % 3 == 0;
     s->people.next_order = s->now + sim_between(s, 3000, 20000);
 }
 
@@ -195,18 +197,7 @@ static void keep(struct sim *s, const char *path, char *text)
 
 static void sign(struct sim *s, const struct signing *g)
 {
-    char path[96];
-    if (g->order)
-        snprintf(path, sizeof path, "/v1/%s",
-                 is_except(g) ? "exceptions"
-                 : g->to >= 0 ? "maintenance"
-                 : g->vm >= 0 ? "holds"
-                              : "freezes");
-    else if (g->plan == NULL)
-        snprintf(path, sizeof path, "/v1/migrations");
-    else
-        snprintf(path, sizeof path, "/v1/plans/%s/%s", g->plan,
-                 strcmp(g->verb, "cancel") == 0 ? "cancel" : "approvals");
+    _cleanup_(freep) char *path = signed_path(command_find(g->verb, NULL)->route, g->plan);
     SIM_TRACE(s, "%s%s says %s to %s", g->forged ? "somebody in the name of " : "", g->person->name,
               g->verb,
               g->plan != NULL ? g->plan
@@ -371,8 +362,12 @@ static const struct person *admin(void)
     return &persons[ARRAY_SIZE(persons) - 1];
 }
 
-void people_command(struct sim *s, const char *path, json_t *command)
+void people_command(struct sim *s, json_t *command)
 {
+    const char *type = json_string_value(json_object_get(command, "type"));
+    const char *plan = json_string_value(json_object_get(command, "plan"));
+    _cleanup_(freep) char *path = signed_path(command_find(type, NULL)->route, plan);
+
     _cleanup_(freep) char *text = envelope(
         s, &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S}, command);
     call(s, path, text);
@@ -457,9 +452,62 @@ static void except(struct sim *s)
         sign_order(s, admin(), "except", -1, vm);
 }
 
+/* The simulated hosts and the witness do not model what these commands start. The samples name a
+ * host or plan that does not exist, so they test the way to the refusal. */
+static bool is_modelled(const char *type)
+{
+    static const char *const others[] = {"roll", "drill", "rollback", "ha-enable"};
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+        if (strcmp(type, others[i]) == 0)
+            return false;
+    return true;
+}
+
+/* Sends a command of any type in the table, so that no type is left out of the simulation. */
+static void draw_command(struct sim *s)
+{
+    struct plan *const *plans;
+    size_t n_rows = 0, n_plans = state_plans(s->witness, &plans);
+    while (signed_row(n_rows) != NULL)
+        n_rows++;
+    const char *type = signed_row(rng_below(&s->rng, n_rows))->type;
+    struct sample_subjects about = {"nowhere", NULL, SAMPLE_TOKEN, SAMPLE_HASH};
+    about.uuid = s->uuids[rng_below(&s->rng, (uint64_t)s->n_vms)];
+    if (is_modelled(type))
+        about.host = s->hosts[rng_below(&s->rng, (uint64_t)s->n_hosts)].name;
+    if (is_modelled(type) && n_plans > 0) {
+        about.plan = plans[n_plans - 1]->body->id;
+        about.digest = plans[n_plans - 1]->body->digest;
+    }
+
+    json_t *command = signed_sample(type, &about);
+    REQUIRE(command != NULL); /* a new type needs a sample in tests/lib/signed_samples.h */
+    SIM_TRACE(s, "%s says %s, drawn from the table", admin()->name, type);
+    if (json_object_get(command, "plan") != NULL)
+        witness_fact(s, (struct fact){.kind = FACT_VOTE,
+                                      .plan = about.plan,
+                                      .person = admin()->name,
+                                      .what = type,
+                                      .until = s->now + 1000 * (msec)ORDER_S});
+    s->counts->drawn++;
+    people_command(s, command);
+}
+
+static void resume_paused_plans(struct sim *s)
+{
+    struct plan *const *plans;
+    for (size_t n = state_plans(s->witness, &plans); n-- > 0;)
+        if (plans[n]->state == SKEIN__PLAN_STATE__PLAN_PAUSED)
+            say(s, plans[n], admin(), "resume", false);
+}
+
 void people_tick(struct sim *s)
 {
     struct people *p = &s->people;
+    if (p->draws && !s->people_rest && sim_chance(s, 10000))
+        draw_command(s);
+    if (p->draws && sim_chance(s, 3000))
+        resume_paused_plans(s);
     give_orders(s);
     except(s);
     if (s->now >= p->next_request)

@@ -203,6 +203,7 @@ struct people {
     uint64_t nonce;
     msec next_request, next_order;
     bool order; /* freezes, cordons, drains, holds: not in every run */
+    bool draws; /* commands of any type are drawn from their table: likewise */
 };
 
 /* ---- the whole ---- */
@@ -235,6 +236,7 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(unknown_proposals)                                                                           \
     X(forged)                                                                                      \
     X(orders)                                                                                      \
+    X(drawn) /* commands from the table */                                                         \
     X(drains)                                                                                      \
     X(newer) /* runs in which versions are mixed */                                                \
     X(power_losses)                                                                                \
@@ -453,7 +455,7 @@ void people_plan(struct sim *s, const char *plan); /* there is a new one */
 void people_agent_died(struct sim *s, const struct sim_host *h);
 void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
 /* The admin signs the command, which is taken, and sends it to some agent. */
-void people_command(struct sim *s, const char *path, json_t *command);
+void people_command(struct sim *s, json_t *command);
 void people_done(struct sim *s);
 
 /* ---- faults.c ---- */

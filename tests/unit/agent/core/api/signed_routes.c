@@ -1,0 +1,128 @@
+/* Every row of the table of signed commands: its route, its roles, its members and its version. */
+#include "tests/lib/signed_samples.h"
+#include "tests/unit/agent/core/api/api_fixture.h"
+
+#define PLAN "0123456789ab"
+
+static json_t *sample(const struct command_row *row)
+{
+    const struct sample_subjects subjects = {"hv2", UUID, PLAN, SAMPLE_HASH};
+    json_t *command = signed_sample(row->type, &subjects);
+    if (command == NULL)
+        fail_msg("add a sample of \"%s\" to tests/lib/signed_samples.h", row->type);
+    return command;
+}
+
+/* Takes command. */
+static void post(struct world *w, const char *route, unsigned roles, json_t *command)
+{
+    _cleanup_json_ json_t *envelope = json_pack("{s:s, s:i, s:s, s:o}", "person", "olga", "roles",
+                                                (int)roles, "nonce", NONCE, "command", command);
+    _cleanup_(freep) char *text = json_dumps(envelope, 0);
+    _cleanup_(freep) char *path = signed_path(route, PLAN);
+    call(w, "POST", path, NULL, text);
+}
+
+static bool is_for_shell(const struct command_row *row)
+{
+    enum command_family family;
+    assert_ptr_equal(command_find(row->type, &family), row); /* no type has two rows */
+    return family == FAMILY_SHELL;
+}
+
+/* An agent that is not the leader checks only the command itself, and then forwards it. */
+static void assert_forwarded(struct world *w, const struct command_row *row)
+{
+    const struct effect *answer = find_effect(w, EFFECT_ANSWER);
+    if (answer != NULL)
+        fail_msg("%s is refused: %.*s", row->type, (int)answer->len, (char *)answer->data);
+    assert_non_null(find_effect(w, EFFECT_SEND));
+}
+
+static void only_its_own_route_accepts_a_type(void **state _unused_)
+{
+    const struct command_row *row, *other;
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++) {
+        struct world *w = world_new("hv2");
+        for (size_t k = 0; (other = signed_row(k)) != NULL; k++) {
+            post(w, other->route, TRUST_ADMIN, sample(row));
+            if (strcmp(other->route, row->route) == 0 && !is_for_shell(row))
+                assert_forwarded(w, row);
+            else
+                assert_refused(w, 400, "INVALID", "cannot be sent to");
+        }
+        world_free(w);
+    }
+}
+
+static void only_the_listed_roles_may_sign(void **state _unused_)
+{
+    const struct command_row *row;
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++) {
+        struct world *w = world_new("hv2");
+        for (unsigned role = TRUST_VIEWER; role <= TRUST_ADMIN && !is_for_shell(row); role <<= 1) {
+            json_t *command = sample(row);
+            if (json_object_get(command, "values") != NULL) /* operators may set only tags */
+                json_object_set_new(command, "values",
+                                    json_pack("{s:s}", "tag.host.hv2.rack", "a"));
+            post(w, row->route, role, command);
+            if ((row->roles & role) != 0)
+                assert_forwarded(w, row);
+            else
+                assert_refused(w, 403, "DENIED", "olga");
+        }
+        world_free(w);
+    }
+}
+
+static void an_unknown_member_is_refused(void **state _unused_)
+{
+    const struct command_row *row;
+    struct world *w = world_new("hv2");
+    for (size_t i = 0; (row = signed_row(i)) != NULL; i++) {
+        if (is_for_shell(row))
+            continue;
+        json_t *command = sample(row);
+        json_object_set_new(command, "unheard_of", json_true());
+        post(w, row->route, TRUST_ADMIN, command);
+        assert_refused(w, 501, "UNSUPPORTED", "\"unheard_of\" does not belong to");
+    }
+    world_free(w);
+}
+
+static void a_new_type_waits_for_all_voters(void **state _unused_)
+{
+    static const struct {
+        const char *type, *refusal;
+        unsigned version;
+    } cases[] = {{"roll", "rolling updates", 10},
+                 {"roll-cancel", "rolling updates", 10},
+                 {"config-set", "cluster settings", 13},
+                 {"site-drain", "site drains", 13}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct command_row *row = command_find(cases[i].type, NULL);
+        struct world *w = world_new("hv1");
+        add_host(w, "hv3", false);
+        set_speaks(w, "hv1", VIEW_SPEAKS);
+        set_speaks(w, "hv2", VIEW_SPEAKS);
+        set_speaks(w, "hv3", cases[i].version - 1);
+        post(w, row->route, TRUST_ADMIN, sample(row));
+        assert_refused(w, 503, "UNAVAILABLE", cases[i].refusal);
+        set_speaks(w, "hv3", cases[i].version);
+        post(w, row->route, TRUST_ADMIN, sample(row));
+        assert_non_null(find_effect(w, EFFECT_PROPOSE));
+        world_free(w);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_its_own_route_accepts_a_type),
+        cmocka_unit_test(only_the_listed_roles_may_sign),
+        cmocka_unit_test(an_unknown_member_is_refused),
+        cmocka_unit_test(a_new_type_waits_for_all_voters),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
