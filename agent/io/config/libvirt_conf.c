@@ -4,10 +4,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/io/host/device.h"
+#include "agent/io/host/probe.h"
 #include "proto/base/util.h"
 #include "tls/pki/file.h"
 
 #define CONF_MAX (10u << 20) /* bytes, as libvirt has it */
+#define LOCKD_CONF "qemu-lockd.conf"
 
 int libvirt_conf_read(const char *directory, const char *file, struct virconf *ret, struct err *err)
 {
@@ -52,18 +55,31 @@ static bool is_set(const char *directory, const char *file, const char *key, con
            (to != NULL ? strcmp(value, to) == 0 : value[0] == '/');
 }
 
-/* virtlockd locks the device's own node, which no other host sees, unless it is given a directory
- * (on a file system that they share) for leases. sanlock wants leases unless it is told not to. */
-bool libvirt_locks_devices(const char *directory, bool volume)
+/* libvirt uses the LVM and SCSI directories only if lvs or scsi_id returns a key for the device,
+ * which scsi_id does not for NVMe and RBD devices (virLockManagerLockDaemonAddResource). */
+static const char *lockspace_key(const char *directory, const struct device *device)
 {
-    static const char lockd[] = "qemu-lockd.conf", sanlock[] = "qemu-sanlock.conf";
+    if (device->volume && is_set(directory, LOCKD_CONF, "lvm_lockspace_dir", NULL))
+        return "lvm_lockspace_dir";
+    if (device->scsi && is_set(directory, LOCKD_CONF, "scsi_lockspace_dir", NULL))
+        return "scsi_lockspace_dir";
+    return "file_lockspace_dir";
+}
+
+/* Without a lockspace directory, virtlockd locks the device's own node, which no other host sees.
+ * sanlock requires leases unless it is configured otherwise. */
+bool libvirt_locks_devices(const char *directory, const char *mounts, const struct device *device)
+{
+    static const char sanlock[] = "qemu-sanlock.conf";
+    char lockspace[512];
     if (is_set(directory, "qemu.conf", "lock_manager", "sanlock"))
         return is_set(directory, sanlock, "auto_disk_leases", "1") ||
                !is_set(directory, sanlock, "require_lease_for_disks", "0");
     return is_set(directory, "qemu.conf", "lock_manager", "lockd") &&
-           !is_set(directory, lockd, "auto_disk_leases", "0") &&
-           (is_set(directory, lockd, "file_lockspace_dir", NULL) ||
-            is_set(directory, lockd, volume ? "lvm_lockspace_dir" : "scsi_lockspace_dir", NULL));
+           !is_set(directory, LOCKD_CONF, "auto_disk_leases", "0") &&
+           libvirt_setting(directory, LOCKD_CONF, lockspace_key(directory, device), lockspace,
+                           sizeof lockspace) &&
+           lockspace[0] == '/' && mounts != NULL && probe_is_shared(mounts, lockspace);
 }
 
 bool libvirt_has_lock_manager(const char *directory)

@@ -24,8 +24,9 @@ bool libvirt_setting(const char *directory, const char *file, const char *key, c
                      size_t size);
 
 /* Does libvirt's lock manager, as directory's files have it, keep other hosts from the block device
- * that a VM here uses? volume: it is one of LVM. */
-bool libvirt_locks_devices(const char *directory, bool volume);
+ * that a VM here uses? mounts is the host's mount table, or NULL if that cannot be read. */
+struct device;
+bool libvirt_locks_devices(const char *directory, const char *mounts, const struct device *device);
 
 /* Is there a lock manager at all? Without one nobody looks at a VM's <lease>. */
 bool libvirt_has_lock_manager(const char *directory);

@@ -97,6 +97,7 @@ static void identify_by_wwid(const char *sysfs, const char *name, struct device 
     if (wwid[0] == '\0') /* of NVMe */
         read_line(wwid, sizeof wwid, "%s/block/%s/wwid", sysfs, name);
     ret->shared = is_over_network(sysfs, name);
+    ret->scsi = starts_with(name, "sd");
     if (is_unique(wwid) && codec_text_ok(wwid, CODEC_NAME_MAX))
         memcpy(ret->id, wwid, sizeof wwid);
     else
@@ -199,6 +200,7 @@ static void identify_map(const struct slaves *s, struct device *ret)
     } else if (strcmp(s->ids[0], s->ids[s->n - 1]) != 0) {
         snprintf(ret->why, sizeof ret->why, "its paths lead to different devices");
     } else {
+        ret->scsi = s->last.scsi;
         memcpy(ret->id, s->last.id, sizeof ret->id);
         memcpy(ret->why, s->last.why, sizeof ret->why);
     }

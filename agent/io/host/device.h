@@ -27,6 +27,7 @@ struct device {
     bool shared; /* other hosts may see it, too */
     bool partition;
     bool volume;      /* of LVM */
+    bool scsi;        /* a SCSI disk, or a multipath map of SCSI disks */
     char id[192];     /* "naa.600…"; "vg-lv:HEX"; "": it has none that can be relied on */
     char why[160];    /* shared, without an id: why */
     uint64_t sectors; /* of 512 bytes; 0: not known */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
@@ -19,6 +20,12 @@ char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume)
     if (p != NULL)
         virStoragePoolFree(p);
     return path;
+}
+
+static bool is_locked(const struct device *device)
+{
+    _cleanup_(freep) char *mounts = probe_mounts();
+    return libvirt_locks_devices(LIBVIRT_CONF_DIRECTORY, mounts, device);
 }
 
 /* ---- where the VM is ---- */
@@ -38,8 +45,7 @@ void host_find_devices(virConnectPtr conn, struct domain_xml *d)
         free(disk->device);
         disk->device = xmalloc(sizeof found);
         *disk->device = found;
-        disk->device_locked =
-            found.shared && libvirt_locks_devices(LIBVIRT_CONF_DIRECTORY, found.volume);
+        disk->device_locked = found.shared && is_locked(&found);
     }
 }
 
@@ -185,7 +191,7 @@ int host_admit_devices(virConnectPtr conn, const Skein__VmDetail *vm, struct err
         bool found = find_here(conn, disk, &here);
         if (host_check_device(disk, found ? &here : NULL, err) < 0)
             return -(int)err->code;
-        if (found && disk->locked && !libvirt_locks_devices(LIBVIRT_CONF_DIRECTORY, here.volume))
+        if (found && disk->locked && !is_locked(&here))
             return err_set(err, ERR_INCOMPATIBLE,
                            "NO_DISK_LOCK: disk %s is locked on the source, but libvirt on the "
                            "destination would not lock it; " DEVICE_LOCK_REMEDY,

@@ -95,8 +95,8 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err);
 void subject_done(struct subject *s);
 
 #define DEVICE_LOCK_REMEDY                                                                         \
-    "set scsi_lockspace_dir and lvm_lockspace_dir in qemu-lockd.conf, to a directory that all "    \
-    "hosts share"
+    "set scsi_lockspace_dir, lvm_lockspace_dir or, for NVMe and RBD, file_lockspace_dir in "       \
+    "qemu-lockd.conf to a shared directory"
 
 #define DEVICE_NAME_REMEDY                                                                         \
     "give the VM a whole disk or a linear volume, and assign the disk an NAA or EUI identifier"

@@ -79,6 +79,7 @@ static void disks_are_told_apart(void **state)
         assert_string_equal(d.id, cases[i].named ? cases[i].wwid : "");
         assert_int_equal(d.why[0] == '\0', cases[i].named);
         assert_int_equal(d.sectors, 2048);
+        assert_true(d.scsi);
         tree_drop(&t);
     }
 }
@@ -96,6 +97,7 @@ static void nvme_by_its_transport(void **state)
               "echo rdma >block/nvme2n1/device/transport");
     assert_string_equal(identify(&t, "nvme0n1").id, "uuid.7c1d");
     assert_true(identify(&t, "nvme0n1").shared);
+    assert_false(identify(&t, "nvme0n1").scsi);
     assert_string_equal(identify(&t, "nvme1n1").id, "eui.0025");
     assert_false(identify(&t, "nvme1n1").shared);
     assert_string_equal(identify(&t, "nvme2n1").id, "");
@@ -119,6 +121,7 @@ static void rbd_images_by_their_ids(void **state)
     assert_string_equal(identify(&t, "rbd11").id, "rbd." CEPH ".3.5e3f6b8b4567");
     assert_string_equal(identify(&t, "rbd2").id, ""); /* format 1 */
     assert_string_equal(identify(&t, "rbd3").id, "");
+    assert_false(identify(&t, "rbd0").scsi);
     assert_true(identify(&t, "rbd0").shared && identify(&t, "rbd2").shared);
     assert_true(identify(&t, "dm-0").shared && identify(&t, "dm-0").id[0] != '\0');
     tree_drop(&t);
@@ -272,23 +275,27 @@ static void paths_that_are_no_devices(void **state)
 /* virtlockd's own locks on /dev do not leave the host. */
 static void locks_that_other_hosts_see(void **state)
 {
+    static const char mounts[] = "/dev/sda1 / ext4 rw 0 0\nfiler:/locks /x nfs4 rw 0 0\n";
     (void)state;
 
     static const struct {
         const char *qemu, *lockd, *sanlock;
-        bool disk, volume;
+        bool disk, volume, other;
     } cases[] = {
-        {"", "scsi_lockspace_dir = \"/x\"", "", false, false},
-        {"lock_manager = \"lockd\"", "", "", false, false},
-        {"lock_manager = \"lockd\"", "scsi_lockspace_dir = \"/x\"", "", true, false},
-        {"lock_manager = \"lockd\"", "lvm_lockspace_dir = \"/x\"", "", false, true},
-        {"lock_manager = \"lockd\"", "file_lockspace_dir = \"/x\"", "", true, true},
+        {"", "scsi_lockspace_dir = \"/x\"", "", false, false, false},
+        {"lock_manager = \"lockd\"", "", "", false, false, false},
+        {"lock_manager = \"lockd\"", "scsi_lockspace_dir = \"/x\"", "", true, false, false},
+        {"lock_manager = \"lockd\"", "lvm_lockspace_dir = \"/x\"", "", false, true, false},
+        {"lock_manager = \"lockd\"", "file_lockspace_dir = \"/x\"", "", true, true, true},
+        {"lock_manager = \"lockd\"", "file_lockspace_dir = \"/local\"", "", false, false, false},
+        {"lock_manager = \"lockd\"", "file_lockspace_dir = \"/x\"\nscsi_lockspace_dir = \"/local\"",
+         "", false, true, true},
         {"lock_manager = \"lockd\"", "file_lockspace_dir = \"/x\"\nauto_disk_leases = 0", "", false,
-         false},
-        {"lock_manager = \"sanlock\"", "", "", true, true},
-        {"lock_manager = \"sanlock\"", "", "require_lease_for_disks = 0", false, false},
+         false, false},
+        {"lock_manager = \"sanlock\"", "", "", true, true, true},
+        {"lock_manager = \"sanlock\"", "", "require_lease_for_disks = 0", false, false, false},
         {"lock_manager = \"sanlock\"", "", "auto_disk_leases = 1\nrequire_lease_for_disks = 0",
-         true, true},
+         true, true, true},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -298,8 +305,12 @@ static void locks_that_other_hosts_see(void **state)
                       ">qemu-sanlock.conf",
                       cases[i].qemu, cases[i].lockd, cases[i].sanlock);
         tree_make(&t, make);
-        assert_int_equal(libvirt_locks_devices(t.path, false), cases[i].disk);
-        assert_int_equal(libvirt_locks_devices(t.path, true), cases[i].volume);
+        assert_int_equal(libvirt_locks_devices(t.path, mounts, &(struct device){.scsi = true}),
+                         cases[i].disk);
+        assert_int_equal(libvirt_locks_devices(t.path, mounts, &(struct device){.volume = true}),
+                         cases[i].volume);
+        assert_int_equal(libvirt_locks_devices(t.path, mounts, &(struct device){0}),
+                         cases[i].other);
         tree_drop(&t);
     }
 }
