@@ -5,6 +5,7 @@
  * receivers to report that. */
 #include "agent/core/api/api.h"
 #include "agent/core/base/health_report.h"
+#include "agent/core/orders/storage.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/certificates/renewer.h"
@@ -338,7 +339,8 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
     int rc = command_open(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
                           call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
-                   check_changes(a, settings_command_values(&c), &err) == 0))
+                   (storage_check_command(&c, &err) == 0 &&
+                    check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)
         http_json_err(a->http, token, &err, api_status_of(err.code));

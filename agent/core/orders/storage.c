@@ -3,11 +3,24 @@
 #include "agent/core/orders/tags.h"
 
 /* Operators may set tags, but only an admin may lift the lock requirement. */
-static bool exceeds_role(const struct settings *settings, const char *setting, const char *key)
+static bool exceeds_role(const char *key, const char *value, unsigned roles)
 {
-    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 &&
-           storage_unlocked_read(settings_get(settings, setting)) &&
-           (settings_vote(settings, setting)->roles & TRUST_ADMIN) == 0;
+    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_read(value) &&
+           (roles & TRUST_ADMIN) == 0;
+}
+
+int storage_check_command(const struct trust_command *c, struct err *err)
+{
+    const char *setting;
+    json_t *value;
+    json_object_foreach(settings_command_values(c), setting, value)
+    {
+        struct tag_key tag;
+        if (tag_setting_parse(setting, &tag) &&
+            exceeds_role(tag.key, json_string_value(value), c->roles))
+            return err_set(err, ERR_DENIED, "only an admin may set the tag %s=allow", tag.key);
+    }
+    return 0;
 }
 
 static const char *tag_of(const struct settings *settings, const Skein__VmDetail *vm,
@@ -18,7 +31,7 @@ static const char *tag_of(const struct settings *settings, const Skein__VmDetail
     const char *value = tags_get(settings, TAG_VM, vm->uuid, key);
     if (value != NULL) {
         _cleanup_(freep) char *setting = tag_setting(TAG_VM, vm->uuid, key);
-        if (!exceeds_role(settings, setting, key))
+        if (!exceeds_role(key, value, settings_vote(settings, setting)->roles))
             return value;
     }
     for (size_t i = 0; i < vm->n_tags; i++)

@@ -8,6 +8,10 @@
 #include "agent/core/orders/settings.h"
 #include "planner/core/model/storage_rule.h"
 
+/* Refuses a settings command with a tag that the readers below would ignore. The voters do not call
+ * this, because all versions must apply a command identically. */
+int storage_check_command(const struct trust_command *c, struct err *err);
+
 enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm);
 
 /* May the VM migrate although no lock guards its disks, by the rule or by an admin's exception? */
