@@ -18,20 +18,21 @@ static json_t *decimal(milli value)
 static json_t *figures_of(const struct model *m, int host)
 {
     const struct model_host *h = &m->hosts[host];
-    int64_t running = 0, memory = 0;
+    int64_t running = 0, local = 0, memory = 0;
     for (int i = 0; i < h->n_vms; i++) {
         const struct model_vm *vm = &m->vms[h->vms[i]];
         running += vm->state == VM_RUNNING;
+        local += vm->state == VM_RUNNING && fit_has_local_disk(vm, h);
         if (vm->state == VM_RUNNING && vm->memory_mib != QUANTITY_UNKNOWN)
             memory += vm->memory_mib;
     }
-    return json_pack("{s:s, s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "name",
+    return json_pack("{s:s, s:s, s:I, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "name",
                      h->name, "state", host_state_name(h->state), "vms", (json_int_t)running,
-                     "cores", decimal(h->cores), "used_cores", decimal(h->used_cores), "memory_mib",
-                     (json_int_t)memory, "used_mib", whole(h->used_mib), "total_mib",
-                     whole(h->total_mib), "cpu_celsius", decimal(h->cpu_celsius), "cpu_max_celsius",
-                     decimal(h->cpu_max_celsius), "inlet_celsius", decimal(h->inlet_celsius),
-                     "watts", decimal(h->watts));
+                     "local_vms", (json_int_t)local, "cores", decimal(h->cores), "used_cores",
+                     decimal(h->used_cores), "memory_mib", (json_int_t)memory, "used_mib",
+                     whole(h->used_mib), "total_mib", whole(h->total_mib), "cpu_celsius",
+                     decimal(h->cpu_celsius), "cpu_max_celsius", decimal(h->cpu_max_celsius),
+                     "inlet_celsius", decimal(h->inlet_celsius), "watts", decimal(h->watts));
 }
 
 /* ---- differences: what some hosts have, and others not ---- */

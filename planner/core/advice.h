@@ -17,6 +17,7 @@ struct advice_hooks {
 /* A new reference; unknown values are null:
  *   {"hosts": [{"name", "state", "vms", "cores", "used_cores", "memory_mib", "used_mib",
  *               "total_mib", "cpu_celsius", "cpu_max_celsius", "inlet_celsius", "watts",
+ *               "local_vms",                                     VMs with a local disk
  *               "loss": {"vms": [NAME...], "missing_mib"},       VMs that could not restart
  *               "works": {"moves", "ms", "stays": [NAME...]},    its drain
  *               "estimated": true}],                             if these two come from a greedy

@@ -93,31 +93,39 @@ static void assess_greedily(struct assessment *a, const struct greedy *g, int ho
     int n = survive_restart(g->survive, host, moves), n_moves = 0;
     int64_t at_once = MAX(MIN(MIN(m->limits.outflow_per_host, m->limits.total), n), 1);
     int64_t ms = 0, missing_mib = 0;
-    json_t *stays = json_array();
+    json_t *stays = json_array(), *lost = json_array();
     for (const struct planner_move *move = moves; move < moves + n; move++) {
         char code[64];
         struct fit_refusal why;
         struct migration_choice how;
         struct planner_estimate estimate;
-        if (refusal_of(g, *move, code, &why) != FIT_OK) {
+        bool is_refused = refusal_of(g, *move, code, &why) != FIT_OK;
+        bool is_local = fit_has_local_disk(&m->vms[move->vm], &m->hosts[host]);
+        if (is_refused || is_local) {
+            json_array_append_new(lost, json_string(vm_label(&m->vms[move->vm])));
+            missing_mib = sat_add(missing_mib, known_or_zero(m->vms[move->vm].memory_mib));
+        }
+        if (is_refused) {
             json_array_append_new(stays, json_string(vm_label(&m->vms[move->vm])));
             json_array_append_new(a->stuck[host], stuck_json(m, move->vm, code, &why));
-            missing_mib = sat_add(missing_mib, known_or_zero(m->vms[move->vm].memory_mib));
             a->doubtful[host] |= g->l->movable[move->vm] == FIT_OK;
         } else if (n_moves++ % at_once == 0) { /* the largest VM of a step */
-            predict_move(m, move->vm, host, move->to, false, at_once, 1, &how, &estimate);
+            predict_move(m, move->vm, host, move->to, is_local, at_once, 1, &how, &estimate);
             ms = sat_add(ms, estimate.ms);
         }
     }
-    set_loss(host_json(a, host), json_copy(stays), missing_mib);
+    set_loss(host_json(a, host), lost, missing_mib);
     set_works(host_json(a, host), n_moves, ms, stays);
     json_object_set_new(host_json(a, host), "estimated", json_true());
 }
 
 static void assess_all_greedily(struct assessment *a)
 {
-    const struct planner_problem p = {
-        .model = a->m, .mode = PLANNER_MOVES, .now = a->m->taken_at, .override_holds = true};
+    const struct planner_problem p = {.model = a->m,
+                                      .mode = PLANNER_MOVES,
+                                      .now = a->m->taken_at,
+                                      .override_holds = true,
+                                      .job_class = "drain"};
     _cleanup_(verdicts_done) struct verdicts none;
     verdicts_init(&none, &p);
     _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);

@@ -13,6 +13,7 @@
 #include "agent/ctl/survey/survey_hosts.h"
 #include "agent/ctl/survey/survey_page.h"
 #include "agent/ctl/survey/survey_policy.h"
+#include "agent/ctl/survey/survey_storage.h"
 #include "agent/ctl/survey/survey_text.h"
 #include "agent/survey/collect.h"
 #include "planner/core/advice.h"
@@ -178,8 +179,8 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
     return xstrdup(text + 1);
 }
 
-static int make_advice(const struct options *o, const struct survey_input *in, json_t **ret,
-                       struct err *err)
+static int evaluate_all(const struct options *o, const struct survey_input *in, json_t **ret,
+                        struct err *err)
 {
     const struct advice_hooks hooks = {.drain = survey_drain, .progress = show_assessed};
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
@@ -199,6 +200,21 @@ static int make_advice(const struct options *o, const struct survey_input *in, j
     json_object_update_new(
         advice, json_pack("{s:O, s:O, s:O*}", "balance", balance, "night", night, "policy", own));
     *ret = TAKE_PTR(advice);
+    return 0;
+}
+
+static int make_advice(const struct options *o, const struct survey_input *given, json_t **ret,
+                       struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(model_freep) struct model *assumed = NULL;
+    size_t len = 0;
+    if (survey_storage_assume(given, &text, &len, err) < 0 ||
+        (text != NULL && model_parse(text, len, &assumed, err) < 0) ||
+        evaluate_all(o, text != NULL ? &(struct survey_input){text, len, assumed} : given, ret,
+                     err) < 0)
+        return -(int)err->code;
+    json_object_set_new(*ret, "storage", survey_storage(given->model, *ret));
     return 0;
 }
 

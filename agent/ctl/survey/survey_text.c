@@ -71,9 +71,14 @@ char *survey_loss(const json_t *advice, const json_t *host)
     const char *first = json_string_value(json_array_get(vms, 0));
     const json_t *stuck = survey_stuck(advice, text_or(host, "name", ""), first);
     _cleanup_(freep) char *names = survey_names(vms, 3);
+    const char *why = "the other hosts lack the capacity";
+    if (number_at(host, "local_vms") >= (int64_t)n)
+        why = "the disks are on the failed host";
+    else if (number_at(host, "local_vms") > 0)
+        why = "some disks are on the failed host";
     return xasprintf("%s (%s) cannot restart on another host: %s", names,
                      text_mib(number_at(host, "loss.missing_mib"), text),
-                     text_or(stuck, "message", "the other hosts lack the capacity"));
+                     text_or(stuck, "message", why));
 }
 
 int64_t survey_percent(milli part, milli whole)
@@ -200,12 +205,33 @@ static void say_stuck(const json_t *stuck, json_t *to)
         say(to,
             xasprintf("%zu VM%s cannot move%s %s%s%s.", n, plural(n),
                       n == 1 ? ":" : ". For example,", named ? "" : vm, named ? "" : ": ", why));
+    if (strstr(text_or(first, "relax", ""), "storage.") != NULL)
+        say(to, xasprintf("To let %s move, %s.", vm, text_at(first, "relax")));
 }
 
 /* A prediction is not accurate to the millisecond. */
 static const char *about(int64_t ms, char ret[TEXT_SIZE])
 {
     return text_age(MAX(sat_add(ms, 500) / 1000, 1) * 1000, ret);
+}
+
+static void say_storage(const json_t *storage, json_t *to)
+{
+    char size[TEXT_SIZE], time[TEXT_SIZE];
+    int64_t copies = number_at(storage, "copies.vms"),
+            unlocked = number_at(storage, "unlocked.vms");
+    if (copies > 0)
+        say(to, xasprintf("%lld %s with a disk copy of %s in about %s.", (long long)copies,
+                          copies == 1 ? "VM moves" : "VMs move",
+                          text_mib(number_at(storage, "copies.mib"), size),
+                          about(number_at(storage, "copies.ms"), time)));
+    if (unlocked > 0)
+        say(to, xasprintf("%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
+                          (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move"));
+    if (text_at(storage, "command") != NULL)
+        say(to, xasprintf("This report assumes that you allow such moves. skein setup asks you, or "
+                          "you can run: %s",
+                          text_at(storage, "command")));
 }
 
 static void say_balance(const json_t *advice, json_t *to)
@@ -299,6 +325,7 @@ json_t *survey_sentences(const json_t *advice)
     say_heat(hosts, out);
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
+    say_storage(json_object_get(advice, "storage"), out);
     say_balance(advice, out);
     say_night(advice, out);
     say_works(hosts, out);

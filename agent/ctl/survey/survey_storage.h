@@ -1,0 +1,22 @@
+/* survey_storage.h - the part of a survey that depends on the storage settings.
+ * Hosts without agents have no settings, so the survey assumes those that skein setup proposes. */
+#ifndef SKEIN_AGENT_CTL_SURVEY_SURVEY_STORAGE_H
+#define SKEIN_AGENT_CTL_SURVEY_SURVEY_STORAGE_H
+
+#include <jansson.h>
+
+#include "agent/ctl/survey/survey_policy.h"
+
+/* Returns the snapshot with the missing settings in *ret (to be freed), or NULL if none is missing.
+ */
+int survey_storage_assume(const struct survey_input *in, char **ret, size_t *ret_len,
+                          struct err *err);
+
+/* `given` is the snapshot before the assumption, and `advice` describes the snapshot after it.
+ * Returns a new reference; the numbers leave out the VMs that cannot move anyway:
+ *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other
+ *    "unlocked": {"vms"},             VMs that need storage.unlocked
+ *    "command"}                       sets the assumed settings; null if there are none */
+json_t *survey_storage(const struct model *given, const json_t *advice);
+
+#endif
