@@ -127,10 +127,13 @@ static void warn_of_expiry(const struct signer *s)
             SHELL("skein user renew %s", s->name));
 }
 
-int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
-              struct err *err)
+/* Without a known cluster, the agent that cli names is asked. */
+static int open_signer(const struct cli *cli, const struct cluster *known,
+                       const struct sign_args *args, struct signer **ret, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *s = xcalloc(1, sizeof *s);
+    if (known != NULL)
+        s->cluster = *known;
     _cleanup_(freep) char *beside = args_certificate(args->key);
     const char *certificate = args->certificate != NULL ? args->certificate : beside;
     int64_t seconds = args->lifetime_default > 0 ? args->lifetime_default : LIFETIME_S;
@@ -140,7 +143,7 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
                             (void *)(uintptr_t)args->passphrase_file, &s->identity, err)) < 0 ||
         (args->lifetime != NULL &&
          (rc = duration_parse("--lifetime", args->lifetime, longest(args), &seconds, err)) < 0) ||
-        (rc = ask_cluster(cli, &s->cluster, err)) < 0 ||
+        (known == NULL && (rc = ask_cluster(cli, &s->cluster, err)) < 0) ||
         (rc = identity_name(s->identity, s->cluster.name, s->name, err)) < 0)
         return rc;
     warn_of_expiry(s);
@@ -148,6 +151,18 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
     s->lifetime = (msec)seconds * 1000;
     *ret = TAKE_PTR(s);
     return 0;
+}
+
+int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
+              struct err *err)
+{
+    return open_signer(cli, NULL, args, ret, err);
+}
+
+int sign_open_for(const struct cluster *cluster, const struct sign_args *args, struct signer **ret,
+                  struct err *err)
+{
+    return open_signer(NULL, cluster, args, ret, err);
 }
 
 void sign_close(struct signer *signer)

@@ -39,11 +39,15 @@ int sign_check(const struct cli *cli, struct sign_args *args);
 /* The same for a dry run, which needs no key. */
 int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
+struct cluster;
 struct signer; /* opaque: an opened key, and the cluster it signs for */
 
 /* Loads the key and asks the agent which cluster it serves; refuses a certificate of another. */
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err);
+/* The same without an agent. */
+int sign_open_for(const struct cluster *cluster, const struct sign_args *args, struct signer **ret,
+                  struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);    /* as the certificate says it */

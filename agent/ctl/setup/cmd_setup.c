@@ -10,11 +10,14 @@
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/canon.h"
+#include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/pki.h"
 
 #define HOSTS_MAX 1000
+#define SETTINGS_COMMAND_MAX 65536 /* bytes, with the signer's certificate */
 
 static const char help[] =
     "usage: skein setup [OPTION]... HOST...             set up hosts from a workstation, over ssh\n"
@@ -47,7 +50,12 @@ static const char help[] =
     "                        directory, or else the hosts' repositories); for a mixed cluster,\n"
     "                        use the subdirectories 12, 13, 24.04, el9 and el10\n"
     "  --network PREFIX      connect the hosts through addresses with this prefix, such as\n"
-    "                        10.0.5.\n\n"
+    "                        10.0.5.\n"
+    "  --storage-local RULE  which jobs may copy local disks: stay, drain or always\n"
+    "  --storage-unlocked RULE  whether VMs on Ceph RBD and on other disks without locks may\n"
+    "                        migrate: refuse or allow\n\n"
+    "If the VMs of a new cluster need one of these two settings, the command proposes drain or\n"
+    "allow, and --yes accepts the proposal. An existing cluster changes only with the options.\n\n"
     "Options for a single host:\n"
     "  --certificates DIR    the output of skein cert issue for this host (default: use the\n"
     "                        installed certificates)\n"
@@ -60,14 +68,16 @@ static const char help[] =
     "needs passwordless sudo.\n\n"
     "Examples:\n"
     "  skein setup hv1 hv2 hv3\n"
+    "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
     "  skein setup --witness w1 hv1 hv2\n"
     "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
     "  skein setup --undo hv3\n";
 
 struct setup_args {
     const char *hosts, *inventory, *limit, *directory, *cluster, *admin, *passphrase_file,
-        *packages, *network, *certificates, *peers, *voters, *address, *order, *witness;
-    bool yes, dry_run, undo, facts;
+        *packages, *network, *certificates, *peers, *voters, *address, *order, *witness,
+        *storage_local, *storage_unlocked;
+    bool yes, dry_run, undo, facts, signed_settings;
 };
 
 static enum host_consent consent_of(const struct setup_args *a)
@@ -183,6 +193,15 @@ static int this_host(const struct setup_args *a, struct err *err)
     return rc < 0 ? rc : host_setup(order, consent_of(a), err);
 }
 
+/* Passes a signed command from the workstation to this host's agent (fleet_storage.c). */
+static int post_settings(const struct cli *cli, struct err *err)
+{
+    _cleanup_(freep) char *envelope = NULL;
+    _cleanup_json_ json_t *answer = NULL;
+    int rc = file_read_text("-", SETTINGS_COMMAND_MAX, &envelope, NULL, err);
+    return rc < 0 ? rc : cli_call(cli, "/v1/config", envelope, &answer, err);
+}
+
 /* ---- a fleet ---- */
 
 static char *own_name(void)
@@ -244,8 +263,24 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
                                     .packages = a->packages,
                                     .network = a->network,
                                     .witness = witness.n > 0 ? witness.hosts[0].name : NULL,
+                                    .storage_local = a->storage_local,
+                                    .storage_unlocked = a->storage_unlocked,
                                     .consent = consent_of(a)};
     return fleet_setup(&hosts, &o, err);
+}
+
+static int check_storage_options(const struct setup_args *a, bool many, struct err *err)
+{
+    if ((a->storage_local != NULL || a->storage_unlocked != NULL) && (!many || a->undo))
+        return err_set(err, ERR_INVALID,
+                       "--storage-local and --storage-unlocked apply only when you set up hosts "
+                       "from a workstation; use skein config set instead");
+    if (a->storage_local != NULL &&
+        storage_check_setting(STORAGE_LOCAL_KEY, a->storage_local, err) < 0)
+        return -(int)err->code;
+    if (a->storage_unlocked != NULL)
+        return storage_check_setting(STORAGE_UNLOCKED_KEY, a->storage_unlocked, err);
+    return 0;
 }
 
 int cmd_setup(int argc, char **argv)
@@ -256,6 +291,9 @@ int cmd_setup(int argc, char **argv)
                                          {"undo", '\0', &a.undo, NULL},
                                          {"facts", '\0', &a.facts, NULL},
                                          {"order", '\0', NULL, &a.order},
+                                         {"signed-settings", '\0', &a.signed_settings, NULL},
+                                         {"storage-local", '\0', NULL, &a.storage_local},
+                                         {"storage-unlocked", '\0', NULL, &a.storage_unlocked},
                                          {"hosts", '\0', NULL, &a.hosts},
                                          {"inventory", 'i', NULL, &a.inventory},
                                          {"limit", '\0', NULL, &a.limit},
@@ -284,6 +322,10 @@ int cmd_setup(int argc, char **argv)
                                "to set up the local host");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
         return cli_usage(&cli, "--limit requires --inventory");
+    if (check_storage_options(&a, many, &err) < 0)
+        return cli_usage(&cli, "%s", err.msg);
+    if (a.signed_settings)
+        return post_settings(&cli, &err) < 0 ? cli_failed(&err) : 0;
     if (a.facts) {
         _cleanup_json_ json_t *facts = host_facts();
         cli_print_json(facts);

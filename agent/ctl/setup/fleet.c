@@ -221,7 +221,8 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         return MIN(rc, 0);
     fleet_remember(f);
     fleet_warn_without_witness(f);
-    if (changes == 0) {
+    fleet_show_storage(f);
+    if (changes == 0 && o->storage_local == NULL && o->storage_unlocked == NULL) {
         fputs(HOST_NOTHING, stdout);
         if (f->is_new || o->consent == HOST_DRY_RUN)
             return 0;
@@ -239,7 +240,8 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         (f->is_new && (rc = open_identity(f, o->directory, err)) < 0) ||
         (rc = fleet_write_notes(f->notes, o->directory, err)) < 0)
         return rc;
-    printf("setting up %zu host%s\n", changes, changes == 1 ? "" : "s");
+    if (changes > 0)
+        printf("setting up %zu host%s\n", changes, changes == 1 ? "" : "s");
     fflush(stdout);
     if (tell_all(ssh, f, tasks, true, &changes, err) < 0)
         rc = err_wrap(err, "setup did not finish (run the same command again to continue, or use "

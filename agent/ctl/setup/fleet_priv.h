@@ -50,6 +50,17 @@ void fleet_retire_issuer(json_t *notes, const char *name, const char *address);
 /* Creates the admin's context, or adds the hosts to the existing one. */
 void fleet_write_context(const struct fleet *f);
 
+/* An admin whose key is in the identity directory, preferably the one that --admin names; or NULL.
+ */
+const char *fleet_admin_with_key(const struct fleet *f);
+
+/* ---- fleet_storage.c ---- */
+
+/* Prints the storage settings that the options ask for. */
+void fleet_show_storage(const struct fleet *f);
+/* Stores them. For a new cluster, also proposes the settings that its VMs need. */
+int fleet_set_storage(const struct ssh *ssh, const struct fleet *f, struct err *err);
+
 /* ---- fleet_known.c ---- */
 
 /* How ssh gets to its hosts, into the notes; and from there, to those that are not named. */

@@ -45,10 +45,9 @@ void fleet_show_block_disks(const struct ssh *ssh, const struct fleet *f)
     }
     if (where.len > 0)
         printf("running VMs with disks on block devices:%s\n"
-               "A migration requires a disk lock, which these VMs only take when they start. "
-               "Restart each\n"
-               "VM,\n"
-               "or exempt it with skein except; see docs/how-to/san-storage.md.\n\n",
+               "If a device is shared, its VM takes a disk lock only when it starts. Restart each "
+               "such\n"
+               "VM, or set storage.unlocked to allow; see docs/how-to/san-storage.md.\n\n",
                where.data);
 }
 
@@ -107,13 +106,14 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
                  struct err *err)
 {
     bool all = settles(ssh, f, &tasks[0]);
+    int rc = all ? fleet_set_storage(ssh, f, err) : 0;
     if (f->options->leaving == NULL) {
         ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
         show_findings(f, tasks);
         ssh_all(ssh, "skein status " HOST_SOCKET, tasks, 1);
         fputs(tasks[0].out != NULL ? tasks[0].out : "", stdout);
     }
-    return all ? 0
+    return all ? rc
                : err_set(err, ERR_UNAVAILABLE,
                          "the hosts are set up, but did not connect to each other within %d s; "
                          "check that port 7440 is open between them",

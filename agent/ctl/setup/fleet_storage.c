@@ -1,0 +1,130 @@
+/* fleet_storage.c - sets storage.local and storage.unlocked when the cluster is running.
+ * The agents report which storage the VMs use. The workstation signs the settings with the admin's
+ * key, and a host passes them to its agent, because ssh may be the only way to the hosts. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/storage_needs.h"
+#include "agent/ctl/setup/fleet_priv.h"
+#include "proto/canon.h"
+
+#define ATTEMPTS 15 /* a second apart, while the new cluster settles */
+
+static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *command)
+{
+    struct ssh_task task = {.host = f->hosts[0].to};
+    ssh_all(ssh, command, &task, 1);
+    json_t *answer = task.status == 0 ? json_loads(task.out, 0, NULL) : NULL;
+    ssh_task_done(&task);
+    return answer;
+}
+
+/* A new leader learns the number of each host's VMs before their details. */
+static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
+{
+    _cleanup_json_ json_t *status = ask(ssh, f, "skein status -o json " HOST_SOCKET);
+    size_t expected = (size_t)json_integer_value(json_object_get(status, "vms"));
+    for (int attempt = 1;; attempt++) {
+        _cleanup_json_ json_t *answer = ask(ssh, f, "skein vms -o json " HOST_SOCKET);
+        json_t *vms = json_object_get(answer, "vms");
+        if (json_array_size(vms) >= expected || attempt == ATTEMPTS)
+            return json_incref(vms);
+        sleep(1);
+    }
+}
+
+static struct storage_needs detect(const struct ssh *ssh, const struct fleet *f)
+{
+    _cleanup_json_ json_t *vms = list_vms(ssh, f);
+    struct storage_needs needs = storage_needs_count(vms);
+    if (f->options->storage_local != NULL)
+        needs.local = 0;
+    if (f->options->storage_unlocked != NULL)
+        needs.unlocked = 0;
+    return needs;
+}
+
+static bool user_agrees(const struct fleet *f, const struct storage_needs *needs)
+{
+    struct err declined;
+    if (needs->local > 0)
+        printf(
+            "\nVMs with local disks: %zu\n"
+            "With storage.local set to drain, a drain, a rolling update or a critically hot host\n"
+            "copies these disks to another host, and then deletes the originals.\n",
+            needs->local);
+    if (needs->unlocked > 0)
+        printf(
+            "\nVMs with shared disks that no lock guards, such as Ceph RBD images: %zu\n"
+            "With storage.unlocked set to allow, these VMs migrate. The destination stays paused\n"
+            "until the source has stopped, so that only one copy writes to a disk.\n",
+            needs->unlocked);
+    return host_agree(f->options->consent, "Allow Skein to migrate these VMs?", &declined) == 0;
+}
+
+static int sign_values(const struct fleet *f, json_t *values, char **ret, struct err *err)
+{
+    const struct fleet_options *o = f->options;
+    const char *admin = fleet_admin_with_key(f);
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (admin == NULL)
+        return err_set(err, ERR_NOT_FOUND, "%s contains no admin's key", o->directory);
+    _cleanup_(freep) char *key = xasprintf("%s/people/%s.key", o->directory, admin);
+    const struct sign_args args = {.key = key, .passphrase_file = o->passphrase_file};
+    if (sign_open_for(&f->authority.cluster, &args, &signer, err) < 0)
+        return -(int)err->code;
+    return sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values), ret,
+                     err);
+}
+
+static int store(const struct ssh *ssh, const struct fleet *f, json_t *values, struct err *err)
+{
+    _cleanup_(freep) char *envelope = NULL;
+    if (sign_values(f, values, &envelope, err) < 0)
+        return -(int)err->code;
+    struct ssh_task task = {.host = f->hosts[0].to, .input = envelope, .len = strlen(envelope)};
+    for (int attempt = 1;; attempt++) {
+        ssh_all(ssh, "skein setup --signed-settings " HOST_SOCKET, &task, 1);
+        if (task.status == 0 || attempt == ATTEMPTS)
+            break;
+        sleep(1);
+    }
+    int rc = fleet_failures(&task, 1, err);
+    ssh_task_done(&task);
+    return rc;
+}
+
+static json_t *values_of_options(const struct fleet_options *o)
+{
+    return json_pack("{s:s*, s:s*}", STORAGE_LOCAL_KEY, o->storage_local, STORAGE_UNLOCKED_KEY,
+                     o->storage_unlocked);
+}
+
+void fleet_show_storage(const struct fleet *f)
+{
+    _cleanup_json_ json_t *values = values_of_options(f->options);
+    _cleanup_(freep) char *command = storage_settings_command(values);
+    if (command != NULL)
+        printf("== cluster settings\n%s\n\n", command);
+}
+
+int fleet_set_storage(const struct ssh *ssh, const struct fleet *f, struct err *err)
+{
+    _cleanup_json_ json_t *values = values_of_options(f->options);
+    const struct storage_needs needs = f->is_new ? detect(ssh, f) : (struct storage_needs){0};
+    _cleanup_json_ json_t *proposed = storage_needs_settings(&needs);
+    _cleanup_(freep) char *later = storage_settings_command(proposed);
+    if (later != NULL && user_agrees(f, &needs))
+        json_object_update(values, proposed);
+    else if (later != NULL)
+        printf("These VMs will not migrate. To change that, run: %s\n\n", later);
+    _cleanup_(freep) char *command = storage_settings_command(values);
+    if (command == NULL)
+        return 0;
+    if (store(ssh, f, values, err) < 0)
+        return err_wrap(err, "the hosts are set up, but the storage settings are not (try: %s)",
+                        command);
+    printf("applied: %s\n\n", command);
+    return 0;
+}
