@@ -5,6 +5,7 @@
 #include "planner/core/model/prefetch.h"
 #include "planner/core/place_priv.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define ANONYMOUS "the new VM"
 /* The expected use of one vCPU in thousandths of a core, if no running VM has been measured. */
@@ -16,11 +17,6 @@
 static const char *const vm_fields[] = {"name",          "uuid",     "owner",     "vcpus",
                                         "memory_mib",    "machine",  "cpu_model", "cpu_features",
                                         "hugepages_kib", "networks", "needs"};
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
 
 static int64_t number_or(const json_t *object, const char *key, int64_t fallback)
 {
@@ -143,7 +139,7 @@ static int describe(struct place_job *job, const json_t *request, json_t *vm, st
 /* The members of a group are named NAME-1, NAME-2 and so on. */
 static void list_vms(struct place_job *job, json_t *vm)
 {
-    const char *name = text_of(vm, "name");
+    const char *name = text_at(vm, "name");
     for (int i = 1; i <= job->count; i++) {
         json_t *one = json_copy(vm);
         if (job->count > 1)
@@ -196,7 +192,7 @@ static void list_reserved(struct place_job *job, const json_t *reserved, json_t 
         job->previous_host[k] = MODEL_NONE;
     for (size_t i = 0; i < json_array_size(reserved); i++) {
         json_t *vm = json_object_get(json_array_get(reserved, i), "vm");
-        const char *name = text_of(json_array_get(reserved, i), "host");
+        const char *name = text_at(json_array_get(reserved, i), "host");
         int host = name != NULL ? model_find_host(job->base, name) : MODEL_NONE;
         bool own = false;
         for (size_t k = 0; k < json_array_size(job->vms) && !own; k++) {
@@ -207,7 +203,7 @@ static void list_reserved(struct place_job *job, const json_t *reserved, json_t 
         if (host == MODEL_NONE || own || !json_is_object(vm))
             continue;
         if (place_vm_migrates(vm)) {
-            add_arrival(job, text_of(vm, "uuid"), host);
+            add_arrival(job, text_at(vm, "uuid"), host);
             continue;
         }
         job->reserved_host[job->n_reserved++] = host;
@@ -321,7 +317,7 @@ static int find_created(struct place_job *job, struct err *err)
 {
     for (size_t i = 0; i < json_array_size(job->vms); i++) {
         const json_t *vm = json_array_get(job->vms, i);
-        const char *uuid = text_of(vm, "uuid"), *name = text_of(vm, "name");
+        const char *uuid = text_at(vm, "uuid"), *name = text_at(vm, "name");
         int v = uuid != NULL ? model_find_vm(job->base, uuid) : MODEL_NONE;
         if (v == MODEL_NONE && name != NULL) {
             int rc = find_vm(job->base, name, &v, err);
@@ -358,7 +354,7 @@ static int take_existing(struct place_job *job, const json_t *request, struct er
     if (known < json_object_size(request))
         return err_set(err, ERR_INVALID,
                        "an existing VM cannot be combined with a size, tags, a name or a count");
-    int rc = find_vm(job->base, text_of(request, "vm"), &job->existing, err);
+    int rc = find_vm(job->base, text_at(request, "vm"), &job->existing, err);
     if (rc < 0)
         return rc;
     job->kind = vm_takes_resources(&job->base->vms[job->existing]) ? PLACE_MIGRATE : PLACE_START;
@@ -379,22 +375,22 @@ int place_job_init(struct model_base *base, const json_t *request, const json_t 
         .count = (int)number_or(request, "count", 1),
         .vms = json_array(),
         .warnings = json_array(),
-        .arch = text_of(request, "arch"),
+        .arch = text_at(request, "arch"),
         .n_plus = number_or(request, "n_plus", QUANTITY_UNKNOWN),
         .reserve_s = number_or(request, "reserve_seconds", PLACE_RESERVE_DEFAULT_S),
         .copy_storage = json_is_true(json_object_get(request, "copy_storage")),
         .skip_policies = json_is_true(json_object_get(request, "ignore_policies")),
     };
-    const char *host = text_of(request, "host");
+    const char *host = text_at(request, "host");
     ret->only_host = host != NULL ? model_find_host(ret->base, host) : MODEL_NONE;
     if (host != NULL && ret->only_host == MODEL_NONE)
         return err_set(err, ERR_NOT_FOUND, "the cluster has no host \"%s\"; try: skein hosts",
                        host);
-    if (text_of(request, "vm") != NULL) {
+    if (text_at(request, "vm") != NULL) {
         rc = take_existing(ret, request, err);
         like = ret->existing;
-    } else if (text_of(request, "like") != NULL) {
-        rc = find_vm(ret->base, text_of(request, "like"), &like, err);
+    } else if (text_at(request, "like") != NULL) {
+        rc = find_vm(ret->base, text_at(request, "like"), &like, err);
     }
     ret->like = like;
     _cleanup_json_ json_t *vm = json_object(), *added = json_array();

@@ -4,12 +4,7 @@
 
 #include "planner/core/model/prefetch.h"
 #include "planner/core/place_priv.h"
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
+#include "proto/json_read.h"
 
 static void add_rule(struct model *m, const json_t *term)
 {

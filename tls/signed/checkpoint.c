@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/handles.h"
 #include "tls/signed/envelope.h"
 
@@ -209,17 +210,6 @@ int cosignature_sign(const char *checkpoint, size_t len, const char *witness,
     return rc < 0 ? rc : canon_dump(cosignature, ret, NULL, err);
 }
 
-static bool has_witness(const json_t *list, const char *host)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *body = json_object_get(json_array_get(list, i), "body");
-        const char *witness = json_string_value(json_object_get(body, "witness"));
-        if (witness != NULL && strcmp(witness, host) == 0)
-            return true;
-    }
-    return false;
-}
-
 int checkpoint_cosigned(const char *checkpoint, size_t len, const char *cosignature,
                         size_t cosignature_len, const struct anchor *machines,
                         const struct cluster *cluster, msec now, char **ret, struct err *err)
@@ -237,7 +227,7 @@ int checkpoint_cosigned(const char *checkpoint, size_t len, const char *cosignat
     if ((rc = check_cosignature(one, digest, machines, cluster, now, &witness, err)) < 0)
         return err_wrap(err, "cosignature");
     json_t *list = json_object_get(doc, "cosignatures");
-    if (has_witness(list, witness.host))
+    if (json_find(list, "body.witness", witness.host) != NULL)
         return err_set(err, ERR_EXISTS, "%s has already cosigned the checkpoint", witness.host);
     if (json_array_size(list) >= CHECKPOINT_COSIGNATURES_MAX)
         return err_set(err, ERR_LIMIT, "the checkpoint would have more than %d cosignatures",

@@ -3,6 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/base/health.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define DAY ((msec)86400000)
 #define CERTIFICATE_NOTICE_MS (30 * DAY)
@@ -47,11 +48,6 @@ static void gather(json_t *groups, const struct health_check *check, const char 
     json_object_set_new(json_object_get(group, "hosts"), host, json_true());
 }
 
-static const char *text_of(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 static json_t *group_finding(const json_t *group)
 {
     size_t others = json_object_size(json_object_get(group, "hosts")) - 1;
@@ -59,8 +55,8 @@ static json_t *group_finding(const json_t *group)
         others > 0 ? xasprintf(" and %zu more host%s", others, others == 1 ? "" : "s")
                    : xstrdup("");
     return health_finding_of(
-        health_named(text_of(group, "code")), text_of(group, "about"),
-        json_sprintf("%s%s: %s", text_of(group, "host"), more, text_of(group, "message")));
+        health_named(text_at(group, "code")), text_at(group, "about"),
+        json_sprintf("%s%s: %s", text_at(group, "host"), more, text_at(group, "message")));
 }
 
 static void gather_reported(const struct api_context *c, json_t *groups)
@@ -118,9 +114,9 @@ static void gather_differences(const struct api_context *c, json_t *groups)
     json_array_foreach(list, i, d)
     {
         _cleanup_(freep) char *message =
-            xasprintf("%s is \"%s\", but \"%s\" on the leader %s", text_of(d, "key"),
-                      text_of(d, "value"), text_of(d, "expected"), c->step->conf->host);
-        gather(groups, health_check(CHECK_SETTINGS_DIFFER), text_of(d, "key"), text_of(d, "host"),
+            xasprintf("%s is \"%s\", but \"%s\" on the leader %s", text_at(d, "key"),
+                      text_at(d, "value"), text_at(d, "expected"), c->step->conf->host);
+        gather(groups, health_check(CHECK_SETTINGS_DIFFER), text_at(d, "key"), text_at(d, "host"),
                message);
     }
 }
@@ -187,8 +183,8 @@ static bool is_reported_as_admin(const json_t *health, const char *person)
 {
     const char *code = health_check(CHECK_ADMIN_CERTIFICATE_EXPIRES)->code;
     for (size_t i = 0; i < json_array_size(health); i++)
-        if (strcmp(text_of(json_array_get(health, i), "code"), code) == 0 &&
-            strcmp(text_of(json_array_get(health, i), "about"), person) == 0)
+        if (strcmp(text_at(json_array_get(health, i), "code"), code) == 0 &&
+            strcmp(text_at(json_array_get(health, i), "about"), person) == 0)
             return true;
     return false;
 }

@@ -1,6 +1,7 @@
 #include "agent/core/api/placement_shortlist.h"
 
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define SPARE_HOSTS 1 /* of the best hosts, beyond one host for each VM */
 #define SAMPLES 4
@@ -8,17 +9,9 @@
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
 
-static bool contains(const json_t *names, const json_t *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (json_equal(json_array_get(names, i), name))
-            return true;
-    return false;
-}
-
 static void add_once(json_t *names, json_t *name)
 {
-    if (!contains(names, name))
+    if (!json_lists(names, json_string_value(name)))
         json_array_append(names, name);
 }
 
@@ -28,7 +21,8 @@ static void add_samples(struct shortlist *s, size_t n)
     size_t all = json_array_size(s->candidates), cube = (n + 1) * (n + 1) * (n + 1);
     for (size_t i = 1, at = 0; i <= n; i++) {
         at = MAX(at, all * i * i * i / cube);
-        while (at < all && contains(s->hosts, json_array_get(s->candidates, at)))
+        while (at < all &&
+               json_lists(s->hosts, json_string_value(json_array_get(s->candidates, at))))
             at++;
         if (at < all)
             json_array_append(s->hosts, json_array_get(s->candidates, at));
@@ -120,7 +114,8 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
 static void keep_judged(json_t *ranking, const json_t *judged)
 {
     for (size_t i = json_array_size(ranking); i-- > 0;)
-        if (!contains(judged, json_object_get(json_array_get(ranking, i), "host")))
+        if (!json_lists(judged,
+                        json_string_value(json_object_get(json_array_get(ranking, i), "host"))))
             json_array_remove(ranking, i);
 }
 
@@ -155,7 +150,7 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
     _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
     const json_t *chosen = json_object_get(answer, "hosts");
     for (size_t i = 0; i < json_array_size(chosen); i++)
-        if (!contains(judged, json_array_get(chosen, i)))
+        if (!json_lists(judged, json_string_value(json_array_get(chosen, i))))
             return extend(s, job, answer);
     if (guarded)
         keep_judged(json_object_get(answer, "ranking"), judged);

@@ -4,6 +4,7 @@
 #include "agent/core/api/api_priv.h"
 #include "planner/core/model/settings.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
 {
@@ -25,19 +26,6 @@ static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
     return o;
 }
 
-/* What the planner says of this policy in one of its lists; borrowed, or NULL. */
-static const json_t *of_duty(const json_t *duty, const char *list, const char *name)
-{
-    size_t i;
-    const json_t *o;
-    json_array_foreach(json_object_get(duty, list), i, o)
-    {
-        if (strcmp(json_string_value(json_object_get(o, "name")), name) == 0)
-            return o;
-    }
-    return NULL;
-}
-
 /* In one word, for people who look for what needs them. */
 static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
 {
@@ -55,8 +43,8 @@ static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
 
 static json_t *record_json(const Skein__PolicyRecord *r, const json_t *duty, bool with_source)
 {
-    const json_t *run = of_duty(duty, "policies", r->name);
-    const json_t *shadow = of_duty(duty, "shadows", r->name);
+    const json_t *run = json_find(json_at(duty, "policies"), "name", r->name);
+    const json_t *shadow = json_find(json_at(duty, "shadows"), "name", r->name);
     return json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?}", "name", r->name, "state",
                      health_word(r, run), "active", version_json(r->active, with_source),
                      "previous", version_json(r->previous, with_source), "shadow",

@@ -8,14 +8,9 @@
 #include "agent/core/state/automation.h"
 #include "planner/core/model/sites.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define EXPIRY_NOTICE_MS ((msec)14 * 86400000)
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
 
 /* Hosts without a site are listed under the name null. */
 static json_t *site_json(const struct api_context *c, const char *const *site_of, const char *name)

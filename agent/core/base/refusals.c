@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 void refusals_done(struct refusals *r)
 {
@@ -12,17 +13,11 @@ void refusals_done(struct refusals *r)
     *r = (struct refusals){0};
 }
 
-static const char *text(const json_t *record, const char *key)
-{
-    const char *value = json_string_value(json_object_get(record, key));
-    return value != NULL ? value : "";
-}
-
 /* Who signed, whose session it was, and the host that handed it on or asked itself. */
 static void key_of(const json_t *record, char *ret, size_t size)
 {
-    snprintf(ret, size, "%.30s %.64s %.64s %.64s", text(record, "event"), text(record, "who"),
-             text(record, "guest"), text(record, "from"));
+    snprintf(ret, size, "%.30s %.64s %.64s %.64s", text_of(record, "event"), text_of(record, "who"),
+             text_of(record, "guest"), text_of(record, "from"));
 }
 
 static bool is_free(const struct refuser *one, msec now)

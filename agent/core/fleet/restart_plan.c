@@ -6,6 +6,7 @@
 #include "planner/core/constraints/processor.h"
 #include "planner/core/planner.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* The planner restarts the VMs of whole hosts, and allows none to return to its host. A VM
  * therefore waits on a stand-in for its last host, which has this suffix. */
@@ -14,25 +15,11 @@
 
 /* ---- the snapshot ---- */
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-static json_t *find_host(const json_t *hosts, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(text_of(json_array_get(hosts, i), "name"), name) == 0)
-            return json_array_get(hosts, i);
-    return NULL;
-}
-
 /* A new leader may know nothing about the failed host. It is then taken to have had the storage of
  * the other hosts. */
 static json_t *stand_in_for(const json_t *hosts, const char *name)
 {
-    const json_t *known = find_host(hosts, name);
+    const json_t *known = json_find(hosts, "name", name);
     json_t *host = known != NULL ? json_deep_copy(known) : json_object();
     for (size_t i = 0; i < json_array_size(hosts) && json_object_get(host, "storage") == NULL; i++)
         json_object_set(host, "storage", json_object_get(json_array_get(hosts, i), "storage"));
@@ -44,7 +31,7 @@ static json_t *stand_in_for(const json_t *hosts, const char *name)
 static json_t *waiting_place(json_t *hosts, const char *last_host)
 {
     json_t *name = json_sprintf("%.200s" FAILED_SUFFIX, last_host);
-    if (find_host(hosts, json_string_value(name)) == NULL) {
+    if (json_find(hosts, "name", json_string_value(name)) == NULL) {
         json_t *host = stand_in_for(hosts, last_host);
         json_object_set(host, "name", name);
         json_array_append_new(hosts, host);
@@ -189,13 +176,20 @@ static void add_tag_rules(struct model *m, const json_t *list)
     }
 }
 
+/* Returns "" if the host has no reason. A host name can contain dots, so it is not a path. */
+static const char *reason_for(const json_t *reasons, const char *host)
+{
+    const char *reason = json_string_value(json_object_get(reasons, host));
+    return reason != NULL ? reason : "";
+}
+
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
     const struct restart_vm *r = x->of[vm];
-    const char *why = r != NULL ? text_of(r->excluded, x->m->hosts[host].name) : "";
+    const char *why = r != NULL ? reason_for(r->excluded, x->m->hosts[host].name) : "";
     if (why[0] == '\0' && r != NULL && x->asks_policies && !x->overruled[vm])
-        why = text_of(r->unwanted, x->m->hosts[host].name);
+        why = reason_for(r->unwanted, x->m->hosts[host].name);
     *ret = (struct planner_verdict){.reject = why[0] != '\0'};
     if (!ret->reject)
         return;

@@ -11,6 +11,7 @@
 #include "agent/core/state/state.h"
 #include "planner/core/model/model.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* Seeds that survive every JSON reader. */
 #define SEED_MASK ((UINT64_C(1) << 48) - 1)
@@ -315,19 +316,6 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
     return list;
 }
 
-static bool is_listed(const json_t *list, const char *member, const char *value)
-{
-    size_t i;
-    const json_t *o;
-    json_array_foreach(list, i, o)
-    {
-        const char *text = json_string_value(json_object_get(o, member));
-        if (text != NULL && strcmp(text, value) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* Of the VMs and hosts that are listed. Where a VM is whose host died before this planner heard of
  * it, only its move's end will tell. */
 static json_t *in_flight_list(const struct state *state, const json_t *hosts, const json_t *vms)
@@ -342,7 +330,7 @@ static json_t *in_flight_list(const struct state *state, const json_t *hosts, co
                 item->move->type != PLAN_MIGRATE)
                 continue;
             const struct plan_move *m = item->move;
-            if (!is_listed(vms, "uuid", m->uuid) || !is_listed(hosts, "name", m->to))
+            if (json_find(vms, "uuid", m->uuid) == NULL || json_find(hosts, "name", m->to) == NULL)
                 continue;
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "vm", m->uuid,
                                                   "from", m->from, "to", m->to, "plan",

@@ -1,23 +1,18 @@
 /* leader/blocked.c - detects a thermal or safety policy that is triggered but cannot move any VM.
  * The delays are real time, also in a simulation. A new leader starts them again. */
 #include "agent/core/leader/leader_priv.h"
+#include "proto/json_read.h"
 
 #define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
 #define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
-
-static const char *string_at(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
-}
 
 /* The planner writes "; no moves: " only for a triggered policy (planner/worker/evaluate/body.c).
  * A policy that enforces rules is always triggered, and is not blocked while every must rule holds
  * (planner/core/enforce.c). */
 static bool is_blocked(const json_t *body)
 {
-    const char *class = string_at(body, "class");
-    const char *why = strstr(string_at(body, "reason"), "; no moves: ");
+    const char *class = text_of(body, "class");
+    const char *why = strstr(text_of(body, "reason"), "; no moves: ");
     return (strcmp(class, "thermal") == 0 || strcmp(class, "safety") == 0) && why != NULL &&
            json_array_size(json_object_get(body, "refused")) > 0 &&
            strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
@@ -27,7 +22,7 @@ static msec delay_of(const json_t *body)
 {
     const json_t *refused = json_object_get(body, "refused");
     for (size_t i = 0; i < json_array_size(refused); i++)
-        if (strcmp(string_at(json_array_get(refused, i), "code"), "COOLDOWN") == 0)
+        if (strcmp(text_of(json_array_get(refused, i), "code"), "COOLDOWN") == 0)
             return BLOCKED_COOLDOWN_MS;
     return BLOCKED_MS;
 }

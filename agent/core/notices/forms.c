@@ -6,6 +6,7 @@
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* A message stays within the least that a receiver takes, ntfy's 4,096 bytes. Slack takes 50 blocks
  * of 3,000 characters, Teams 28 KB, Mattermost 16,383 characters. */
@@ -26,12 +27,6 @@ struct words {
     size_t n;
     int priority; /* ntfy's: 1 to 5 */
 };
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
-}
 
 /* Mattermost makes links of <URL|TEXT> and calls <!channel> even in code, backticks end code,
  * Teams fills {{DATE()}} in, and all of them make links of what looks like one. */

@@ -3,6 +3,7 @@
 #include "agent/core/base/health.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 #define REMIND_MS (15 * (msec)60000) /* before a plan expires; a quarter of its life at most */
 
@@ -49,12 +50,6 @@ bool wanted_ends_silently(const char *key)
 bool wanted_knows(const char *code)
 {
     return check_named(code) != NULL;
-}
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
 }
 
 /* Takes finding. */

@@ -1,6 +1,7 @@
 #include "agent/core/orders/command.h"
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 int command_open(const struct trust *trust, const char *cluster_uuid, const uint8_t *envelope,
                  size_t len, msec wall, struct trust_command *ret, struct err *err)
@@ -28,7 +29,7 @@ int command_open(const struct trust *trust, const char *cluster_uuid, const uint
 
 const char *command_type(const struct trust_command *c)
 {
-    return json_string_value(json_object_get(c->command, "type"));
+    return text_at(c->command, "type");
 }
 
 /* ---- the table ---- */
@@ -129,12 +130,11 @@ int command_item(const json_t *item, const char *name, const char *members, stru
 int command_text(const json_t *command, const char *key, bool required, char *ret, size_t size,
                  struct err *err)
 {
-    const json_t *value = json_object_get(command, key);
-    const char *text = json_string_value(value);
+    const char *text = "";
     ret[0] = '\0';
-    if (value != NULL && !json_is_null(value) && text == NULL)
-        return err_set(err, ERR_INVALID, "command: \"%s\" is not a string", key);
-    if (text == NULL || text[0] == '\0')
+    if (json_read_text(command, key, &text, err) < 0)
+        return err_wrap(err, "command");
+    if (text[0] == '\0')
         return required ? err_set(err, ERR_INVALID, "command: \"%s\" is missing", key) : 0;
     if (strlen(text) >= size)
         return err_set(err, ERR_LIMIT, "command: \"%s\" is longer than %zu bytes", key, size - 1);
@@ -148,24 +148,17 @@ int command_text(const json_t *command, const char *key, bool required, char *re
 int command_number(const json_t *command, const char *key, int64_t max, int64_t *ret,
                    struct err *err)
 {
-    const json_t *value = json_object_get(command, key);
     *ret = 0;
-    if (value == NULL || json_is_null(value))
-        return 0;
-    if (!json_is_integer(value) || json_integer_value(value) < 0 || json_integer_value(value) > max)
+    if (json_read_integer(command, key, ret, err) < 0 || *ret < 0 || *ret > max)
         return err_set(err, ERR_INVALID, "command: \"%s\" is not a whole number from 0 to %lld",
                        key, (long long)max);
-    *ret = json_integer_value(value);
     return 0;
 }
 
 int command_flag(const json_t *command, const char *key, bool *ret, struct err *err)
 {
-    const json_t *value = json_object_get(command, key);
-    if (value != NULL && !json_is_null(value) && !json_is_boolean(value))
-        return err_set(err, ERR_INVALID, "command: \"%s\" is neither true nor false", key);
-    *ret = json_is_true(value);
-    return 0;
+    *ret = false;
+    return json_read_flag(command, key, ret, err) < 0 ? err_wrap(err, "command") : 0;
 }
 
 Skein__Vote command_vote(const char *verdict, const struct command_by *by,

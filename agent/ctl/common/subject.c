@@ -11,14 +11,6 @@ void subject_ref_done(struct subject_ref *s)
     json_decref(TAKE_PTR(s->doc));
 }
 
-static const json_t *find_host(const json_t *hosts, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(text_or(json_array_get(hosts, i), "name", ""), name) == 0)
-            return json_array_get(hosts, i);
-    return NULL;
-}
-
 static int not_found(const json_t *hosts, const json_t *vms, const char *word, struct err *err)
 {
     size_t n_hosts = json_array_size(hosts), n = n_hosts + json_array_size(vms);
@@ -45,7 +37,7 @@ int subject_find(const struct cli *cli, const char *word, struct subject_ref *re
     if ((!only_vm && cli_call(cli, "/v1/hosts?fields=name,tags", NULL, &hosts, err) < 0) ||
         (!only_host && cli_call(cli, "/v1/vms?fields=name,uuid,tags", NULL, &vms, err) < 0))
         return -(int)err->code;
-    const json_t *host = find_host(json_object_get(hosts, "hosts"), word);
+    const json_t *host = json_find(json_object_get(hosts, "hosts"), "name", word);
     int rc = vm_find_in(vms, word, &vm, err);
     if (host != NULL && (rc == 0 || rc == -ERR_CONFLICT))
         return err_set(err, ERR_CONFLICT,
@@ -88,7 +80,7 @@ int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *
     }
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (find_host(json_object_get(doc, "hosts"), name) == NULL && !has_order(cli, name))
+        if (json_find(json_object_get(doc, "hosts"), "name", name) == NULL && !has_order(cli, name))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
                            name);
     }

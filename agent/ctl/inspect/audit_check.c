@@ -486,16 +486,10 @@ static int take_consistency(struct check *k, const json_t *doc, struct err *err)
 
 /* ---- lines ---- */
 
-/* The schema of a line that is a document of the audit's; NULL: it is a record. */
-static const char *schema_of(const json_t *doc)
-{
-    return json_string_value(json_object_get(doc, "schema"));
-}
-
 static int take_line(struct check *k, const char *line, size_t len, struct err *err)
 {
     _cleanup_json_ json_t *doc = json_loadb(line, len, JSON_REJECT_DUPLICATES, NULL);
-    const char *schema = schema_of(doc);
+    const char *schema = text_at(doc, "schema");
     if (schema == NULL)
         return take_record(k, line, len, err);
     if (end_section(k, err) < 0)
@@ -537,10 +531,11 @@ static int learn_line(struct check *k, const char *line, size_t len, struct err 
     if (memmem(line, len, SCHEMAS, strlen(SCHEMAS)) == NULL)
         return 0; /* a record: of no interest yet */
     doc = json_loadb(line, len, JSON_REJECT_DUPLICATES, NULL);
-    if (schema_of(doc) == NULL || strncmp(schema_of(doc), SCHEMAS, strlen(SCHEMAS)) != 0)
+    if (text_at(doc, "schema") == NULL ||
+        strncmp(text_at(doc, "schema"), SCHEMAS, strlen(SCHEMAS)) != 0)
         return 0;
     if (learn_cluster(k, doc, err) < 0 ||
-        (strcmp(schema_of(doc), EXPORT_SCHEMA) == 0 && check_seal(k, doc, err) < 0))
+        (strcmp(text_at(doc, "schema"), EXPORT_SCHEMA) == 0 && check_seal(k, doc, err) < 0))
         return -(int)err->code;
     const char *host = json_string_value(json_object_get(doc, "host"));
     _cleanup_(freep) char *where = xasprintf("the voters committed (according to the export of %s)",

@@ -136,23 +136,10 @@ enum {
     VM_TAGS
 };
 
-static char *list_text(const json_t *list)
-{
-    struct buf b = {0};
-    size_t i;
-    const json_t *item;
-    json_array_foreach(list, i, item)
-    {
-        const char *text = json_string_value(item);
-        buf_addf(&b, "%s%s", i > 0 ? ", " : "", text != NULL ? text : "?");
-    }
-    return buf_take(&b);
-}
-
 static void add_vm(struct table *t, const json_t *vm)
 {
     char a[TEXT_SIZE];
-    _cleanup_(freep) char *blockers = list_text(json_object_get(vm, "blockers"));
+    _cleanup_(freep) char *blockers = json_join(json_object_get(vm, "blockers"), ", ");
     table_line(t);
     table_set(t, VM_NAME, text_or(vm, "name", "?"));
     table_set(t, VM_HOST, text_or(vm, "host", "-"));

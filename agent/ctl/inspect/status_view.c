@@ -27,18 +27,6 @@ static char *counts_text(const json_t *counts)
     return buf_take(&b);
 }
 
-static bool has_severity(const json_t *status, const char *severity)
-{
-    size_t i;
-    const json_t *check;
-    json_array_foreach(json_object_get(status, "health"), i, check)
-    {
-        if (strcmp(text_or(check, "severity", ""), severity) == 0)
-            return true;
-    }
-    return false;
-}
-
 static void print_voters(FILE *to, const json_t *status)
 {
     size_t i, up = 0;
@@ -75,9 +63,9 @@ static void print_head(FILE *to, const json_t *status)
     _cleanup_(freep) char *plans = counts_text(json_object_get(status, "plans"));
     fprintf(to, "cluster  %s, seen from %s;  health %s\n", text_or(status, "cluster", "?"),
             text_or(status, "host", "?"),
-            has_severity(status, "error")     ? "ERROR"
-            : has_severity(status, "warning") ? "WARNING"
-                                              : "OK");
+            json_find(json_at(status, "health"), "severity", "error") != NULL     ? "ERROR"
+            : json_find(json_at(status, "health"), "severity", "warning") != NULL ? "WARNING"
+                                                                                  : "OK");
     print_world(to, status);
     print_voters(to, status);
     fprintf(to, "hosts    %s;  VMs %lld\n", hosts, (long long)number_at(status, "vms"));

@@ -9,14 +9,6 @@
 
 #define SILENT_MAX_MS (15 * 60000) /* the agent that is asked may be on the host that reboots */
 
-static char *joined(const json_t *names)
-{
-    struct buf text = {0};
-    for (size_t i = 0; i < json_array_size(names); i++)
-        buf_addf(&text, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(names, i)));
-    return buf_take(&text);
-}
-
 void roll_print_forecast(FILE *to, const json_t *forecast)
 {
     static const struct table_column columns[] = {{.name = "TURN", .right = true},
@@ -29,7 +21,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     json_array_foreach(waves, i, one)
     {
-        _cleanup_(freep) char *names = joined(json_object_get(one, "hosts"));
+        _cleanup_(freep) char *names = json_join(json_object_get(one, "hosts"), ", ");
         hosts += json_array_size(json_object_get(one, "hosts"));
         table_line(t);
         table_set(t, 0, text_number((int64_t)i + 1, text));
@@ -94,7 +86,7 @@ void roll_print(FILE *to, const json_t *roll)
     char text[TEXT_SIZE];
     size_t i;
     const json_t *host;
-    _cleanup_(freep) char *windows = joined(json_object_get(roll, "windows"));
+    _cleanup_(freep) char *windows = json_join(json_object_get(roll, "windows"), ", ");
     print_head(to, roll);
     fprintf(to, "program %s, signed by %s until %s%s%s; %lld moves so far\n",
             text_or(roll, "program", "?"), text_or(roll, "person", "?"),

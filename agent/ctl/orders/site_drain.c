@@ -78,15 +78,6 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
     return with_shut_off ? site_place_shut_off(snapshot, *ret, err) : 0;
 }
 
-static const json_t *find_drain(const json_t *status, const char *site)
-{
-    const json_t *drains = json_object_get(status, "site_drains");
-    for (size_t i = 0; i < json_array_size(drains); i++)
-        if (strcmp(text_or(json_array_get(drains, i), "site", ""), site) == 0)
-            return json_array_get(drains, i);
-    return NULL;
-}
-
 static int not_drained(const char *site, struct err *err)
 {
     return err_set(err, ERR_NOT_FOUND,
@@ -143,7 +134,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
     _cleanup_json_ json_t *status = NULL, *rest = NULL;
     if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
         return -(int)err->code;
-    const json_t *drain = find_drain(status, a->site);
+    const json_t *drain = json_find(json_at(status, "site_drains"), "site", a->site);
     _cleanup_json_ json_t *named = json_pack("{s:s, s:s}", "site", a->site, "to_site", a->to_site);
     if (named != NULL && strcmp(text_or(drain, "to_site", ""), a->to_site) != 0)
         drain = named;
@@ -214,7 +205,7 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
         return -(int)err->code;
     if (json_is_true(json_object_get(f->status, "stale")))
         return 0; /* an election, or an outage of the link */
-    const json_t *drain = find_drain(f->status, site);
+    const json_t *drain = json_find(json_at(f->status, "site_drains"), "site", site);
     if (drain == NULL)
         return not_drained(site, err);
     if (strcmp(text_or(drain, "state", ""), "paused") == 0)
@@ -255,7 +246,7 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
             return err_set(err, ERR_TIMEOUT, "the drain has not ended yet, and continues; try: %s",
                            SHELL("skein drain --site %s --follow", a->site));
     }
-    const json_t *drain = find_drain(f.status, a->site);
+    const json_t *drain = json_find(json_at(f.status, "site_drains"), "site", a->site);
     if (show_report(cli, a, drain, f.rest, err) < 0)
         return -(int)err->code;
     if (strcmp(text_or(drain, "state", ""), "stopped") == 0)
@@ -364,7 +355,9 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_(freep) char *resume = site_drain_command(newest);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
-    else if (strcmp(text_or(find_drain(status, a->site), "state", ""), "done") == 0)
+    else if (strcmp(
+                 text_or(json_find(json_at(status, "site_drains"), "site", a->site), "state", ""),
+                 "done") == 0)
         printf("The drain of %s has ended, and the site accepts new VMs again.\n", a->site);
     else
         printf("The drain of %s is paused; a running migration finishes. To resume, run: %s\n",

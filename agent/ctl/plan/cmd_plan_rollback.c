@@ -48,18 +48,6 @@ static bool has_succeeded(const json_t *doc, const char *action)
     return false;
 }
 
-static bool is_listed(const json_t *moves, const char *uuid)
-{
-    size_t i;
-    const json_t *move;
-    json_array_foreach(moves, i, move)
-    {
-        if (strcmp(text_or(move, "uuid", ""), uuid) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* [{"uuid", "to"}]: each VM to where its first move took it from. Lines for people on `to`. */
 static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err)
 {
@@ -72,7 +60,7 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
         {
             const char *uuid = text_or(action, "uuid", ""), *from = text_or(action, "from", "");
             if (!text_is_move(action) || !has_succeeded(doc, text_or(action, "id", "")) ||
-                is_listed(moves, uuid))
+                json_find(moves, "uuid", uuid) != NULL)
                 continue;
             json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
             fprintf(to, "  %s  back to %s\n", text_or(action, "vm", "?"), from);
@@ -91,15 +79,6 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
     return 0;
 }
 
-static bool lists_host(const json_t *order, const json_t *name)
-{
-    const json_t *hosts = json_object_get(order, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (json_equal(json_array_get(hosts, i), name))
-            return true;
-    return false;
-}
-
 static bool leaves_drained_site(const json_t *doc, const json_t *order)
 {
     size_t i, k;
@@ -109,8 +88,10 @@ static bool leaves_drained_site(const json_t *doc, const json_t *order)
         json_array_foreach(json_object_get(step, "actions"), k, action)
         {
             if (text_is_move(action) && has_succeeded(doc, text_or(action, "id", "")) &&
-                lists_host(order, json_object_get(action, "from")) &&
-                !lists_host(order, json_object_get(action, "to")))
+                json_lists(json_at(order, "hosts"),
+                           json_string_value(json_object_get(action, "from"))) &&
+                !json_lists(json_at(order, "hosts"),
+                            json_string_value(json_object_get(action, "to"))))
                 return true;
         }
     }

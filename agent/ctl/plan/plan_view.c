@@ -33,18 +33,6 @@ char *plan_asks_of(const json_t *body, const char *action)
     return buf_take(&b);
 }
 
-static const json_t *result_of(const json_t *doc, const char *action)
-{
-    size_t i;
-    const json_t *result;
-    json_array_foreach(json_object_get(doc, "results"), i, result)
-    {
-        if (strcmp(text_or(result, "action", ""), action) == 0)
-            return result;
-    }
-    return NULL;
-}
-
 static void add_progress(struct buf *b, const json_t *progress)
 {
     char size[TEXT_SIZE], eta[TEXT_SIZE];
@@ -89,7 +77,7 @@ const char *plan_action_text(const json_t *doc, const json_t *action,
                              char ret[PLAN_ACTION_TEXT_SIZE])
 {
     const char *id = text_or(action, "id", "");
-    const json_t *result = result_of(doc, id);
+    const json_t *result = json_find(json_at(doc, "results"), "action", id);
     const json_t *progress = json_object_get(json_object_get(doc, "progress"), id);
     _cleanup_(buf_done) struct buf b = {0};
     buf_adds(&b, text_or(result, "state", ""));

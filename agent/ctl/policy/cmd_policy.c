@@ -85,12 +85,6 @@ static int check_file(const char *path, const char *roster, json_t **ret, struct
     return rc;
 }
 
-static const char *text_of(const json_t *m, const char *key)
-{
-    const char *s = json_string_value(json_object_get(m, key));
-    return s != NULL ? s : "";
-}
-
 /* Was a policy of that name among those before it? */
 static const char *earlier(const json_t *manifests, char **paths, const json_t *m)
 {

@@ -5,6 +5,7 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 static const char help[] =
@@ -16,12 +17,6 @@ static const char help[] =
     "Examples:\n"
     "  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n"
     "  skein policy diff --snapshot now.json --param threshold=5 balance.lua mine.lua\n";
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s != NULL ? s : "";
-}
 
 static json_t *moves_of(const json_t *steps)
 {

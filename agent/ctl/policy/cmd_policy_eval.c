@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 static const char help[] =
@@ -30,12 +31,6 @@ static long count_actions(const json_t *body)
         n += (long)json_array_size(json_object_get(step, "actions"));
     }
     return n;
-}
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s != NULL ? s : "";
 }
 
 static void print_hooks(const json_t *health)

@@ -68,19 +68,6 @@ static void add_policy(struct table *t, const json_t *p)
     table_set(t, 7, text_or(p, "run.outcome", text_or(p, "shadow_run.outcome", "-")));
 }
 
-static bool has_move(const json_t *moves, const json_t *one)
-{
-    size_t i;
-    const json_t *m;
-    json_array_foreach(moves, i, m)
-    {
-        if (json_equal(json_object_get(m, "uuid"), json_object_get(one, "uuid")) &&
-            json_equal(json_object_get(m, "to"), json_object_get(one, "to")))
-            return true;
-    }
-    return false;
-}
-
 /* As in a comparison of texts: "-" only the active version would, "+" only the one in shadow. */
 static void print_moves(const json_t *moves, const json_t *others, const char *only,
                         const char *both)
@@ -89,7 +76,7 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
     const json_t *m;
     json_array_foreach(moves, i, m)
     {
-        const char *sign = has_move(others, m) ? both : only;
+        const char *sign = json_find_like(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
                    text_or(m, "to", "?"), text_or(m, "reason", ""));

@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define FIXTURE_MAX ((size_t)16 << 20)
@@ -150,12 +151,6 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
     if (rc == 0)
         *ret = json_incref(r.tests);
     return rc;
-}
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s != NULL ? s : "";
 }
 
 static long long number_of(const json_t *o, const char *key)

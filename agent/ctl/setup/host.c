@@ -19,6 +19,7 @@
 #include "agent/setup/daemons.h"
 #include "agent/setup/virconf.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
 #include "tls/pki/pki.h"
@@ -63,12 +64,6 @@ static int check_host(bool witness, struct err *err)
     return 0;
 }
 
-static const char *text_at(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
-}
-
 /* ---- set up ---- */
 
 static void show_identity(const json_t *order, bool believes)
@@ -76,7 +71,7 @@ static void show_identity(const json_t *order, bool believes)
     if (json_object_get(order, "files") != NULL)
         printf(HOST_PKI ": install the certificates of host %s in cluster %s; certificates from "
                         "other CAs are kept\n",
-               text_at(order, "host"), text_at(order, "cluster"));
+               text_of(order, "host"), text_of(order, "cluster"));
     else if (!believes)
         printf(HOST_PKI "/CA/cacert.pem: add the CAs that libvirt uses on the other hosts\n");
 }
@@ -131,7 +126,7 @@ static int carry_out(const json_t *order, const struct changes *c, struct servic
     if (agent == NULL)
         return err_set(err, ERR_NOT_FOUND, "nothing was changed");
     if ((rc = undo_begin(undo, err)) < 0 || (rc = identity_link(undo, err)) < 0 ||
-        (rc = identity_install(json_object_get(order, "files"), text_at(order, "authorities"), undo,
+        (rc = identity_install(json_object_get(order, "files"), text_of(order, "authorities"), undo,
                                &changed, err)) < 0 ||
         (rc = restore_labels(err)) < 0 || (rc = changes_write(c, undo, err)) < 0 ||
         (rc = run_program((const char *const[]){agent, "-n", NULL}, NULL, NULL, err)) < 0 ||
@@ -161,7 +156,7 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
     struct services s = {.kind = services_kind(), .witness = witness};
     if (services_check(&s, err) < 0 || changes_find(order, s.kind, &c, err) < 0)
         return -(int)err->code;
-    bool believes = identity_believes(text_at(order, "authorities"));
+    bool believes = identity_believes(text_of(order, "authorities"));
     bool new = json_object_get(order, "files") != NULL, again = undo_is_unfinished(&undo);
     s.serve = c.serve || new || !believes || again;
     s.qemu = c.qemu || new || again;

@@ -7,31 +7,6 @@
 
 /* ---- reaching in ---- */
 
-const json_t *json_at(const json_t *doc, const char *path)
-{
-    char key[64];
-    while (doc != NULL && *path != '\0') {
-        size_t n = strcspn(path, ".");
-        REQUIRE(n < sizeof key);
-        memcpy(key, path, n);
-        key[n] = '\0';
-        doc = json_object_get(doc, key);
-        path += n + (path[n] == '.');
-    }
-    return doc;
-}
-
-const char *text_at(const json_t *doc, const char *path)
-{
-    return json_string_value(json_at(doc, path));
-}
-
-const char *text_or(const json_t *doc, const char *path, const char *fallback)
-{
-    const char *text = text_at(doc, path);
-    return text != NULL ? text : fallback;
-}
-
 bool text_is_move(const json_t *action)
 {
     return strcmp(text_or(action, "type", "migrate"), "migrate") == 0;
@@ -92,27 +67,6 @@ const char *text_verdict(const json_t *vote)
         if (strcmp(deeds[i][0], verdict) == 0)
             return deeds[i][1];
     return verdict;
-}
-
-milli milli_at(const json_t *doc, const char *path)
-{
-    const json_t *v = json_at(doc, path);
-    return json_is_number(v) ? canon_to_milli(v) : QUANTITY_UNKNOWN;
-}
-
-int64_t number_at(const json_t *doc, const char *path)
-{
-    const json_t *v = json_at(doc, path);
-    if (json_is_integer(v))
-        return json_integer_value(v);
-    return json_is_real(v) ? canon_to_milli(v) / 1000 : QUANTITY_UNKNOWN;
-}
-
-msec time_at(const json_t *doc, const char *path)
-{
-    const char *text = text_at(doc, path);
-    msec at;
-    return text != NULL && time_parse(text, &at, NULL) == 0 ? at : QUANTITY_UNKNOWN;
 }
 
 /* ---- safe to print ---- */

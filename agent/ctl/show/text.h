@@ -1,4 +1,4 @@
-/* text.h - JSON into words: reaching into documents, quantities with units, text that is safe to
+/* text.h - JSON into words: actions, quantities with units, text that is safe to
  * print. Names and reasons come from policies, guests and other hosts: a terminal must not obey
  * them. */
 #ifndef SKEIN_AGENT_CTL_SHOW_TEXT_H
@@ -10,12 +10,10 @@
 
 #include "proto/base/tidy.h"
 #include "proto/base/units.h"
+#include "proto/json_read.h"
 
-/* ---- reaching in: "planner.host"; NULL where something is missing ---- */
+/* ---- plans ---- */
 
-const json_t *json_at(const json_t *doc, const char *path);
-const char *text_at(const json_t *doc, const char *path);
-const char *text_or(const json_t *doc, const char *path, const char *fallback);
 /* Where an action leads: a host, or "(shutdown)", "(suspend)", "(standby)", "(wake)"; fallback
  * where it says nothing. */
 const char *text_to(const json_t *action, const char *fallback);
@@ -29,10 +27,6 @@ bool text_is_move(const json_t *action);
 char *text_state_of(const json_t *plan);
 /* What a person signed about a plan, as a deed: "approved", "cancelled". */
 const char *text_verdict(const json_t *vote);
-/* QUANTITY_UNKNOWN where it is missing, null or no number; fractions in thousandths. */
-int64_t number_at(const json_t *doc, const char *path);
-milli milli_at(const json_t *doc, const char *path);
-msec time_at(const json_t *doc, const char *path); /* RFC 3339; wall */
 
 /* ---- safe to print ---- */
 

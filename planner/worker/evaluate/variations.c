@@ -4,6 +4,7 @@
 
 #include "planner/worker/api/figures.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 /* The item of an array whose "name" or "uuid" it is. */
 static json_t *named(const json_t *array, const char *name)
@@ -50,11 +51,6 @@ static double heat_of(const struct model *m, const milli *heat, const char *vm)
     return i == MODEL_NONE || heat[i] == QUANTITY_UNKNOWN ? 0 : (double)heat[i] / 1000;
 }
 
-static const char *text_of(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 /* Every action of that type of a body, in order: a borrowed array to be freed by json_decref. */
 static json_t *actions(const json_t *body, const char *type)
 {
@@ -64,7 +60,7 @@ static json_t *actions(const json_t *body, const char *type)
     {
         json_array_foreach(json_object_get(step, "actions"), k, action)
         {
-            if (text_of(action, "type") != NULL && strcmp(text_of(action, "type"), type) == 0)
+            if (text_at(action, "type") != NULL && strcmp(text_at(action, "type"), type) == 0)
                 json_array_append(list, action);
         }
     }
@@ -78,7 +74,7 @@ static void set_power(json_t *hosts, const json_t *body, const char *type, const
     size_t i;
     json_array_foreach(list, i, action)
     {
-        json_t *host = named(hosts, text_of(action, "host"));
+        json_t *host = named(hosts, text_at(action, "host"));
         if (host != NULL)
             json_object_set_new(host, "state", json_string(state));
     }
@@ -104,13 +100,13 @@ json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
         set_power(hosts, body, "standby", "standby");
     json_array_foreach(list, i, action)
     {
-        const char *id = text_of(action, "uuid");
-        json_t *vm = named(vms, id != NULL ? id : text_of(action, "vm"));
+        const char *id = text_at(action, "uuid");
+        json_t *vm = named(vms, id != NULL ? id : text_at(action, "vm"));
         if ((int)i >= n || vm == NULL)
             break;
-        double degrees = heat_of(m, heat, id != NULL ? id : text_of(action, "vm"));
-        shift(named(hosts, text_of(action, "from")), vm, degrees, -1);
-        shift(named(hosts, text_of(action, "to")), vm, degrees, 1);
+        double degrees = heat_of(m, heat, id != NULL ? id : text_at(action, "vm"));
+        shift(named(hosts, text_at(action, "from")), vm, degrees, -1);
+        shift(named(hosts, text_at(action, "to")), vm, degrees, 1);
         json_object_set(vm, "host", json_object_get(action, "to"));
     }
     json_decref(list);
@@ -164,7 +160,7 @@ bool variation_moves_again(const json_t *body, const json_t *next, bool back, ch
             snprintf(
                 text, size,
                 "%.60s moved from %.60s to %.60s, and the next run would move it again to %.60s",
-                text_of(a, "vm"), text_of(a, "from"), text_of(a, "to"), text_of(b, "to"));
+                text_at(a, "vm"), text_at(a, "from"), text_at(a, "to"), text_at(b, "to"));
             found = true;
         }
     }

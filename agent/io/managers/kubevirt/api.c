@@ -65,7 +65,7 @@ static int read_authorization(const char *path, char **ret, struct err *err)
 /* body: the server's Status object, or NULL. */
 static int refusal(const struct kube_api *api, long status, const json_t *body, struct err *err)
 {
-    const char *said = kube_text(body, "message");
+    const char *said = text_of(body, "message");
     enum err_code code = ERR_INVALID;
     if (status == 401)
         return err_set(err, ERR_UNAUTHENTICATED,
@@ -188,14 +188,14 @@ int kube_list(const struct kube_api *api, const struct kube_list *list, struct e
                            api->url, list->path);
         if (rc < 0)
             return certain(rc, err);
-        const json_t *items = kube_at(page, "items");
+        const json_t *items = json_at(page, "items");
         if (items == NULL) /* null where there are none */
             return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API did not return a list for %s",
                            list->path);
         for (size_t i = 0; i < json_array_size(items); i++)
             list->each(list->arg, json_array_get(items, i));
         free(next);
-        next = xstrdup(kube_text(page, "metadata.continue"));
+        next = xstrdup(text_of(page, "metadata.continue"));
     } while (next[0] != '\0');
     return 0;
 }

@@ -42,12 +42,12 @@ Skein__ManagerFacts *kube_cluster_take_facts(struct kube_cluster *c)
 
 void kube_cluster_add_node(struct kube_cluster *c, const json_t *node)
 {
-    const char *name = kube_text(node, "metadata.name"), *closed = placement_closed(node);
+    const char *name = text_of(node, "metadata.name"), *closed = placement_closed(node);
     if (!kube_is_name(name) || json_object_get(c->nodes, name) != NULL)
         return;
     json_t *slim = json_pack("{s:{s:s, s:O*}, s:O*, s:{s:O*}}", "metadata", "name", name, "labels",
-                             kube_at(node, "metadata.labels"), "spec", kube_at(node, "spec"),
-                             "status", "allocatable", kube_at(node, "status.allocatable"));
+                             json_at(node, "metadata.labels"), "spec", json_at(node, "spec"),
+                             "status", "allocatable", json_at(node, "status.allocatable"));
     facts_add_host(c->facts, name)->closed = closed != NULL ? xstrdup(closed) : NULL;
     json_object_set_new(c->nodes, name, slim);
     if (closed == NULL)
@@ -59,8 +59,7 @@ void kube_cluster_add_migration(struct kube_cluster *c, const json_t *migration)
     const char *vmi = kube_label(migration, VMIM_VMI_LABEL);
     if (vmi == NULL || !vmim_is_open(migration))
         return;
-    _cleanup_(freep) char *name =
-        xasprintf("%s/%s", kube_text(migration, "metadata.namespace"), vmi);
+    _cleanup_(freep) char *name = xasprintf("%s/%s", text_of(migration, "metadata.namespace"), vmi);
     json_object_set_new(c->queued, name, json_true());
 }
 
@@ -136,14 +135,14 @@ static void add_node_rules(struct kube_cluster *c, const json_t *vmi, const Skei
  * to the scheduler. */
 static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Skein__VmDetail *vm)
 {
-    const json_t *terms = kube_at(
+    const json_t *terms = json_at(
         vmi, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
     for (size_t i = 0; i < json_array_size(terms); i++) {
         json_t *term = json_array_get(terms, i);
-        const json_t *spaces = kube_at(term, "namespaces");
+        const json_t *spaces = json_at(term, "namespaces");
         if (!kube_is(term, "topologyKey", KUBE_HOSTNAME) ||
-            !placement_selects(kube_at(term, "labelSelector"), vmi) ||
-            (json_array_size(spaces) > 0 && !kube_lists(spaces, vm->owner)))
+            !placement_selects(json_at(term, "labelSelector"), vmi) ||
+            (json_array_size(spaces) > 0 && !json_lists(spaces, vm->owner)))
             continue;
         _cleanup_(freep) char *name = xasprintf("pod anti-affinity in %s", vm->owner);
         rule_join(c, rule_number(c, name, "anti-affinity", term), vm->uuid);
@@ -152,7 +151,7 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
 
 void kube_cluster_add_instance(struct kube_cluster *c, const json_t *vmi)
 {
-    const char *uuid = instance_uuid(vmi), *node = kube_text(vmi, "status.nodeName");
+    const char *uuid = instance_uuid(vmi), *node = text_of(vmi, "status.nodeName");
     _cleanup_(freep) char *name = instance_name(vmi);
     if (uuid == NULL || name == NULL || !kube_is_name(node) ||
         kube_is(vmi, "status.phase", "Succeeded") || kube_is(vmi, "status.phase", "Failed") ||

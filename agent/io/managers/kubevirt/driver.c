@@ -208,7 +208,7 @@ static int check_hostname(const struct kubevirt *k, const json_t *node, struct e
     return err_set(err, ERR_INCOMPATIBLE,
                    "KubeVirt cannot target node %s: the node needs a unique " KUBE_HOSTNAME
                    " label",
-                   kube_text(node, "metadata.name"));
+                   text_of(node, "metadata.name"));
 }
 
 static int too_old(struct err *err)
@@ -262,7 +262,7 @@ static int kubevirt_prepare(struct manager_driver *m, const struct manager_move 
     struct kubevirt *k = (struct kubevirt *)m;
     _cleanup_(paths_done) struct paths p = {0};
     pthread_mutex_lock(&k->lock);
-    snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", kube_text(k->names, move->uuid));
+    snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", text_of(k->names, move->uuid));
     pthread_mutex_unlock(&k->lock);
     if (ret_mark[0] == '\0')
         return err_set(err, ERR_CONFLICT, "the VM is not in KubeVirt's list of VMs");

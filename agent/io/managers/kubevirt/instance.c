@@ -26,18 +26,18 @@ static const struct {
 
 const char *instance_uuid(const json_t *vmi)
 {
-    const json_t *owners = kube_at(vmi, "metadata.ownerReferences");
-    const char *uid = kube_text(vmi, "metadata.uid");
+    const json_t *owners = json_at(vmi, "metadata.ownerReferences");
+    const char *uid = text_of(vmi, "metadata.uid");
     for (size_t i = 0; i < json_array_size(owners); i++)
         if (kube_is(json_array_get(owners, i), "kind", "VirtualMachine"))
-            uid = kube_text(json_array_get(owners, i), "uid");
+            uid = text_of(json_array_get(owners, i), "uid");
     return uuid_is_valid(uid) ? uid : NULL;
 }
 
 char *instance_name(const json_t *vmi)
 {
-    const char *space = kube_text(vmi, "metadata.namespace");
-    const char *name = kube_text(vmi, "metadata.name");
+    const char *space = text_of(vmi, "metadata.namespace");
+    const char *name = text_of(vmi, "metadata.name");
     return kube_is_name(space) && kube_is_name(name) ? xasprintf("%s/%s", space, name) : NULL;
 }
 
@@ -51,7 +51,7 @@ static bool is_tag(const char *key, const json_t *value)
 static char *too_many_labels(const json_t *vmi)
 {
     const char *key;
-    json_t *value, *labels = kube_at(vmi, "metadata.labels");
+    json_t *value, *labels = json_at(vmi, "metadata.labels");
     size_t n = 0;
     json_object_foreach(labels, key, value)
     {
@@ -66,14 +66,14 @@ static char *too_many_labels(const json_t *vmi)
 char *instance_blocker(const json_t *vmi)
 {
     const json_t *condition = kube_condition(vmi, "LiveMigratable");
-    const char *reason = kube_text(condition, "reason");
+    const char *reason = text_of(condition, "reason");
     size_t i = 0;
     if (!kube_is(condition, "status", "False"))
         return too_many_labels(vmi);
     while (strncmp(reason, remedies[i].reason, strlen(remedies[i].reason)) != 0)
         i++;
     _cleanup_(freep) char *said =
-        facts_text("%.40s (%.120s)", reason, kube_text(condition, "message"));
+        facts_text("%.40s (%.120s)", reason, text_of(condition, "message"));
     for (char *c = said; (c = strchr(c, ';')) != NULL;) /* it would begin the remedy */
         *c = ',';
     return facts_text("MANAGER_REFUSES: KubeVirt: %s; %s", said, remedies[i].remedy);
@@ -81,9 +81,9 @@ char *instance_blocker(const json_t *vmi)
 
 const char *instance_target(const json_t *vmi)
 {
-    const json_t *state = kube_at(vmi, "status.migrationState");
-    bool over = json_is_true(kube_at(state, "completed")) || json_is_true(kube_at(state, "failed"));
-    return over || kube_is(state, "targetNode", "") ? NULL : kube_text(state, "targetNode");
+    const json_t *state = json_at(vmi, "status.migrationState");
+    bool over = json_is_true(json_at(state, "completed")) || json_is_true(json_at(state, "failed"));
+    return over || kube_is(state, "targetNode", "") ? NULL : text_of(state, "targetNode");
 }
 
 const char *instance_busy(const json_t *vmi, bool queued)
@@ -94,7 +94,7 @@ const char *instance_busy(const json_t *vmi, bool queued)
         return "evacuating";
     if (queued)
         return "preparing a migration";
-    if (kube_at(vmi, "metadata.deletionTimestamp") != NULL)
+    if (json_at(vmi, "metadata.deletionTimestamp") != NULL)
         return "stopping";
     if (kube_is(kube_condition(vmi, "HotVCPUChange"), "status", "True") ||
         kube_is(kube_condition(vmi, "HotMemoryChange"), "status", "True"))
@@ -106,8 +106,8 @@ const char *instance_busy(const json_t *vmi, bool queued)
 static milli first_quantity(const json_t *vmi, const char *const *paths)
 {
     for (; *paths != NULL; paths++)
-        if (kube_quantity(kube_at(vmi, *paths)) > 0)
-            return kube_quantity(kube_at(vmi, *paths));
+        if (kube_quantity(json_at(vmi, *paths)) > 0)
+            return kube_quantity(json_at(vmi, *paths));
     return 0;
 }
 
@@ -116,12 +116,12 @@ static uint32_t count_vcpus(const json_t *vmi)
     static const char *const parts[] = {"sockets", "cores", "threads"};
     static const char *const asked[] = {"spec.domain.resources.limits.cpu",
                                         "spec.domain.resources.requests.cpu", NULL};
-    const json_t *topology = kube_at(vmi, "status.currentCPUTopology");
+    const json_t *topology = json_at(vmi, "status.currentCPUTopology");
     int64_t n = 0;
     if (topology == NULL)
-        topology = kube_at(vmi, "spec.domain.cpu");
+        topology = json_at(vmi, "spec.domain.cpu");
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
-        int64_t part = json_integer_value(kube_at(topology, parts[i]));
+        int64_t part = json_integer_value(json_at(topology, parts[i]));
         if (part > 0)
             n = sat_mul(MAX(n, 1), part);
     }
@@ -145,7 +145,7 @@ static void describe_size(const json_t *vmi, Skein__VmDetail *vm)
 static void describe_tags(const json_t *vmi, Skein__VmDetail *vm)
 {
     const char *key;
-    json_t *value, *labels = kube_at(vmi, "metadata.labels");
+    json_t *value, *labels = json_at(vmi, "metadata.labels");
     json_object_foreach(labels, key, value)
     {
         if (is_tag(key, value) && vm->n_tags < TAGS_MAX)
@@ -156,7 +156,7 @@ static void describe_tags(const json_t *vmi, Skein__VmDetail *vm)
 static void describe_pods(const json_t *vmi, Skein__ManagerVm *ret)
 {
     const char *uid;
-    json_t *node, *pods = kube_at(vmi, "status.activePods");
+    json_t *node, *pods = json_at(vmi, "status.activePods");
     json_object_foreach(pods, uid, node)
     {
         if (kube_is_name(uid) && json_string_length(node) > 0 && ret->n_places < PODS_MAX)
@@ -167,16 +167,15 @@ static void describe_pods(const json_t *vmi, Skein__ManagerVm *ret)
 void instance_describe(const json_t *vmi, bool queued, Skein__ManagerVm *ret)
 {
     Skein__VmDetail *vm = ret->vm;
-    const json_t *last = kube_at(vmi, "status.migrationState");
+    const json_t *last = json_at(vmi, "status.migrationState");
     const char *busy = instance_busy(vmi, queued), *target = instance_target(vmi);
     _cleanup_(freep) char *blocker = instance_blocker(vmi);
     bool paused = kube_is(kube_condition(vmi, "Paused"), "status", "True");
-    vm->owner = facts_text("%s", kube_text(vmi, "metadata.namespace"));
-    vm->name = facts_text("%s/%s", vm->owner, kube_text(vmi, "metadata.name"));
+    vm->owner = facts_text("%s", text_of(vmi, "metadata.namespace"));
+    vm->name = facts_text("%s/%s", vm->owner, text_of(vmi, "metadata.name"));
     vm->has_state = 1;
     vm->state = paused ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_RUNNING;
-    vm->has_migrated = vm->migrated =
-        kube_is(last, "targetNode", kube_text(vmi, "status.nodeName"));
+    vm->has_migrated = vm->migrated = kube_is(last, "targetNode", text_of(vmi, "status.nodeName"));
     describe_size(vmi, vm);
     describe_tags(vmi, vm);
     describe_pods(vmi, ret);

@@ -3,51 +3,23 @@
 #define NAME_LENGTH_MAX 253
 #define DIGITS "0123456789"
 
-json_t *kube_at(const json_t *object, const char *path)
-{
-    size_t n = strcspn(path, ".");
-    json_t *member = json_object_getn(object, path, n);
-    while (path[n] == '.') {
-        path += n + 1;
-        n = strcspn(path, ".");
-        member = json_object_getn(member, path, n);
-    }
-    return member;
-}
-
-const char *kube_text(const json_t *object, const char *path)
-{
-    const char *text = json_string_value(kube_at(object, path));
-    return text != NULL ? text : "";
-}
-
 bool kube_is(const json_t *object, const char *path, const char *text)
 {
-    return strcmp(kube_text(object, path), text) == 0;
+    return strcmp(text_of(object, path), text) == 0;
 }
 
 const char *kube_label(const json_t *object, const char *key)
 {
-    return json_string_value(json_object_get(kube_at(object, "metadata.labels"), key));
+    return json_string_value(json_object_get(json_at(object, "metadata.labels"), key));
 }
 
 json_t *kube_condition(const json_t *object, const char *type)
 {
-    const json_t *conditions = kube_at(object, "status.conditions");
+    const json_t *conditions = json_at(object, "status.conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
         if (kube_is(json_array_get(conditions, i), "type", type))
             return json_array_get(conditions, i);
     return NULL;
-}
-
-bool kube_lists(const json_t *array, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        const char *item = json_string_value(json_array_get(array, i));
-        if (item != NULL && strcmp(item, text) == 0)
-            return true;
-    }
-    return false;
 }
 
 bool kube_is_name(const char *text)

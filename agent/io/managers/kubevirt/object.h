@@ -8,16 +8,13 @@
 
 #include "proto/base/units.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 #define KUBE_HOSTNAME "kubernetes.io/hostname" /* the label by which a node is selected */
 
-/* path: members with dots between them, "status.phase". What is returned is borrowed. */
-json_t *kube_at(const json_t *object, const char *path);
-const char *kube_text(const json_t *object, const char *path); /* never NULL */
 bool kube_is(const json_t *object, const char *path, const char *text);
 const char *kube_label(const json_t *object, const char *key); /* NULL: it has none */
 json_t *kube_condition(const json_t *object, const char *type);
-bool kube_lists(const json_t *array, const char *text);
 
 /* May this stand in a URL's path as it is, as all names of objects and UIDs can? */
 bool kube_is_name(const char *text);

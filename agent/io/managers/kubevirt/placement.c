@@ -13,8 +13,8 @@
 const char *placement_closed(const json_t *node)
 {
     const char *schedulable = kube_label(node, "kubevirt.io/schedulable");
-    const json_t *taints = kube_at(node, "spec.taints");
-    if (json_is_true(kube_at(node, "spec.unschedulable")))
+    const json_t *taints = json_at(node, "spec.taints");
+    if (json_is_true(json_at(node, "spec.unschedulable")))
         return "the node is cordoned";
     if (!kube_is(kube_condition(node, "Ready"), "status", "True"))
         return "the node is not ready";
@@ -40,7 +40,7 @@ static void want_label(json_t *labels, const char *prefix, const char *name)
 static void want_like(json_t *labels, const json_t *home, const char *has, const char *wanted)
 {
     const char *key;
-    json_t *value, *own = kube_at(home, "metadata.labels");
+    json_t *value, *own = json_at(home, "metadata.labels");
     json_object_foreach(own, key, value)
     {
         if (strncmp(key, has, strlen(has)) == 0)
@@ -52,8 +52,8 @@ static void want_like(json_t *labels, const json_t *home, const char *has, const
  * current node's model can be stricter than necessary, but never plans a migration that fails. */
 static void want_processor(json_t *labels, const json_t *vmi, const json_t *home)
 {
-    const char *model = kube_text(vmi, "spec.domain.cpu.model");
-    const json_t *features = kube_at(vmi, "spec.domain.cpu.features");
+    const char *model = text_of(vmi, "spec.domain.cpu.model");
+    const json_t *features = json_at(vmi, "spec.domain.cpu.features");
     want_like(labels, home, CPU_VENDOR, CPU_VENDOR);
     if (model[0] != '\0' && strncmp(model, "host-", 5) != 0)
         want_label(labels, CPU_MODEL, model);
@@ -64,7 +64,7 @@ static void want_processor(json_t *labels, const json_t *vmi, const json_t *home
     for (size_t i = 0; i < json_array_size(features); i++) {
         const json_t *feature = json_array_get(features, i);
         if (kube_is(feature, "policy", "") || kube_is(feature, "policy", "require"))
-            want_label(labels, CPU_FEATURE, kube_text(feature, "name"));
+            want_label(labels, CPU_FEATURE, text_of(feature, "name"));
     }
 }
 
@@ -80,13 +80,13 @@ static void want_as_at_home(json_t *labels, const json_t *home, const char *pref
 
 static void want_machine(json_t *labels, const json_t *vmi, const json_t *home)
 {
-    const char *type = kube_text(vmi, "status.machine.type");
+    const char *type = text_of(vmi, "status.machine.type");
     _cleanup_(freep) char *hertz = xasprintf(
-        "%lld", (long long)json_integer_value(kube_at(vmi, "status.topologyHints.tscFrequency")));
+        "%lld", (long long)json_integer_value(json_at(vmi, "status.topologyHints.tscFrequency")));
     want_as_at_home(labels, home, MACHINE_TYPE,
-                    type[0] != '\0' ? type : kube_text(vmi, "spec.domain.machine.type"));
+                    type[0] != '\0' ? type : text_of(vmi, "spec.domain.machine.type"));
     want_as_at_home(labels, home, CLOCK_RATE, hertz);
-    if (json_is_true(kube_at(vmi, "spec.domain.cpu.dedicatedCpuPlacement"))) {
+    if (json_is_true(json_at(vmi, "spec.domain.cpu.dedicatedCpuPlacement"))) {
         want_as_at_home(labels, home, "", "cpumanager"); /* deprecated by KubeVirt */
         want_as_at_home(labels, home, "kubevirt.io/", "cpumanager");
     }
@@ -95,17 +95,17 @@ static void want_machine(json_t *labels, const json_t *vmi, const json_t *home)
 json_t *placement_demands(const json_t *vmi, const json_t *home)
 {
     json_t *labels = json_object();
-    json_object_update(labels, kube_at(vmi, "spec.nodeSelector"));
+    json_object_update(labels, json_at(vmi, "spec.nodeSelector"));
     if (!kube_is(vmi, "spec.architecture", ""))
-        json_object_set(labels, "kubernetes.io/arch", kube_at(vmi, "spec.architecture"));
+        json_object_set(labels, "kubernetes.io/arch", json_at(vmi, "spec.architecture"));
     want_processor(labels, vmi, home);
     want_machine(labels, vmi, home);
     return json_pack("{s:o, s:O*, s:O*, s:O*}", "labels", labels, "terms",
-                     kube_at(vmi,
+                     json_at(vmi,
                              "spec.affinity.nodeAffinity."
                              "requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms"),
-                     "tolerations", kube_at(vmi, "spec.tolerations"), "pages",
-                     kube_at(vmi, "spec.domain.memory.hugepages.pageSize"));
+                     "tolerations", json_at(vmi, "spec.tolerations"), "pages",
+                     json_at(vmi, "spec.domain.memory.hugepages.pageSize"));
 }
 
 /* ---- whether it is met ---- */
@@ -122,11 +122,11 @@ static bool read_integer(const char *text, long long *ret)
 /* value: of the label or field that the expression names; NULL: there is none. */
 static bool expression_holds(const json_t *expression, const char *value)
 {
-    const char *how = kube_text(expression, "operator");
-    const json_t *values = kube_at(expression, "values");
+    const char *how = text_of(expression, "operator");
+    const json_t *values = json_at(expression, "values");
     long long have, bound;
     if (strcmp(how, "In") == 0 || strcmp(how, "NotIn") == 0)
-        return (value != NULL && kube_lists(values, value)) == (how[0] == 'I');
+        return (value != NULL && json_lists(values, value)) == (how[0] == 'I');
     if (strcmp(how, "Exists") == 0 || strcmp(how, "DoesNotExist") == 0)
         return (value != NULL) == (how[0] == 'E');
     if (!read_integer(value, &have) ||
@@ -139,9 +139,9 @@ static bool expressions_hold(const json_t *expressions, const json_t *object, bo
 {
     for (size_t i = 0; i < json_array_size(expressions); i++) {
         const json_t *expression = json_array_get(expressions, i);
-        const char *key = kube_text(expression, "key");
+        const char *key = text_of(expression, "key");
         if (!expression_holds(expression,
-                              of_fields ? kube_text(object, key) : kube_label(object, key)))
+                              of_fields ? text_of(object, key) : kube_label(object, key)))
             return false;
     }
     return true;
@@ -151,7 +151,7 @@ static bool expressions_hold(const json_t *expressions, const json_t *object, bo
 static const char *label_lacking(json_t *labels, const json_t *object)
 {
     const char *key;
-    json_t *value, *own = kube_at(object, "metadata.labels");
+    json_t *value, *own = json_at(object, "metadata.labels");
     json_object_foreach(labels, key, value)
     {
         if (!json_equal(value, json_object_get(own, key)))
@@ -163,16 +163,16 @@ static const char *label_lacking(json_t *labels, const json_t *object)
 bool placement_selects(const json_t *selector, const json_t *object)
 {
     return json_is_object(selector) &&
-           label_lacking(kube_at(selector, "matchLabels"), object) == NULL &&
-           expressions_hold(kube_at(selector, "matchExpressions"), object, false);
+           label_lacking(json_at(selector, "matchLabels"), object) == NULL &&
+           expressions_hold(json_at(selector, "matchExpressions"), object, false);
 }
 
 /* One term is enough; an empty one holds for no node. */
 static bool a_term_holds(const json_t *terms, const json_t *node)
 {
     for (size_t i = 0; i < json_array_size(terms); i++) {
-        const json_t *labels = kube_at(json_array_get(terms, i), "matchExpressions");
-        const json_t *fields = kube_at(json_array_get(terms, i), "matchFields");
+        const json_t *labels = json_at(json_array_get(terms, i), "matchExpressions");
+        const json_t *fields = json_at(json_array_get(terms, i), "matchFields");
         if (json_array_size(labels) + json_array_size(fields) > 0 &&
             expressions_hold(labels, node, false) && expressions_hold(fields, node, true))
             return true;
@@ -184,9 +184,9 @@ static bool is_tolerated(const json_t *taint, const json_t *tolerations)
 {
     for (size_t i = 0; i < json_array_size(tolerations); i++) {
         const json_t *t = json_array_get(tolerations, i);
-        if ((kube_is(t, "effect", "") || kube_is(t, "effect", kube_text(taint, "effect"))) &&
-            (kube_is(t, "key", "") || kube_is(t, "key", kube_text(taint, "key"))) &&
-            (kube_is(t, "operator", "Exists") || kube_is(t, "value", kube_text(taint, "value"))))
+        if ((kube_is(t, "effect", "") || kube_is(t, "effect", text_of(taint, "effect"))) &&
+            (kube_is(t, "key", "") || kube_is(t, "key", text_of(taint, "key"))) &&
+            (kube_is(t, "operator", "Exists") || kube_is(t, "value", text_of(taint, "value"))))
             return true;
     }
     return kube_is(taint, "effect", "PreferNoSchedule");
@@ -194,9 +194,9 @@ static bool is_tolerated(const json_t *taint, const json_t *tolerations)
 
 char *placement_unmet(const json_t *demands, const json_t *node)
 {
-    json_t *labels = kube_at(demands, "labels");
-    const json_t *terms = kube_at(demands, "terms"), *taints = kube_at(node, "spec.taints");
-    const char *lacking = label_lacking(labels, node), *size = kube_text(demands, "pages");
+    json_t *labels = json_at(demands, "labels");
+    const json_t *terms = json_at(demands, "terms"), *taints = json_at(node, "spec.taints");
+    const char *lacking = label_lacking(labels, node), *size = text_of(demands, "pages");
     if (lacking != NULL) {
         const char *value = json_string_value(json_object_get(labels, lacking));
         return xasprintf("node selector %s=%s", lacking, value != NULL ? value : "");
@@ -205,14 +205,14 @@ char *placement_unmet(const json_t *demands, const json_t *node)
         return xstrdup("node affinity");
     for (size_t i = 0; i < json_array_size(taints); i++) {
         const json_t *taint = json_array_get(taints, i);
-        if (!is_tolerated(taint, kube_at(demands, "tolerations")))
-            return xasprintf("taint %s%s%s:%s", kube_text(taint, "key"),
-                             kube_is(taint, "value", "") ? "" : "=", kube_text(taint, "value"),
-                             kube_text(taint, "effect"));
+        if (!is_tolerated(taint, json_at(demands, "tolerations")))
+            return xasprintf("taint %s%s%s:%s", text_of(taint, "key"),
+                             kube_is(taint, "value", "") ? "" : "=", text_of(taint, "value"),
+                             text_of(taint, "effect"));
     }
     if (size[0] == '\0')
         return NULL;
     _cleanup_(freep) char *pages = xasprintf("hugepages-%s", size);
-    bool has = kube_quantity(json_object_get(kube_at(node, "status.allocatable"), pages)) > 0;
+    bool has = kube_quantity(json_object_get(json_at(node, "status.allocatable"), pages)) > 0;
     return has ? NULL : xasprintf("huge pages of %s", size);
 }

@@ -18,9 +18,9 @@ static bool is_final(const json_t *migration)
 
 bool vmim_is_open(const json_t *migration)
 {
-    return kube_lists(kube_at(migration, "metadata.finalizers"),
+    return json_lists(json_at(migration, "metadata.finalizers"),
                       "kubevirt.io/migrationJobFinalize") ||
-           (kube_at(migration, "spec") != NULL && !is_final(migration));
+           (json_at(migration, "spec") != NULL && !is_final(migration));
 }
 
 static int check_instance(const struct manager_move *move, const json_t *vmi, bool queued,
@@ -33,7 +33,7 @@ static int check_instance(const struct manager_move *move, const json_t *vmi, bo
         return err_set(err, ERR_CONFLICT, "a different VM now has this name in KubeVirt");
     if (!kube_is(vmi, "status.nodeName", move->from))
         return err_set(err, ERR_CONFLICT, "KubeVirt reports the VM on node \"%s\", not on %s",
-                       kube_text(vmi, "status.nodeName"), move->from);
+                       text_of(vmi, "status.nodeName"), move->from);
     if (busy != NULL)
         return err_set(err, ERR_CONFLICT, "KubeVirt is busy with the VM: %s", busy);
     if (blocker == NULL)
@@ -73,20 +73,20 @@ json_t *vmim_new(const struct manager_move *move, const char *vmi, const char *h
 
 bool vmim_is_aimed(const json_t *migration)
 {
-    return json_object_get(kube_at(migration, "spec.addedNodeSelector"), KUBE_HOSTNAME) != NULL;
+    return json_object_get(json_at(migration, "spec.addedNodeSelector"), KUBE_HOSTNAME) != NULL;
 }
 
 /* While it runs only the instance has its state; the migration gets a copy at the end. */
 static const json_t *state_of(const json_t *migration, const json_t *vmi)
 {
-    const json_t *state = kube_at(vmi, "status.migrationState");
-    bool ours = json_equal(kube_at(state, "migrationUid"), kube_at(migration, "metadata.uid"));
-    return ours ? state : kube_at(migration, "status.migrationState");
+    const json_t *state = json_at(vmi, "status.migrationState");
+    bool ours = json_equal(json_at(state, "migrationUid"), json_at(migration, "metadata.uid"));
+    return ours ? state : json_at(migration, "status.migrationState");
 }
 
 bool vmim_strays(const struct manager_move *move, const json_t *migration, const json_t *vmi)
 {
-    const char *target = kube_text(state_of(migration, vmi), "targetNode");
+    const char *target = text_of(state_of(migration, vmi), "targetNode");
     return !vmim_is_aimed(migration) || (target[0] != '\0' && strcmp(target, move->to) != 0);
 }
 
@@ -122,10 +122,10 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
                        const json_t *state, struct manager_progress *ret)
 {
     const Skein__CarryPhase failed = SKEIN__CARRY_PHASE__CARRY_FAILED;
-    const char *target = kube_text(state, "targetNode"), *why = kube_text(state, "failureReason");
+    const char *target = text_of(state, "targetNode"), *why = text_of(state, "failureReason");
     bool well = kube_is(migration, "status.phase", "Succeeded");
-    ret->cancelled = !well && (kube_at(migration, "metadata.deletionTimestamp") != NULL ||
-                               json_is_true(kube_at(state, "abortRequested")));
+    ret->cancelled = !well && (json_at(migration, "metadata.deletionTimestamp") != NULL ||
+                               json_is_true(json_at(state, "abortRequested")));
     if (well && target[0] != '\0' && strcmp(target, move->to) != 0)
         say(ret, failed, "the VM was migrated to %s instead of %s", target, move->to);
     else if (well)
@@ -137,14 +137,14 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
     else
         say(ret, failed, "the VM's new pod %s on %s: see %s",
             target[0] != '\0' ? "failed" : "could not be scheduled or did not start", move->to,
-            SHELL("kubectl describe -n %s vmim %s", kube_text(migration, "metadata.namespace"),
-                  kube_text(migration, "metadata.name")));
+            SHELL("kubectl describe -n %s vmim %s", text_of(migration, "metadata.namespace"),
+                  text_of(migration, "metadata.name")));
 }
 
 void vmim_progress(const struct manager_move *move, const json_t *migration, const json_t *vmi,
                    bool existed, struct manager_progress *ret)
 {
-    const char *phase = kube_text(migration, "status.phase");
+    const char *phase = text_of(migration, "status.phase");
     bool final = is_final(migration);
     *ret = (struct manager_progress){0};
     if (migration == NULL || vmi == NULL) /* without its instance it keeps its last phase */

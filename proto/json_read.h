@@ -1,0 +1,54 @@
+/* json_read.h - typed access to the members of JSON documents.
+ *
+ * A path names a member of nested objects, such as "memory.total_mib". A key that comes from data
+ * can contain a dot, so look it up with json_object_get() instead. Every document may be NULL, and
+ * all results are borrowed from the document.
+ *
+ * The json_read functions distinguish a missing member from a member of the wrong type. Use them
+ * whenever a decision depends on the value. The lenient functions treat both cases alike, which
+ * suits values that are only displayed, and documents that were validated before. */
+#ifndef SKEIN_PROTO_JSON_READ_H
+#define SKEIN_PROTO_JSON_READ_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "proto/base/err.h"
+#include "proto/base/units.h"
+
+/* ---- strict ---- */
+
+/* These functions return 1 and set *ret if the member has the type. They return 0 and leave *ret
+ * alone if the member is missing or null. Any other type, also of an object on the path, is
+ * ERR_INVALID with a message such as: "vms" is not a list. */
+int json_read_text(const json_t *doc, const char *path, const char **ret, struct err *err);
+int json_read_integer(const json_t *doc, const char *path, int64_t *ret, struct err *err);
+int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *err);
+/* A list that contains only objects. */
+int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct err *err);
+
+/* ---- lenient ---- */
+
+json_t *json_at(const json_t *doc, const char *path);     /* of any type, or NULL */
+const char *text_at(const json_t *doc, const char *path); /* or NULL */
+const char *text_of(const json_t *doc, const char *path); /* or "" */
+const char *text_or(const json_t *doc, const char *path, const char *fallback);
+bool flag_at(const json_t *doc, const char *path); /* or false */
+
+/* These functions return QUANTITY_UNKNOWN if there is no value. */
+int64_t number_at(const json_t *doc, const char *path); /* without its fraction */
+milli milli_at(const json_t *doc, const char *path);    /* in thousandths */
+msec time_at(const json_t *doc, const char *path);      /* from RFC 3339; wall */
+
+/* ---- lists ---- */
+
+/* The first object that has this text at the path, or NULL. text may be NULL. */
+json_t *json_find(const json_t *list, const char *path, const char *text);
+/* The first object that equals like in the members a and b, or NULL. */
+json_t *json_find_like(const json_t *list, const json_t *like, const char *a, const char *b);
+/* Is the text an item of the list? text may be NULL. */
+bool json_lists(const json_t *list, const char *text);
+/* The items of a list of texts, to be freed. Any other item appears as "?". */
+char *json_join(const json_t *list, const char *separator);
+
+#endif
