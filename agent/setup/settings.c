@@ -71,6 +71,16 @@ static bool is_off(const struct virconf *conf, const char *name)
     return e != NULL && strcmp(e->text, "0") == 0;
 }
 
+bool settings_lacks_lock_manager(const char *conf)
+{
+    _cleanup_(virconf_done) struct virconf parsed = {0};
+    struct err err;
+    if (virconf_parse(conf, &parsed, &err) < 0)
+        return false;
+    const struct virconf_entry *lock = virconf_find(&parsed, "lock_manager");
+    return lock == NULL || lock->text[0] == '\0' || strcmp(lock->text, "nop") == 0;
+}
+
 int settings_qemu(const char *conf, char **ret, struct err *err)
 {
     _cleanup_(virconf_done) struct virconf parsed = {0};
@@ -79,11 +89,10 @@ int settings_qemu(const char *conf, char **ret, struct err *err)
         free(text);
         return -(int)err->code;
     }
-    const struct virconf_entry *lock = virconf_find(&parsed, "lock_manager");
     bool unverified = is_off(&parsed, "migrate_tls_x509_verify") ||
                       (virconf_find(&parsed, "migrate_tls_x509_verify") == NULL &&
                        is_off(&parsed, "default_tls_x509_verify"));
-    if (lock == NULL || lock->text[0] == '\0' || strcmp(lock->text, "nop") == 0) {
+    if (settings_lacks_lock_manager(text)) {
         _cleanup_(freep) char *before = text;
         text = virconf_set(before, "lock_manager", "\"lockd\"");
     }

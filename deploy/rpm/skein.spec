@@ -56,6 +56,7 @@ Requires:       (libvirt-daemon-proxy if libvirt-daemon-driver-qemu)
 Requires:       nftables
 Recommends:     iproute-tc
 Requires(post): systemd
+Requires(post): (policycoreutils if selinux-policy-targeted)
 Requires(preun): systemd
 Requires(postun): systemd
 Suggests:       fence-agents-all
@@ -89,6 +90,8 @@ gzip -9n %{buildroot}%{_mandir}/man?/*
 
 %post agent
 systemd-sysusers skein-agent.conf || :
+# skein setup enables virtlockd on an enforcing host only if this module is installed.
+[ ! -d /var/lib/selinux/targeted ] || semodule --store targeted --priority 200 --install %{_datadir}/skein/selinux/skein-el.cil || :
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
 
 # Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.

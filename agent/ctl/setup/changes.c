@@ -11,6 +11,7 @@
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/issuer_setting.h"
 #include "agent/ctl/setup/open_ports.h"
+#include "agent/ctl/setup/selinux.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
@@ -148,6 +149,8 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
         return err_set(
             err, ERR_UNSUPPORTED,
             "libvirt's lock manager is missing; install the package libvirt-daemon-plugin-lockd");
+    if (settings_lacks_lock_manager(qemu))
+        return selinux_check_lockd("", err);
     return 0;
 }
 
