@@ -157,6 +157,13 @@ static void renewed(void *arg, const struct err *err)
     agent_read_again(a);
 }
 
+static bool is_migrating(void *arg)
+{
+    const struct agent *a = arg;
+    const struct view_host *own = node_own_host(a->node);
+    return own != NULL && own->summary != NULL && own->summary->in_flight > 0;
+}
+
 int agent_open_renewer(struct agent *a, struct err *err)
 {
     if (a->effective->n_issuer_from == 0)
@@ -165,7 +172,8 @@ int agent_open_renewer(struct agent *a, struct err *err)
                                 .config = a->effective,
                                 .arg = a,
                                 .done = renewed,
-                                .superseded = is_superseded};
+                                .superseded = is_superseded,
+                                .migrating = is_migrating};
     return renewer_open(&conf, &a->renewer, err);
 }
 

@@ -4,6 +4,7 @@
 #ifndef SKEIN_AGENT_CORE_BASE_RENEW_H
 #define SKEIN_AGENT_CORE_BASE_RENEW_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/units.h"
@@ -26,5 +27,9 @@ struct renew {
 
 /* Wall clock: not before that, then as soon as can be. */
 msec renew_at(const struct renew *r);
+
+/* True if a renewal that is due can be postponed: more than a sixth of the certificate's life is
+ * left, and no root CA rotation waits for the renewal. */
+bool renew_can_wait(const struct renew *r, msec now);
 
 #endif

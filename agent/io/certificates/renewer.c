@@ -141,6 +141,12 @@ static int read_times(struct renewer *r, struct err *err)
     return pki_certificate_life(path, &r->when.not_before, &r->when.not_after, err);
 }
 
+static bool waits_for_migration(const struct renewer *r)
+{
+    return r->conf.migrating != NULL && renew_can_wait(&r->when, r->conf.wall()) &&
+           r->conf.migrating(r->conf.arg);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct renewer *r = timer->data;
@@ -149,7 +155,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     if (read_times(r, &err) < 0)
         concluded(r, &err);
-    else if (r->conf.wall() >= renew_at(&r->when))
+    else if (r->conf.wall() >= renew_at(&r->when) && !waits_for_migration(r))
         start(r);
     else
         look(r);

@@ -12,6 +12,7 @@ struct fixture {
     struct config config;
     char *from[2];
     struct renewer *renewer;
+    bool migrating;
     unsigned done;
     struct err err;
 };
@@ -65,6 +66,12 @@ static void done(void *arg, const struct err *err)
     uv_stop(&t->loop);
 }
 
+static bool is_migrating(void *arg)
+{
+    const struct fixture *t = arg;
+    return t->migrating;
+}
+
 static void guard_due(uv_timer_t *timer)
 {
     uv_stop(timer->loop);
@@ -107,6 +114,7 @@ static int open_renewer(struct fixture *t, struct err *err)
                                 .config = &t->config,
                                 .arg = t,
                                 .done = done,
+                                .migrating = is_migrating,
                                 .wall = wall,
                                 .renew = fake_renew,
                                 .reload = fake_reload};
@@ -190,6 +198,29 @@ static void libvirt_is_told(void **state)
     assert_int_equal(reloads, 1);
 }
 
+static void a_renewal_waits_for_a_migration(void **state)
+{
+    struct fixture *t = *state;
+    struct err err = {0};
+    now = NOW + 21 * DAY;
+    t->migrating = true;
+    assert_ok(open_renewer(t, &err), &err);
+    run(t, 1500);
+    assert_int_equal(renewals, 0);
+    t->migrating = false;
+    run(t, 20000);
+    assert_int_equal(renewals, 1);
+}
+
+static void an_urgent_renewal_cannot_wait(void **state _unused_)
+{
+    struct renew r = {.not_before = NOW, .not_after = NOW + 30 * DAY};
+    assert_true(renew_can_wait(&r, NOW + 24 * DAY));
+    assert_false(renew_can_wait(&r, NOW + 25 * DAY));
+    r.superseded_at = NOW + DAY;
+    assert_false(renew_can_wait(&r, NOW + DAY));
+}
+
 static void the_folder_is_looked_at(void **state)
 {
     struct fixture *t = *state;
@@ -206,6 +237,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(renewed_in_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_own_door_is_asked_where_it_listens, set_up, tear_down),
         cmocka_unit_test_setup_teardown(libvirt_is_told, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_renewal_waits_for_a_migration, set_up, tear_down),
+        cmocka_unit_test(an_urgent_renewal_cannot_wait),
         cmocka_unit_test_setup_teardown(the_folder_is_looked_at, set_up, tear_down),
     };
 
