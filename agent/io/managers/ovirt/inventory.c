@@ -131,25 +131,34 @@ static void tie(const struct builder *b, const json_t *group, json_t *vms)
     }
 }
 
+/* Whatever the scheduling policy is, the engine migrates VMs every minute to repair non-enforcing
+ * rules too. A plan that breaks a rule shows the rule's name, so the name carries the warning. */
+static char *rule_name(const json_t *group, const char *prefix, bool must)
+{
+    const char *warning = must ? "" : ", which oVirt repairs with its own migrations";
+    return xasprintf("%saffinity group %.60s (%.8s)%s", prefix, ovirt_text(group, "name"),
+                     ovirt_text(group, "id"), warning);
+}
+
 static void add_group(const struct builder *b, const json_t *group)
 {
     _cleanup_json_ json_t *vms =
         members_of(b, group, "vms.vm", "vm_labels.affinity_label", b->in->vms);
     _cleanup_json_ json_t *hosts =
         members_of(b, group, "hosts.host", "host_labels.affinity_label", b->hosts);
-    _cleanup_(freep) char *name = xasprintf("affinity group %.60s (%.8s)",
-                                            ovirt_text(group, "name"), ovirt_text(group, "id"));
     if (ovirt_flag(group, "vms_rule.enabled")) {
         bool together = ovirt_flag(group, "vms_rule.positive");
         bool must = ovirt_flag(group, "vms_rule.enforcing");
+        _cleanup_(freep) char *name = rule_name(group, "", must);
         add_rule(b, name, together ? "affinity" : "anti-affinity", must, vms, NULL);
         if (together && must)
             tie(b, group, vms);
     }
     if (ovirt_flag(group, "hosts_rule.enabled")) {
-        _cleanup_(freep) char *hosts_name = xasprintf("hosts of %s", name);
-        add_rule(b, hosts_name, ovirt_flag(group, "hosts_rule.positive") ? "run-on" : "not-on",
-                 ovirt_flag(group, "hosts_rule.enforcing"), vms, hosts);
+        bool must = ovirt_flag(group, "hosts_rule.enforcing");
+        _cleanup_(freep) char *name = rule_name(group, "hosts of ", must);
+        add_rule(b, name, ovirt_flag(group, "hosts_rule.positive") ? "run-on" : "not-on", must, vms,
+                 hosts);
     }
 }
 

@@ -117,7 +117,8 @@ static void a_group_gives_a_vm_rule_and_a_host_rule(void **state)
                                                                                         "," HOST_2),
                "[]");
     assert_rules("affinity group db (abc): must anti-affinity 1 2 3;"
-                 "hosts of affinity group db (abc): should not-on 1 2 3 hv2;");
+                 "hosts of affinity group db (abc), which oVirt repairs with its own migrations: "
+                 "should not-on 1 2 3 hv2;");
     read_facts(TWO_HOSTS, THREE_VMS, GROUP("'vms_rule': {'enabled': 'false'}," ALL_VMS "," HOST_2),
                "[]");
     assert_rules("");
