@@ -5,6 +5,7 @@ import json
 import subprocess
 from typing import Any
 
+from ansible import constants
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible.utils.display import Display
@@ -26,6 +27,7 @@ options:
   networks: {description: The required networks., type: list, elements: str, default: []}
   pools: {description: The required storage pools., type: list, elements: str, default: []}
   reserve: {description: How long the capacity is reserved., type: str, default: 5m}
+  dry_run: {description: Reserve nothing. Set it in a task that has check_mode., type: bool, default: false}
   field: {description: The value to return., type: str, choices: [host, uri], default: host}
 """
 
@@ -58,7 +60,16 @@ class LookupModule(LookupBase):
             Display().warning(warning)
         return str(answer[self.get_option("field")])
 
+    def reject_unknown(self, given: dict[str, Any]) -> None:
+        """set_options() ignores unknown options, so a misspelt constraint would be dropped."""
+        known = set(constants.config.get_configuration_definitions("lookup", self._load_name)) - {"_terms"}
+        unknown = sorted(set(given) - known)
+        if unknown:
+            raise AnsibleLookupError(f"skein_place has no option {', '.join(unknown)}; "
+                                     f"the options are {', '.join(sorted(known))}")
+
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[str]:
+        self.reject_unknown(kwargs)
         self.set_options(var_options=variables, direct=kwargs)
-        args = self.arguments(bool((variables or {}).get("ansible_check_mode")))
+        args = self.arguments(self.get_option("dry_run") or bool((variables or {}).get("ansible_check_mode")))
         return [self.place(name, args) for name in terms]
