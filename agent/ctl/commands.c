@@ -5,7 +5,7 @@
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/fence/cmd_fence.h"
 #include "agent/ctl/orders/ha.h"
@@ -13,17 +13,12 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/util.h"
 
-static int cmd_version(int argc, char **argv)
+static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
+                         "usage: skein version [-o json]\n\n"
+                         "Print the version of this program.\n",
+                         EXAMPLES("  skein version\n"))
 {
-    static const char help[] = "usage: skein version [-o json]\n\n"
-                               "Print the version of this program.\n\n"
-                               "Examples:\n"
-                               "  skein version\n";
-    struct cli cli = {.command = "version", .help = help, .formats = CLI_JSON};
-    int rc = cli_parse(&cli, argc, argv, NULL, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         printf("{\"version\": \"%s\"}\n", SKEIN_VERSION);
     else
         printf("skein %s\n", SKEIN_VERSION);

@@ -6,7 +6,7 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -18,40 +18,6 @@
 #define WAIT_REACHABLE_S 60
 #define WAIT_MAX_S 86400
 #define RETRIES 5
-
-#define SIGNER_HELP                                                                                \
-    "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n" \
-    "  --key FILE, --cert FILE sign with this admin key and certificate instead\n"                 \
-    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n"
-
-static const char rotate_help[] =
-    "usage: skein cert rotate-root [--directory DIR] [--retire] [--without NAME]... [OPTION]...\n\n"
-    "Replace both root CAs of a running cluster, in two steps.\n\n"
-    "The first step creates new root CAs, adds them to the roster, and distributes them.\n"
-    "The cluster then trusts both the old and the new CAs. Issuers receive new\n"
-    "certificates automatically, and hosts with issuer.from renew theirs. For other hosts, run\n"
-    "skein cert issue. Users keep their keys; give each user the new certificate from\n"
-    "DIR/people/NAME.pem.\n\n"
-    "The second step, --retire, removes the old root CAs. It is refused while a host, a standing\n"
-    "order or a running plan still depends on an old certificate.\n\n"
-    "You can interrupt either step. Run the same command again to continue.\n\n"
-    "  --directory DIR         the identity directory (default: from the context)\n"
-    "  --retire                stop trusting the old root CAs\n"
-    "  --without NAME          do not wait for this host, standing order or plan (repeatable)\n"
-    "  --wait SECONDS          how long to wait for all hosts (default: 300)\n" SIGNER_HELP "\n"
-    "Examples:\n"
-    "  skein cert rotate-root --directory /media/usb/dc1\n"
-    "  skein cert rotate-root --directory /media/usb/dc1 --retire --without hv7\n";
-
-static const char publish_help[] =
-    "usage: skein cert publish [--directory DIR] [--wait SECONDS]\n\n"
-    "Distribute the revocation list and the roster from the identity directory to the cluster.\n"
-    "The command waits until all hosts have received them.\n\n"
-    "  --directory DIR         the identity directory (default: from the context)\n"
-    "  --wait SECONDS          how long to wait for all hosts (default: 300)\n\n"
-    "Examples:\n"
-    "  skein cert revoke --directory /media/usb/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"
-    "  skein cert publish --directory /media/usb/dc1\n";
 
 struct args {
     const char *directory, *wait, *admin, *key, *certificate, *passphrase_file;
@@ -467,30 +433,45 @@ int cert_check_directory(const struct cli *cli, const struct authority *a, bool 
                    a->directory);
 }
 
-int cmd_cert_rotate_root(int argc, char **argv)
+CLI_COMMAND(
+    cmd_cert_rotate_root, struct args, a, (.name = "cert rotate-root"),
+    "usage: skein cert rotate-root [--directory DIR] [--retire] [--without NAME]... [OPTION]...\n\n"
+    "Replace both root CAs of a running cluster, in two steps.\n\n"
+    "The first step creates new root CAs, adds them to the roster, and distributes them.\n"
+    "The cluster then trusts both the old and the new CAs. Issuers receive new\n"
+    "certificates automatically, and hosts with issuer.from renew theirs. For other hosts, run\n"
+    "skein cert issue. Users keep their keys; give each user the new certificate from\n"
+    "DIR/people/NAME.pem.\n\n"
+    "The second step, --retire, removes the old root CAs. It is refused while a host, a standing\n"
+    "order or a running plan still depends on an old certificate.\n\n"
+    "You can interrupt either step. Run the same command again to continue.\n\n",
+    OPTION("--directory DIR", a.directory, "the identity directory (default: from the context)"),
+    OPTION("--retire", a.retire, "stop trusting the old root CAs"),
+    OPTION("--without NAME", a.without,
+           "do not wait for this host, standing order or plan (repeatable)"),
+    OPTION("--wait SECONDS", a.wait, "how long to wait for all hosts (default: 300)"),
+    OPTION("--admin NAME", a.admin,
+           "sign with this admin's key in DIR/people (default: the only key)"),
+    HELP_TEXT("  --key FILE, --cert FILE sign with this admin key and certificate instead\n"),
+    OPTION("--passphrase-file FILE", a.passphrase_file,
+           "read the key's passphrase from FILE (default: prompt)"),
+    OPTION("--key FILE", a.key, NULL), OPTION("--cert VALUE", a.certificate, NULL),
+    EXAMPLES("  skein cert rotate-root --directory /media/usb/dc1\n"
+             "  skein cert rotate-root --directory /media/usb/dc1 --retire --without hv7\n"))
 {
-    struct args a = {.directory = NULL};
-    const struct cli_option options[] = {{"directory", '\0', NULL, &a.directory},
-                                         {"retire", '\0', &a.retire, NULL},
-                                         {"without", CLI_MANY, NULL, a.without},
-                                         {"wait", '\0', NULL, &a.wait},
-                                         {"admin", '\0', NULL, &a.admin},
-                                         {"key", '\0', NULL, &a.key},
-                                         {"cert", '\0', NULL, &a.certificate},
-                                         {"passphrase-file", '\0', NULL, &a.passphrase_file},
-                                         {0}};
-    struct cli cli = {.command = "cert rotate-root", .help = rotate_help};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
     a.keys = !a.retire;
-    return rc != CLI_GO ? rc : run(&cli, &a, a.retire ? retire : replace);
+    return run(cli, &a, a.retire ? retire : replace);
 }
 
-int cmd_cert_publish(int argc, char **argv)
+CLI_COMMAND(
+    cmd_cert_publish, struct args, a, (.name = "cert publish", .column = 26),
+    "usage: skein cert publish [--directory DIR] [--wait SECONDS]\n\n"
+    "Distribute the revocation list and the roster from the identity directory to the cluster.\n"
+    "The command waits until all hosts have received them.\n\n",
+    OPTION("--directory DIR", a.directory, "the identity directory (default: from the context)"),
+    OPTION("--wait SECONDS", a.wait, "how long to wait for all hosts (default: 300)"),
+    EXAMPLES("  skein cert revoke --directory /media/usb/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"
+             "  skein cert publish --directory /media/usb/dc1\n"))
 {
-    struct args a = {.directory = NULL};
-    const struct cli_option options[] = {
-        {"directory", '\0', NULL, &a.directory}, {"wait", '\0', NULL, &a.wait}, {0}};
-    struct cli cli = {.command = "cert publish", .help = publish_help};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    return rc != CLI_GO ? rc : run(&cli, &a, publish_and_follow);
+    return run(cli, &a, publish_and_follow);
 }

@@ -3,6 +3,7 @@
 
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -11,34 +12,6 @@
 #include "tls/pki/handles.h"
 
 #define PEM_MAX (1 << 20)
-
-static const char help[] =
-    "usage: skein context list [-o json|name]\n"
-    "       skein context use NAME\n"
-    "       skein context import [--name NAME] DIR\n"
-    "       skein context add [--directory DIR] [--passphrase-file FILE] NAME\n"
-    "       skein context set [--directory DIR] [--passphrase-file FILE] [NAME]\n"
-    "       skein context remove NAME\n\n"
-    "A context contains the hosts of one cluster, its CA certificate, and your certificate and\n"
-    "key. Commands use the current context, unless options or variables override it. If a host\n"
-    "does not answer, they use the next host. Contexts are stored in ~/.config/skein\n"
-    "(SKEIN_CONFIG), and skein setup creates the first one.\n\n"
-    "\"import\" installs a directory that skein user add or skein user renew wrote for you.\n"
-    "\"add\" creates a context from --url, --tls-cert, --tls-key and --tls-ca, or from their\n"
-    "variables. Both commands make the context current. \"set\" changes a context, and adds the\n"
-    "host in --url to it. \"remove\" moves a context and its key to the subdirectory "
-    "\"removed\".\n\n"
-    "  --name NAME             the name of the new context (default: the cluster's name)\n"
-    "  --directory DIR         the cluster's identity directory, if you have it\n"
-    "  --passphrase-file FILE  always read your key's passphrase from FILE\n\n"
-    "Examples:\n"
-    "  skein context list\n"
-    "  skein context use dc2\n"
-    "  skein --context dc1 status\n"
-    "  skein context import bob-dc1\n"
-    "  skein context add dc1 --url https://hv1:7443 --tls-ca machines.pem --tls-cert bob.pem \\\n"
-    "      --tls-key bob.key\n"
-    "  skein context set --directory /media/usb/skein-identity\n";
 
 struct options {
     const char *name, *directory, *passphrase_file;
@@ -68,30 +41,30 @@ static json_t *summary(const char *name, const char *current)
     return o;
 }
 
-static void print_table(const json_t *list)
+static char *current_cell(const json_t *context)
 {
-    static const struct table_column columns[] = {
-        {.name = "CURRENT"}, {.name = "NAME"},    {.name = "CLUSTER"},
-        {.name = "USER"},    {.name = "EXPIRES"}, {.name = "HOSTS", .cut = true}};
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *o = json_array_get(list, i), *servers = json_object_get(o, "servers");
-        _cleanup_(buf_done) struct buf hosts = {0};
-        _cleanup_(freep) char *day = xasprintf("%.10s", text_or(o, "expires_at", "-"));
-        for (size_t k = 0; k < json_array_size(servers); k++) {
-            const json_t *s = json_array_get(servers, k);
-            buf_addf(&hosts, "%s%s", k > 0 ? "," : "", text_or(s, "host", text_or(s, "url", "")));
-        }
-        table_line(t);
-        table_set(t, 0, json_is_true(json_object_get(o, "current")) ? "*" : "");
-        table_set(t, 1, text_or(o, "name", ""));
-        table_set(t, 2, text_or(o, "cluster", "-"));
-        table_set(t, 3, text_or(o, "user", "-"));
-        table_set(t, 4, day);
-        table_set(t, 5, hosts.len > 0 ? hosts.data : "-");
-    }
-    table_print(t, stdout);
+    return xstrdup(flag_at(context, "current") ? "*" : "");
 }
+
+static char *hosts_cell(const json_t *context)
+{
+    const json_t *servers = json_at(context, "servers");
+    struct buf hosts = {0};
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *s = json_array_get(servers, i);
+        buf_addf(&hosts, "%s%s", i > 0 ? "," : "", text_or(s, "host", text_of(s, "url")));
+    }
+    return hosts.len > 0 ? buf_take(&hosts) : xstrdup("-");
+}
+
+static const struct table_column columns[] = {
+    {"CURRENT", .cell = current_cell},
+    {"NAME", .path = "name", .absent = ""},
+    {"CLUSTER", .path = "cluster"},
+    {"USER", .path = "user"},
+    {"EXPIRES", .path = "expires_at", .most = 10},
+    {"HOSTS", .cell = hosts_cell, .cut = true},
+};
 
 static int run_list(struct cli *cli, const struct options *o _unused_, struct err *err _unused_)
 {
@@ -109,7 +82,7 @@ static int run_list(struct cli *cli, const struct options *o _unused_, struct er
         cli_print_json(doc);
     } else if (cli->format != CLI_NAME) {
         text_tidy_json(&list);
-        print_table(list);
+        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
         if (json_array_size(list) == 0)
             puts("no contexts; create one with skein setup, skein context import or skein context "
                  "add");
@@ -295,25 +268,49 @@ static const struct verb {
     {"set", "context set", run_set, 0, 1},          {"remove", "context remove", run_remove, 1, 1},
 };
 
-static int run_verb(int argc, char **argv)
+static const struct verb *find_verb(const char *name)
 {
-    struct options o = {0};
-    struct err err = {0};
     const struct verb *verb = verbs;
-    while (strcmp(verb->name, argv[0]) != 0)
+    while (strcmp(verb->name, name) != 0)
         verb++;
-    const struct cli_option options[] = {{"name", '\0', NULL, &o.name},
-                                         {"directory", '\0', NULL, &o.directory},
-                                         {"passphrase-file", '\0', NULL, &o.passphrase_file},
-                                         {0}};
-    struct cli cli = {.command = verb->command,
-                      .help = help,
-                      .formats = verb->run == run_list ? CLI_JSON | CLI_NAME : 0,
-                      .local = true};
-    int rc = cli_parse(&cli, argc, argv, options, verb->min, verb->max);
-    if (rc != CLI_GO)
-        return rc;
-    return verb->run(&cli, &o, &err) < 0 ? cli_failed(&err) : 0;
+    return verb;
+}
+
+static CLI_COMMAND(
+    run_verb, struct options, o,
+    (.name = find_verb(argv[0])->command,
+     .formats = find_verb(argv[0])->run == run_list ? CLI_JSON | CLI_NAME : 0, .local = true,
+     .min = find_verb(argv[0])->min, .max = find_verb(argv[0])->max),
+    "usage: skein context list [-o json|name]\n"
+    "       skein context use NAME\n"
+    "       skein context import [--name NAME] DIR\n"
+    "       skein context add [--directory DIR] [--passphrase-file FILE] NAME\n"
+    "       skein context set [--directory DIR] [--passphrase-file FILE] [NAME]\n"
+    "       skein context remove NAME\n\n"
+    "A context contains the hosts of one cluster, its CA certificate, and your certificate and\n"
+    "key. Commands use the current context, unless options or variables override it. If a host\n"
+    "does not answer, they use the next host. Contexts are stored in ~/.config/skein\n"
+    "(SKEIN_CONFIG), and skein setup creates the first one.\n\n"
+    "\"import\" installs a directory that skein user add or skein user renew wrote for you.\n"
+    "\"add\" creates a context from --url, --tls-cert, --tls-key and --tls-ca, or from their\n"
+    "variables. Both commands make the context current. \"set\" changes a context, and adds the\n"
+    "host in --url to it. \"remove\" moves a context and its key to the subdirectory "
+    "\"removed\".\n\n",
+    OPTION("--name NAME", o.name, "the name of the new context (default: the cluster's name)"),
+    OPTION("--directory DIR", o.directory, "the cluster's identity directory, if you have it"),
+    OPTION("--passphrase-file FILE", o.passphrase_file,
+           "always read your key's passphrase from FILE"),
+    EXAMPLES("  skein context list\n"
+             "  skein context use dc2\n"
+             "  skein --context dc1 status\n"
+             "  skein context import bob-dc1\n"
+             "  skein context add dc1 --url https://hv1:7443 --tls-ca machines.pem --tls-cert "
+             "bob.pem \\\n"
+             "      --tls-key bob.key\n"
+             "  skein context set --directory /media/usb/skein-identity\n"))
+{
+    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    return verb->run(cli, &o, err) < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_context(int argc, char **argv)
@@ -324,5 +321,5 @@ int cmd_context(int argc, char **argv)
     };
     if (argc == 1)
         return run_verb(1, (char *[]){(char *)"list", NULL});
-    return commands_run("skein context", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein context", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -6,7 +6,7 @@
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "proto/token.h"
 #include "tls/authority/ask.h"
 #include "tls/authority/join.h"
@@ -18,50 +18,10 @@
 #define OUT "/etc/pki"
 #define LINE_MAX_BYTES 4096
 
-static const char help[] =
-    "usage: skein join TOKEN --from HOST:PORT --host NAME [--out DIR] [--qemu-group GROUP]\n"
-    "                  [--agent-only]\n\n"
-    "Join this host to a cluster. The private keys are generated locally and never leave the\n"
-    "host. The certificates come from the issuer at HOST:PORT (its issuer.listen address). The\n"
-    "issuer is trusted only if it presents the root CAs that the token identifies. The files for\n"
-    "the agent, libvirt and QEMU are written below DIR.\n\n"
-    "Create the token with skein token create. A token can be used only once.\n\n"
-    "  TOKEN                   the token, or - to read it from standard input\n"
-    "  --from HOST:PORT        the issuer's address; HOST must be in its certificate\n"
-    "  --host NAME             this host's name, as given when the token was created\n"
-    "  --out DIR               the output directory (default: " OUT ")\n"
-    "  --qemu-group GROUP      let this group read QEMU's keys (default: only the owner)\n"
-    "  --agent-only            create only the agent's key, for a host without libvirt; requires\n"
-    "                          a token with the role agent\n\n"
-    "Examples:\n"
-    "  skein join - --from hv1:7444 --host hv4 --qemu-group libvirt-qemu </run/token\n";
-
 struct join_args {
     const char *token, *from, *host, *out, *qemu_group;
     bool agent_only;
 };
-
-static int parse(int argc, char **argv, struct join_args *a)
-{
-    const struct cli_option options[] = {{"from", '\0', NULL, &a->from},
-                                         {"host", '\0', NULL, &a->host},
-                                         {"out", '\0', NULL, &a->out},
-                                         {"qemu-group", '\0', NULL, &a->qemu_group},
-                                         {"agent-only", '\0', &a->agent_only, NULL},
-                                         {0}};
-    struct cli cli = {.command = "join", .help = help};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli.n_operands == 0)
-        return cli_usage(&cli, "the token is missing");
-    if (a->from == NULL || a->host == NULL)
-        return cli_usage(&cli, "--%s is missing", a->from == NULL ? "from" : "host");
-    if (a->agent_only && a->qemu_group != NULL)
-        return cli_usage(&cli, "--qemu-group cannot be used with --agent-only");
-    a->token = cli.operands[0];
-    return CLI_GO;
-}
 
 static int read_token(const char *text, struct token *ret, struct err *err)
 {
@@ -215,12 +175,32 @@ static int run(const struct join_args *a, struct err *err)
     return rc;
 }
 
-int cmd_join(int argc, char **argv)
+CLI_COMMAND(
+    cmd_join, struct join_args, a, (.name = "join", .max = 1, .column = 26),
+    "usage: skein join TOKEN --from HOST:PORT --host NAME [--out DIR] [--qemu-group GROUP]\n"
+    "                  [--agent-only]\n\n"
+    "Join this host to a cluster. The private keys are generated locally and never leave the\n"
+    "host. The certificates come from the issuer at HOST:PORT (its issuer.listen address). The\n"
+    "issuer is trusted only if it presents the root CAs that the token identifies. The files for\n"
+    "the agent, libvirt and QEMU are written below DIR.\n\n"
+    "Create the token with skein token create. A token can be used only once.\n\n"
+    "  TOKEN                   the token, or - to read it from standard input\n",
+    OPTION("--from HOST:PORT", a.from, "the issuer's address; HOST must be in its certificate"),
+    OPTION("--host NAME", a.host, "this host's name, as given when the token was created"),
+    OPTION_OR("--out DIR", a.out, OUT, "the output directory (default: " OUT ")"),
+    OPTION("--qemu-group GROUP", a.qemu_group,
+           "let this group read QEMU's keys (default: only the owner)"),
+    OPTION("--agent-only", a.agent_only,
+           "create only the agent's key, for a host without libvirt; requires\n"
+           "a token with the role agent"),
+    EXAMPLES("  skein join - --from hv1:7444 --host hv4 --qemu-group libvirt-qemu </run/token\n"))
 {
-    struct join_args args = {.out = OUT};
-    struct err err = {0};
-    int rc = parse(argc, argv, &args);
-    if (rc != CLI_GO)
-        return rc;
-    return run(&args, &err) < 0 ? cli_failed(&err) : 0;
+    if (cli->n_operands == 0)
+        return cli_usage(cli, "the token is missing");
+    if (a.from == NULL || a.host == NULL)
+        return cli_usage(cli, "--%s is missing", a.from == NULL ? "from" : "host");
+    if (a.agent_only && a.qemu_group != NULL)
+        return cli_usage(cli, "--qemu-group cannot be used with --agent-only");
+    a.token = cli->operands[0];
+    return run(&a, err) < 0 ? cli_failed(err) : 0;
 }

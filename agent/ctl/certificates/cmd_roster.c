@@ -4,46 +4,12 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
 #include "tls/pki/file.h"
-
-static const char help[] =
-    "usage: skein roster show [--directory DIR]\n"
-    "       skein roster set [--directory DIR] [--threshold N] [--gates FILE] [--remove NAME]\n"
-    "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
-    "[SIGNER]\n"
-    "       skein roster set [--directory DIR] --resign [SIGNER]\n"
-    "       skein roster sign [--directory DIR] [SIGNER]\n\n"
-    "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
-    "rules). To add or remove a user, use skein user.\n\n"
-    "\"set\" writes the next version of the roster with one admin's signature, and \"sign\" adds\n"
-    "another signature. A version takes effect when it has as many admin signatures as both the\n"
-    "old and the new threshold require. If you give --directory, distribute the new version\n"
-    "with skein cert publish. Otherwise the command uses the context's identity directory, and\n"
-    "distributes the new version itself.\n\n"
-    "SIGNER is --admin, or --key with an optional --cert. The default is the context's user.\n\n"
-    "  --threshold N           the number of admin signatures that later versions require\n"
-    "  --gates FILE            set the approval rules from a JSON list, see skein(1); [] removes\n"
-    "                          all rules\n"
-    "  --remove NAME           remove this user\n"
-    "  --passkey FILE          add a user's passkey; the web console creates FILE\n"
-    "  --remove-passkey ID     remove a passkey, given its ID or an ID prefix\n"
-    "  --one-person yes|no     allow or forbid users to approve their own plans; approval rules\n"
-    "                          that require several approvers still apply\n"
-    "  --resign                change nothing, and sign again with a renewed certificate\n"
-    "  --admin NAME            sign with this admin's key in DIR/people (default: the only key)\n"
-    "  --key FILE              sign with this admin key instead\n"
-    "  --cert FILE             the key's certificate (default: the key's name with .pem)\n"
-    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n\n"
-    "Examples:\n"
-    "  skein roster set --directory /root/dc1 --gates gates.json\n"
-    "  skein roster set --directory /root/dc1 --threshold 2 --admin alice\n"
-    "  skein roster set --directory /root/dc1 --one-person yes\n"
-    "  skein roster sign --directory /root/dc1 --key /media/usb/bob.key\n";
 
 #define GATES_FILE_MAX (256 << 10)
 
@@ -54,26 +20,11 @@ struct options {
     const struct cli *publisher; /* NULL: the user runs skein cert publish */
 };
 
-static int parse(struct cli *cli, int argc, char **argv, struct options *o)
+static int check_options(struct cli *cli, struct options *o)
 {
-    const struct cli_option options[] = {{"directory", '\0', NULL, &o->directory},
-                                         {"threshold", '\0', NULL, &o->threshold},
-                                         {"gates", '\0', NULL, &o->gates},
-                                         {"remove", '\0', NULL, &o->remove},
-                                         {"passkey", '\0', NULL, &o->passkey},
-                                         {"remove-passkey", '\0', NULL, &o->remove_passkey},
-                                         {"admin", '\0', NULL, &o->admin},
-                                         {"key", '\0', NULL, &o->key},
-                                         {"cert", '\0', NULL, &o->certificate},
-                                         {"passphrase-file", '\0', NULL, &o->passphrase_file},
-                                         {"one-person", '\0', NULL, &o->one_person},
-                                         {"resign", '\0', &o->resign, NULL},
-                                         {0}};
-    int rc = cli_parse(cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
     o->publisher = o->directory == NULL ? cli : NULL;
-    if ((rc = cli_identity_directory(cli, &o->directory)) != 0)
+    int rc = cli_identity_directory(cli, &o->directory);
+    if (rc != 0)
         return rc;
     if (o->one_person != NULL && strcmp(o->one_person, "yes") != 0 &&
         strcmp(o->one_person, "no") != 0)
@@ -82,7 +33,7 @@ static int parse(struct cli *cli, int argc, char **argv, struct options *o)
         return cli_usage(cli, "--cert requires --key");
     if (o->key != NULL && o->admin != NULL)
         return cli_usage(cli, "--admin cannot be used with --key");
-    return CLI_GO;
+    return 0;
 }
 
 static char *certificate_of(const struct options *o)
@@ -222,22 +173,65 @@ static const struct verb {
              {"set", "roster set", run_set},
              {"sign", "roster sign", run_sign}};
 
-static int run_verb(int argc, char **argv)
+static const struct verb *find_verb(const char *name)
+{
+    const struct verb *verb = verbs;
+    while (strcmp(verb->name, name) != 0)
+        verb++;
+    return verb;
+}
+
+static CLI_COMMAND(
+    run_verb, struct options, o, (.name = find_verb(argv[0])->command),
+    "usage: skein roster show [--directory DIR]\n"
+    "       skein roster set [--directory DIR] [--threshold N] [--gates FILE] [--remove NAME]\n"
+    "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
+    "[SIGNER]\n"
+    "       skein roster set [--directory DIR] --resign [SIGNER]\n"
+    "       skein roster sign [--directory DIR] [SIGNER]\n\n"
+    "Show or change the roster, which lists the users, their roles and the approval rules (gate\n"
+    "rules). To add or remove a user, use skein user.\n\n"
+    "\"set\" writes the next version of the roster with one admin's signature, and \"sign\" adds\n"
+    "another signature. A version takes effect when it has as many admin signatures as both the\n"
+    "old and the new threshold require. If you give --directory, distribute the new version\n"
+    "with skein cert publish. Otherwise the command uses the context's identity directory, and\n"
+    "distributes the new version itself.\n\n"
+    "SIGNER is --admin, or --key with an optional --cert. The default is the context's user.\n\n",
+    OPTION("--threshold N", o.threshold,
+           "the number of admin signatures that later versions require"),
+    OPTION("--gates FILE", o.gates,
+           "set the approval rules from a JSON list, see skein(1); [] removes\n"
+           "all rules"),
+    OPTION("--remove NAME", o.remove, "remove this user"),
+    OPTION("--passkey FILE", o.passkey, "add a user's passkey; the web console creates FILE"),
+    OPTION("--remove-passkey ID", o.remove_passkey,
+           "remove a passkey, given its ID or an ID prefix"),
+    OPTION("--one-person yes|no", o.one_person,
+           "allow or forbid users to approve their own plans; approval rules\n"
+           "that require several approvers still apply"),
+    OPTION("--resign", o.resign, "change nothing, and sign again with a renewed certificate"),
+    OPTION("--admin NAME", o.admin,
+           "sign with this admin's key in DIR/people (default: the only key)"),
+    OPTION("--key FILE", o.key, "sign with this admin key instead"),
+    OPTION("--cert FILE", o.certificate,
+           "the key's certificate (default: the key's name with .pem)"),
+    OPTION("--passphrase-file FILE", o.passphrase_file,
+           "read the key's passphrase from FILE (default: prompt)"),
+    OPTION("--directory DIR", o.directory, NULL),
+    EXAMPLES("  skein roster set --directory /root/dc1 --gates gates.json\n"
+             "  skein roster set --directory /root/dc1 --threshold 2 --admin alice\n"
+             "  skein roster set --directory /root/dc1 --one-person yes\n"
+             "  skein roster sign --directory /root/dc1 --key /media/usb/bob.key\n"))
 {
     _cleanup_(authority_done) struct authority a = {0};
-    struct options o = {0};
-    struct err err = {0};
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, argv[0]) != 0)
-        verb++;
-    struct cli cli = {.command = verb->command, .help = help};
-    int rc = parse(&cli, argc, argv, &o);
-    if (rc != CLI_GO)
+    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    int rc = check_options(cli, &o);
+    if (rc != 0)
         return rc;
     bool changes = o.resign || o.threshold != NULL || o.gates != NULL || o.remove != NULL ||
                    o.passkey != NULL || o.remove_passkey != NULL || o.one_person != NULL;
     if (changes != (verb->run == run_set))
-        return cli_usage(&cli, "%s",
+        return cli_usage(cli, "%s",
                          changes ? "--threshold, --gates, --remove, --passkey and --one-person can "
                                    "only be used with skein roster set"
                                  : "specify --threshold, --gates, --remove, --passkey, "
@@ -248,16 +242,16 @@ static int run_verb(int argc, char **argv)
                                .certificate = certificate,
                                .ask = args_ask_passphrase,
                                .user = (void *)(uintptr_t)o.passphrase_file};
-    if (args_check_passphrase(o.passphrase_file, &err) < 0 ||
-        authority_open(o.directory, NULL, args_now(), &a, &err) < 0)
-        return cli_failed(&err);
-    user_context_signer(&cli, &a, &by);
-    return verb->run(&a, &o, &by, &err) < 0 ? cli_failed(&err) : 0;
+    if (args_check_passphrase(o.passphrase_file, err) < 0 ||
+        authority_open(o.directory, NULL, args_now(), &a, err) < 0)
+        return cli_failed(err);
+    user_context_signer(cli, &a, &by);
+    return verb->run(&a, &o, &by, err) < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_roster(int argc, char **argv)
 {
     static const struct command commands[] = {
         {"show", NULL, run_verb}, {"set", NULL, run_verb}, {"sign", NULL, run_verb}};
-    return commands_run("skein roster", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein roster", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

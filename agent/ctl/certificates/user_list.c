@@ -22,27 +22,18 @@ static void add_expiry(json_t *user, const json_t *issued)
         json_object_set_new(user, "expires_at", json_string(latest));
 }
 
-static void print_table(const json_t *doc)
+static char *roles_cell(const json_t *user)
 {
-    static const struct table_column columns[] = {
-        {.name = "NAME"}, {.name = "ROLES"}, {.name = "EXPIRES"}, {.name = "KEY"}};
-    const json_t *users = json_object_get(doc, "users");
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < json_array_size(users); i++) {
-        const json_t *user = json_array_get(users, i), *list = json_object_get(user, "roles");
-        _cleanup_(buf_done) struct buf names = {0};
-        _cleanup_(freep) char *day = xasprintf("%.10s", text_or(user, "expires_at", "-"));
-        _cleanup_(freep) char *key = xasprintf("%.12s", text_or(user, "key", "-"));
-        for (size_t k = 0; k < json_array_size(list); k++)
-            buf_addf(&names, "%s%s", k > 0 ? "," : "", json_string_value(json_array_get(list, k)));
-        table_line(t);
-        table_set(t, 0, text_or(user, "name", "?"));
-        table_set(t, 1, names.len > 0 ? names.data : "-");
-        table_set(t, 2, day);
-        table_set(t, 3, key);
-    }
-    table_print(t, stdout);
+    const json_t *list = json_at(user, "roles");
+    return json_array_size(list) > 0 ? json_join(list, ",") : xstrdup("-");
 }
+
+static const struct table_column columns[] = {
+    {"NAME", .path = "name", .absent = "?"},
+    {"ROLES", .cell = roles_cell},
+    {"EXPIRES", .path = "expires_at", .most = 10},
+    {"KEY", .path = "key", .most = 12},
+};
 
 int user_list(const struct cli *cli, const char *directory, struct err *err)
 {
@@ -63,7 +54,7 @@ int user_list(const struct cli *cli, const char *directory, struct err *err)
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (cli->format != CLI_NAME)
-        print_table(doc);
+        table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "users"), false);
     if (a.roster != NULL && (int64_t)a.roster->version > number_at(doc, "roster_version"))
         fprintf(stderr, "warning: %s contains a newer roster; run: skein cert publish\n",
                 directory);

@@ -13,8 +13,11 @@
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
 {
-    if (table[0].summary == NULL) { /* one text for all */
-        fputs(footer, to);
+    if (table[0].summary == NULL) { /* one text for all: the footer, or the first command's help */
+        if (footer != NULL)
+            fputs(footer, to);
+        else
+            table[0].run(2, (char *[]){(char *)table[0].name, (char *)"--help", NULL});
         return;
     }
     fprintf(to, "usage: %s COMMAND [ARGUMENT]...\n%s", prefix, table[0].name != NULL ? "\n" : "");

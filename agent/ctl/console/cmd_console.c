@@ -4,25 +4,12 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/console/server.h"
 #include "agent/ctl/console/tunnel.h"
 #include "proto/base/process.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n\n"
-    "Serve the web console on localhost. The console shows hosts, VMs and plans, and lets you\n"
-    "approve plans with your key. Press Ctrl-C to stop it.\n\n"
-    "  --ssh HOST              connect to the agent on [user@]host[:port] through ssh; the remote\n"
-    "                          account needs access to the agent's socket\n"
-    "  --port N                listen on this port (default: any free port)\n"
-    "  --no-browser            print the URL without opening a browser\n" SIGN_HELP "\n"
-    "Without a key, the console is read-only. Passkeys that were registered at an agent's address\n"
-    "do not work on localhost. Each printed URL can be used once; press Enter to get another.\n\n"
-    "Examples:\n"
-    "  skein console --key anna.key\n"
-    "  skein console --ssh root@hv1 --key anna.key     # the key stays on your workstation\n";
 
 /* Only where somebody sits in front of a desktop, and not as root. */
 static void open_browser(char *address)
@@ -64,36 +51,49 @@ static int reach_agent(struct cli *cli, const char *ssh, struct err *err)
     return rc;
 }
 
-int cmd_console(int argc, char **argv)
+struct console_args {
+    const char *port_text, *ssh;
+    bool no_browser;
+    struct sign_args sign;
+};
+
+CLI_COMMAND(
+    cmd_console, struct console_args, a, (.name = "console"),
+    "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n\n"
+    "Serve the web console on localhost. The console shows hosts, VMs and plans, and lets you\n"
+    "approve plans with your key. Press Ctrl-C to stop it.\n\n",
+    OPTION("--ssh HOST", a.ssh,
+           "connect to the agent on [user@]host[:port] through ssh; the remote\n"
+           "account needs access to the agent's socket"),
+    OPTION("--port N", a.port_text, "listen on this port (default: any free port)"),
+    OPTION("--no-browser", a.no_browser, "print the URL without opening a browser"),
+    SIGNING_OPTIONS(a.sign),
+    HELP_TEXT("\n"
+              "Without a key, the console is read-only. Passkeys that were registered at an "
+              "agent's address\n"
+              "do not work on localhost. Each printed URL can be used once; press Enter to get "
+              "another.\n"),
+    EXAMPLES(
+        "  skein console --key anna.key\n"
+        "  skein console --ssh root@hv1 --key anna.key     # the key stays on your workstation\n"))
 {
-    const char *port_text = NULL, *ssh = NULL;
-    bool no_browser = false;
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {{"port", '\0', NULL, &port_text},
-                                         {"ssh", '\0', NULL, &ssh},
-                                         {"no-browser", '\0', &no_browser, NULL},
-                                         SIGN_OPTIONS(sign),
-                                         {0}};
-    struct cli cli = {.command = "console", .help = help};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     struct console_server *server = NULL;
-    struct err err = {0};
-    int port = 0, rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (ssh != NULL && cli.fails_over) /* the URL is only the context's default */
-        cli.url = NULL;
-    if (ssh != NULL && cli.url != NULL)
-        return cli_usage(&cli, "--ssh cannot be used with --url");
-    sign_defaults(&cli, &sign);
-    if (sign.key != NULL && (rc = sign_check(&cli, &sign)) != 0)
+    int port = 0;
+    int rc;
+    if (a.ssh != NULL && cli->fails_over) /* the URL is only the context's default */
+        cli->url = NULL;
+    if (a.ssh != NULL && cli->url != NULL)
+        return cli_usage(cli, "--ssh cannot be used with --url");
+    sign_defaults(cli, &a.sign);
+    if (a.sign.key != NULL && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     signal(SIGPIPE, SIG_IGN); /* browsers go as they please */
-    if ((port_text != NULL && args_number("--port", port_text, 65535, &port, &err) < 0) ||
-        reach_agent(&cli, ssh, &err) < 0 ||
-        (sign.key != NULL && sign_open(&cli, &sign, &signer, &err) < 0) ||
-        console_server_open(&cli, signer, (unsigned)port, &server, &err) < 0)
-        return cli_failed(&err);
-    serve(server, !no_browser);
+    if ((a.port_text != NULL && args_number("--port", a.port_text, 65535, &port, err) < 0) ||
+        reach_agent(cli, a.ssh, err) < 0 ||
+        (a.sign.key != NULL && sign_open(cli, &a.sign, &signer, err) < 0) ||
+        console_server_open(cli, signer, (unsigned)port, &server, err) < 0)
+        return cli_failed(err);
+    serve(server, !a.no_browser);
     return 0;
 }

@@ -4,9 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -15,15 +14,6 @@
 #define AGENT_RETRIES 240 /* the drill may power off the leader, or this command's agent */
 
 /* ---- list ---- */
-
-static const char list_help[] =
-    "usage: skein fence list [-o json]\n\n"
-    "List the fence devices of every fencer, with the result of the last status check. Skein\n"
-    "uses only devices that have passed a drill. The list also shows what the fencers are doing\n"
-    "about unreachable hosts.\n\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein fence list\n";
 
 static int compare_devices(const void *a, const void *b)
 {
@@ -75,12 +65,19 @@ static void warn_of_few_fencers(const json_t *devices)
     }
 }
 
+static char *drill_cell(const json_t *device)
+{
+    return xstrdup(flag_at(device, "verified") ? "passed" : "needed");
+}
+
+static const struct table_column columns[] = {
+    {"HOST", .path = "host"},      {"DEVICE", .path = "name"},
+    {"AGENT", .path = "agent"},    {"FENCER", .path = "fencer"},
+    {"DRILL", .cell = drill_cell}, {"STATUS", .path = "message", .other = "status", .wrap = true},
+};
+
 static void print_devices(const json_t *devices)
 {
-    static const struct table_column columns[] = {
-        {.name = "HOST"},   {.name = "DEVICE"}, {.name = "AGENT"},
-        {.name = "FENCER"}, {.name = "DRILL"},  {.name = "STATUS", .wrap = true},
-    };
     size_t n = json_array_size(devices);
     _cleanup_(freep) const json_t **items = xcalloc(n, sizeof(void *));
     _cleanup_(freep) const json_t ***sorted = xcalloc(n, sizeof(void *)); /* a stable sort */
@@ -90,16 +87,8 @@ static void print_devices(const json_t *devices)
     }
     qsort(sorted, n, sizeof(void *), compare_devices);
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < n; i++) {
-        const json_t *device = *sorted[i];
-        table_line(t);
-        table_set(t, 0, text_or(device, "host", "-"));
-        table_set(t, 1, text_or(device, "name", "-"));
-        table_set(t, 2, text_or(device, "agent", "-"));
-        table_set(t, 3, text_or(device, "fencer", "-"));
-        table_set(t, 4, json_is_true(json_at(device, "verified")) ? "passed" : "needed");
-        table_set(t, 5, text_or(device, "message", text_or(device, "status", "-")));
-    }
+    for (size_t i = 0; i < n; i++)
+        table_add(t, *sorted[i]);
     table_print(t, stdout);
 }
 
@@ -131,18 +120,18 @@ static void print_list(const json_t *answer)
     warn_of_few_fencers(json_at(answer, "devices"));
 }
 
-static int cmd_fence_list(int argc, char **argv)
+static CLI_PLAIN_COMMAND(
+    cmd_fence_list, (.name = "fence list", .formats = CLI_JSON, .column = 26),
+    "usage: skein fence list [-o json]\n\n"
+    "List the fence devices of every fencer, with the result of the last status check. Skein\n"
+    "uses only devices that have passed a drill. The list also shows what the fencers are doing\n"
+    "about unreachable hosts.\n\n",
+    HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein fence list\n"))
 {
-    const struct cli_option options[] = {{0}};
-    struct cli cli = {.command = "fence list", .help = list_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_get(&cli, "/v1/fence", &answer, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (cli_get(cli, "/v1/fence", &answer, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
         print_list(answer);
@@ -150,19 +139,6 @@ static int cmd_fence_list(int argc, char **argv)
 }
 
 /* ---- drill ---- */
-
-static const char drill_help[] =
-    "usage: skein fence drill [--key FILE] [--cert FILE] [--yes] [-o json] HOST\n\n"
-    "Verify a host's fence devices. For each device, a fencer cuts the host's power, checks that\n"
-    "this host stops responding, powers it on, and waits for its agent. Skein uses a device only\n"
-    "after it has passed this drill.\n\n"
-    "The host must have no running VMs, so drain it first. Run this command on another host. The\n"
-    "drill continues if you interrupt the command. Requires the admin role.\n\n" SIGN_HELP
-    "  -o json                 print the finished drill\n\n"
-    "Examples:\n"
-    "  skein drain --key ada.key --wait hv3\n"
-    "  skein fence drill --key ada.key hv3\n"
-    "  skein restore --key ada.key hv3\n";
 
 static int check_fencers(const json_t *answer, const char *host, struct err *err)
 {
@@ -252,27 +228,32 @@ static int drill(const struct cli *cli, const struct sign_args *sign, json_t **r
     return follow(cli, host, number_at(before, "drill.number"), ret, err);
 }
 
-static int cmd_fence_drill(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_fence_drill, struct sign_args, sign,
+    (.name = "fence drill", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein fence drill [--key FILE] [--cert FILE] [--yes] [-o json] HOST\n\n"
+    "Verify a host's fence devices. For each device, a fencer cuts the host's power, checks that\n"
+    "this host stops responding, powers it on, and waits for its agent. Skein uses a device only\n"
+    "after it has passed this drill.\n\n"
+    "The host must have no running VMs, so drain it first. Run this command on another host. The\n"
+    "drill continues if you interrupt the command. Requires the admin role.\n\n",
+    SIGNED_BY(sign), HELP_ENTRY("-o json", "print the finished drill"),
+    EXAMPLES("  skein drain --key ada.key --wait hv3\n"
+             "  skein fence drill --key ada.key hv3\n"
+             "  skein restore --key ada.key hv3\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "fence drill", .help = drill_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *result = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (drill(&cli, &sign, &result, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (drill(cli, &sign, &result, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(result);
     if (strcmp(text_or(result, "state", ""), "passed") != 0) {
-        err_set(&err, ERR_CONFLICT, "the drill of %s failed: %s", cli.operands[0],
+        err_set(err, ERR_CONFLICT, "the drill of %s failed: %s", cli->operands[0],
                 text_or(result, "message", "no reason is known"));
-        return cli_failed(&err);
+        return cli_failed(err);
     }
-    if (cli.format != CLI_JSON)
-        printf("The fence devices of %s have passed the drill.\n", cli.operands[0]);
+    if (cli->format != CLI_JSON)
+        printf("The fence devices of %s have passed the drill.\n", cli->operands[0]);
     return 0;
 }
 

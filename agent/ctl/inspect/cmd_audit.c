@@ -1,7 +1,7 @@
 /* skein audit: this host's log of records, under a Merkle tree whose head is signed, cosigned by
  * voters and committed. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/audit_check.h"
 #include "agent/ctl/inspect/record.h"
@@ -15,41 +15,16 @@
 
 /* ---- list ---- */
 
-static const char list_help[] =
-    "usage: skein audit list [--host HOST] [--from SEQ] [--limit N] [-o table|json]\n\n"
-    "List the newest records in one host's audit log. To see who moved which VM in the whole\n"
-    "cluster, use skein history.\n\n"
-    "  --host HOST  read the log of this host (default: the host that you are connected to)\n"
-    "  --from SEQ   start at this sequence number instead\n"
-    "  --limit N    show at most N records (default: 100)\n\n"
-    "Examples:\n"
-    "  skein audit list --limit 20\n"
-    "  skein audit list -o json | jq '.entries[].record | select(.event == \"move.failed\")'\n";
-
-static const struct table_column columns[] = {{.name = "SEQ", .right = true},
-                                              {.name = "AT"},
-                                              {.name = "EVENT"},
-                                              {.name = "PLAN"},
-                                              {.name = "DETAILS", .wrap = true}};
-
-static void print_entries(const json_t *entries)
+static char *details_cell(const json_t *entry)
 {
-    size_t i;
-    const json_t *entry;
-    char seq[TEXT_SIZE];
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(entries, i, entry)
-    {
-        _cleanup_(freep) char *rest = record_details(json_object_get(entry, "record"), false);
-        table_line(t);
-        table_set(t, 0, text_number(number_at(entry, "seq"), seq));
-        table_set(t, 1, text_or(entry, "at", "-"));
-        table_set(t, 2, text_or(entry, "record.event", "?"));
-        table_set(t, 3, text_or(entry, "record.plan", ""));
-        table_set(t, 4, rest);
-    }
-    table_print(t, stdout);
+    return record_details(json_at(entry, "record"), false);
 }
+
+static const struct table_column columns[] = {
+    {"SEQ", .path = "seq", .unit = CELL_NUMBER},      {"AT", .path = "at"},
+    {"EVENT", .path = "record.event", .absent = "?"}, {"PLAN", .path = "record.plan", .absent = ""},
+    {"DETAILS", .cell = details_cell, .wrap = true},
+};
 
 static char *entries_path(int from, int limit)
 {
@@ -57,80 +32,54 @@ static char *entries_path(int from, int limit)
                     : xasprintf("/v1/audit?limit=%d", limit);
 }
 
-static int cmd_audit_list(int argc, char **argv)
+struct list_args {
+    const char *host;
+    int from, limit;
+};
+
+static CLI_COMMAND(
+    cmd_audit_list, struct list_args, a, (.name = "audit list", .formats = CLI_JSON),
+    "usage: skein audit list [--host HOST] [--from SEQ] [--limit N] [-o table|json]\n\n"
+    "List the newest records in one host's audit log. To see who moved which VM in the whole\n"
+    "cluster, use skein history.\n\n",
+    OPTION("--host HOST", a.host,
+           "read the log of this host (default: the host that you are connected to)"),
+    OPTION_NUMBER("--from SEQ", a.from, 0, INT32_MAX, "start at this sequence number instead"),
+    OPTION_NUMBER("-n, --limit N", a.limit, 100, LIST_MAX, "show at most N records (default: 100)"),
+    EXAMPLES("  skein audit list --limit 20\n"
+             "  skein audit list -o json | jq '.entries[].record | select(.event == "
+             "\"move.failed\")'\n"))
 {
-    const char *from_text = NULL, *limit_text = NULL, *host = NULL;
-    const struct cli_option options[] = {{"host", '\0', NULL, &host},
-                                         {"from", '\0', NULL, &from_text},
-                                         {"limit", 'n', NULL, &limit_text},
-                                         {0}};
-    struct cli cli = {.command = "audit list", .help = list_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int from = 0, limit = 100, rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if ((from_text != NULL && args_number("--from", from_text, INT32_MAX, &from, &err) < 0) ||
-        (limit_text != NULL && args_number("--limit", limit_text, LIST_MAX, &limit, &err) < 0))
-        return cli_usage(&cli, "%s", err.msg);
-    if (host != NULL && host[strcspn(host, " &#%?")] != '\0')
-        return cli_usage(&cli, "--host: this is not a host name");
-    _cleanup_(freep) char *entries = entries_path(from, limit);
+    if (a.host != NULL && a.host[strcspn(a.host, " &#%?")] != '\0')
+        return cli_usage(cli, "--host: this is not a host name");
+    _cleanup_(freep) char *entries = entries_path(a.from, a.limit);
     _cleanup_(freep) char *path =
-        xasprintf("%s%s%s", entries, host != NULL ? "&host=" : "", host != NULL ? host : "");
-    if (cli_get(&cli, path, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+        xasprintf("%s%s%s", entries, a.host != NULL ? "&host=" : "", a.host != NULL ? a.host : "");
+    if (cli_get(cli, path, &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        print_entries(json_object_get(doc, "entries"));
+        table_show(stdout, columns, ARRAY_SIZE(columns), json_object_get(doc, "entries"), false);
     return 0;
 }
 
 /* ---- verify ---- */
 
-static const char verify_help[] =
-    "usage: skein audit verify [-o table|json] [--socket PATH]\n"
-    "       skein audit verify [--roots PATH] [--anchors FILE] [--cosigned N] [--all] [-o FORMAT] "
-    "FILE...\n\n"
-    "Verify that an audit log has not been changed. The exit status is 1 if a record was altered,\n"
-    "removed, inserted or moved.\n\n"
-    "Without FILE, the agent checks its whole log against the signed checkpoints and those that\n"
-    "the voters committed. With FILE, the command verifies the output of skein audit export or\n"
-    "skein audit prove offline, using only the host root CA. Use - for standard input.\n\n"
-    "  --roots PATH    machines.pem, or the directory that contains it (default: /etc/pki/skein)\n"
-    "  --anchors FILE  also check against these externally stored checkpoints, one per line\n"
-    "  --cosigned N    require cosignatures from N other hosts (default: 0)\n"
-    "  --all           fail if the exports mention a host whose log is not among the files\n\n"
-    "Examples:\n"
-    "  skein audit verify\n"
-    "  skein audit verify --roots dc1/machines.pem hv1.audit hv2.audit hv3.audit\n"
-    "  skein audit verify --roots dc1 --anchors /mnt/worm/skein.anchors hv1.audit\n";
+static const struct table_column log_columns[] = {
+    {"HOST", .path = "host", .absent = "?"},
+    {"RECORDS", .path = "records", .unit = CELL_NUMBER},
+    {"SIGNED AT", .path = "at", .absent = "?"},
+    {"COSIGNED BY", .path = "cosigned_by", .unit = CELL_LIST, .absent = "nobody"},
+    {"ROOT", .path = "root", .absent = "?"},
+};
 
 static void print_logs(const json_t *doc)
 {
-    static const struct table_column log_columns[] = {{.name = "HOST"},
-                                                      {.name = "RECORDS", .right = true},
-                                                      {.name = "SIGNED AT"},
-                                                      {.name = "COSIGNED BY"},
-                                                      {.name = "ROOT"}};
-    size_t i, j;
-    const json_t *log, *witness, *text;
-    char records[TEXT_SIZE];
-    struct table *t = table_new(log_columns, ARRAY_SIZE(log_columns), false);
-    json_array_foreach(json_object_get(doc, "logs"), i, log)
-    {
-        _cleanup_(buf_done) struct buf by = {0};
-        json_array_foreach(json_object_get(log, "cosigned_by"), j, witness)
-            buf_addf(&by, "%s%s", j > 0 ? ", " : "", json_string_value(witness));
-        table_line(t);
-        table_set(t, 0, text_or(log, "host", "?"));
-        table_set(t, 1, text_number(number_at(log, "records"), records));
-        table_set(t, 2, text_or(log, "at", "?"));
-        table_set(t, 3, by.len > 0 ? by.data : "nobody");
-        table_set(t, 4, text_or(log, "root", "?"));
-    }
-    table_print(t, stdout);
+    size_t i;
+    const json_t *log, *text;
+    table_show(stdout, log_columns, ARRAY_SIZE(log_columns), json_at(doc, "logs"), false);
     json_array_foreach(json_object_get(doc, "proofs"), i, log)
         printf("%s: record %lld is in its log: %s\n", text_or(log, "host", "?"),
                (long long)number_at(log, "seq"),
@@ -175,39 +124,36 @@ static int verify_here(struct cli *cli)
     return cli_failed(&err);
 }
 
-static int cmd_audit_verify(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_audit_verify, struct audit_check_args, args,
+    (.name = "audit verify", .formats = CLI_JSON, .max = INT32_MAX),
+    "usage: skein audit verify [-o table|json] [--socket PATH]\n"
+    "       skein audit verify [--roots PATH] [--anchors FILE] [--cosigned N] [--all] [-o FORMAT] "
+    "FILE...\n\n"
+    "Verify that an audit log has not been changed. The exit status is 1 if a record was altered,\n"
+    "removed, inserted or moved.\n\n"
+    "Without FILE, the agent checks its whole log against the signed checkpoints and those that\n"
+    "the voters committed. With FILE, the command verifies the output of skein audit export or\n"
+    "skein audit prove offline, using only the host root CA. Use - for standard input.\n\n",
+    OPTION_OR("--roots PATH", args.roots, "/etc/pki/skein",
+              "machines.pem, or the directory that contains it (default: /etc/pki/skein)"),
+    OPTION("--anchors FILE", args.anchors,
+           "also check against these externally stored checkpoints, one per line"),
+    OPTION_NUMBER("--cosigned N", args.cosigned, 0, 16,
+                  "require cosignatures from N other hosts (default: 0)"),
+    OPTION("--all", args.all,
+           "fail if the exports mention a host whose log is not among the files"),
+    EXAMPLES("  skein audit verify\n"
+             "  skein audit verify --roots dc1/machines.pem hv1.audit hv2.audit hv3.audit\n"
+             "  skein audit verify --roots dc1 --anchors /mnt/worm/skein.anchors hv1.audit\n"))
 {
-    const char *cosigned = NULL;
-    struct audit_check_args args = {.roots = "/etc/pki/skein"};
-    const struct cli_option options[] = {{"roots", '\0', NULL, &args.roots},
-                                         {"anchors", '\0', NULL, &args.anchors},
-                                         {"cosigned", '\0', NULL, &cosigned},
-                                         {"all", '\0', &args.all, NULL},
-                                         {0}};
-    struct cli cli = {.command = "audit verify", .help = verify_help, .formats = CLI_JSON};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, INT32_MAX);
-    if (rc != CLI_GO)
-        return rc;
-    if (cosigned != NULL && args_number("--cosigned", cosigned, 16, &args.cosigned, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (cli.n_operands == 0 && (args.anchors != NULL || cosigned != NULL || args.all))
-        return cli_usage(&cli,
+    if (cli->n_operands == 0 && (args.anchors != NULL || args.cosigned > 0 || args.all))
+        return cli_usage(cli,
                          "--anchors, --cosigned and --all can only be used with exported files");
-    return cli.n_operands > 0 ? verify_files(&cli, &args) : verify_here(&cli);
+    return cli->n_operands > 0 ? verify_files(cli, &args) : verify_here(cli);
 }
 
 /* ---- export ---- */
-
-static const char export_help[] =
-    "usage: skein audit export [--socket PATH]\n\n"
-    "Export this host's whole audit log, to archive it or to verify it on another machine. The\n"
-    "first line has a new checkpoint, cosigned by voters, and the latest checkpoints of the other\n"
-    "hosts. Each following line is one record. Do not edit or reformat the file, because the\n"
-    "signature covers the exact bytes.\n\n"
-    "Examples:\n"
-    "  skein audit export > hv1.audit\n"
-    "  skein audit export | jq -c 'select(.event == \"move.failed\")'\n";
 
 /* The records while they come: before them stands what is known only at their end. */
 struct export_run {
@@ -300,44 +246,31 @@ static int export_print(const struct export_run *e, json_t *head, struct err *er
                : err_set(err, ERR_IO, "cannot write to standard output: %m");
 }
 
-static int cmd_audit_export(int argc, char **argv)
+static CLI_PLAIN_COMMAND(
+    cmd_audit_export, (.name = "audit export"),
+    "usage: skein audit export [--socket PATH]\n\n"
+    "Export this host's whole audit log, to archive it or to verify it on another machine. The\n"
+    "first line has a new checkpoint, cosigned by voters, and the latest checkpoints of the other\n"
+    "hosts. Each following line is one record. Do not edit or reformat the file, because the\n"
+    "signature covers the exact bytes.\n",
+    EXAMPLES("  skein audit export > hv1.audit\n"
+             "  skein audit export | jq -c 'select(.event == \"move.failed\")'\n"))
 {
-    struct cli cli = {.command = "audit export", .help = export_help};
     _cleanup_json_ json_t *head = NULL;
     _cleanup_(export_done) struct export_run e = {0};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, NULL, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_call(&cli, "/v1/audit/export", NULL, &head, &err) < 0)
-        return cli_failed(&err);
+    if (cli_call(cli, "/v1/audit/export", NULL, &head, err) < 0)
+        return cli_failed(err);
     int64_t size = number_at(head, "checkpoint.body.size");
     if (size < 0 || size > INT32_MAX) {
-        err_set(&err, ERR_INTERNAL, "the agent's checkpoint has no size");
-        return cli_failed(&err);
+        err_set(err, ERR_INTERNAL, "the agent's checkpoint has no size");
+        return cli_failed(err);
     }
-    if (export_records(&cli, &e, (uint64_t)size, &err) < 0 || export_print(&e, head, &err) < 0)
-        return cli_failed(&err);
+    if (export_records(cli, &e, (uint64_t)size, err) < 0 || export_print(&e, head, err) < 0)
+        return cli_failed(err);
     return 0;
 }
 
 /* ---- prove ---- */
-
-static const char prove_help[] =
-    "usage: skein audit prove SEQ... [--socket PATH]\n"
-    "       skein audit prove --plan PLAN [--action ACTION] [--socket PATH]\n"
-    "       skein audit prove --from N [--socket PATH]\n\n"
-    "Print proof that records are in this host's audit log. Anyone who has the host root CA can\n"
-    "verify the proof. Each line of JSON contains a record, its Merkle path, and a new checkpoint\n"
-    "that voters have cosigned.\n\n"
-    "  --plan PLAN      prove all records about this plan (an ID or an ID prefix)\n"
-    "  --action ACTION  prove only the records about this action of the plan\n"
-    "  --from N         prove that the log was only appended to since the checkpoint of N "
-    "records\n\n"
-    "Examples:\n"
-    "  skein audit prove 117 > proof; skein audit verify --roots machines.pem proof\n"
-    "  skein audit prove --plan 3f2a9c1b7d10 --action a1\n"
-    "  skein audit prove --from 5210 | skein audit verify --anchors kept.jsonl -\n";
 
 static int print_proof(const struct cli *cli, const char *what, int64_t number, struct err *err)
 {
@@ -386,33 +319,45 @@ static int prove_plan(const struct cli *cli, const char *plan, const char *actio
                            "source, the destination or the leader");
 }
 
-static int cmd_audit_prove(int argc, char **argv)
+struct prove_args {
+    const char *plan, *action, *from;
+};
+
+static CLI_COMMAND(
+    cmd_audit_prove, struct prove_args, a, (.name = "audit prove", .max = INT32_MAX),
+    "usage: skein audit prove SEQ... [--socket PATH]\n"
+    "       skein audit prove --plan PLAN [--action ACTION] [--socket PATH]\n"
+    "       skein audit prove --from N [--socket PATH]\n\n"
+    "Print proof that records are in this host's audit log. Anyone who has the host root CA can\n"
+    "verify the proof. Each line of JSON contains a record, its Merkle path, and a new checkpoint\n"
+    "that voters have cosigned.\n\n",
+    OPTION("--plan PLAN", a.plan, "prove all records about this plan (an ID or an ID prefix)"),
+    OPTION("--action ACTION", a.action, "prove only the records about this action of the plan"),
+    OPTION("--from N", a.from,
+           "prove that the log was only appended to since the checkpoint of N records"),
+    EXAMPLES("  skein audit prove 117 > proof; skein audit verify --roots machines.pem proof\n"
+             "  skein audit prove --plan 3f2a9c1b7d10 --action a1\n"
+             "  skein audit prove --from 5210 | skein audit verify --anchors kept.jsonl -\n"))
 {
-    const char *plan = NULL, *action = NULL, *from = NULL;
-    const struct cli_option options[] = {{"plan", '\0', NULL, &plan},
-                                         {"action", '\0', NULL, &action},
-                                         {"from", '\0', NULL, &from},
-                                         {0}};
-    struct cli cli = {.command = "audit prove", .help = prove_help};
-    struct err err = {0};
-    int number, rc = cli_parse(&cli, argc, argv, options, 0, INT32_MAX);
-    if (rc != CLI_GO || (plan != NULL && (rc = cli_plan_id(&cli, plan)) != 0))
+    int number;
+    int rc;
+    if ((a.plan != NULL && (rc = cli_plan_id(cli, a.plan)) != 0))
         return rc;
-    if ((plan != NULL) + (from != NULL) + (cli.n_operands > 0) != 1)
-        return cli_usage(&cli, "specify exactly one of SEQ, --plan and --from");
-    if (action != NULL && plan == NULL)
-        return cli_usage(&cli, "--action requires --plan");
-    if (plan != NULL)
-        return prove_plan(&cli, plan, action, &err) < 0 ? cli_failed(&err) : 0;
-    if (from != NULL && args_number("--from", from, INT32_MAX, &number, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (from != NULL)
-        return print_proof(&cli, "consistency?from=", number, &err) < 0 ? cli_failed(&err) : 0;
-    for (int i = 0; i < cli.n_operands; i++) {
-        if (args_number("SEQ", cli.operands[i], INT32_MAX, &number, &err) < 0)
-            return cli_usage(&cli, "%s", err.msg);
-        if (print_proof(&cli, "proof?seq=", number, &err) < 0)
-            return cli_failed(&err);
+    if ((a.plan != NULL) + (a.from != NULL) + (cli->n_operands > 0) != 1)
+        return cli_usage(cli, "specify exactly one of SEQ, --plan and --from");
+    if (a.action != NULL && a.plan == NULL)
+        return cli_usage(cli, "--action requires --plan");
+    if (a.plan != NULL)
+        return prove_plan(cli, a.plan, a.action, err) < 0 ? cli_failed(err) : 0;
+    if (a.from != NULL && args_number("--from", a.from, INT32_MAX, &number, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.from != NULL)
+        return print_proof(cli, "consistency?from=", number, err) < 0 ? cli_failed(err) : 0;
+    for (int i = 0; i < cli->n_operands; i++) {
+        if (args_number("SEQ", cli->operands[i], INT32_MAX, &number, err) < 0)
+            return cli_usage(cli, "%s", err->msg);
+        if (print_proof(cli, "proof?seq=", number, err) < 0)
+            return cli_failed(err);
     }
     return 0;
 }

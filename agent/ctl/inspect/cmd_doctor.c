@@ -1,5 +1,5 @@
 /* skein doctor: what is wrong with this host, or in the way of a move. */
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_codes.h"
@@ -7,27 +7,6 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein doctor [-o table|json] [--socket PATH] [HOST | VM HOST]\n"
-    "       skein doctor --codes [-o table|json]\n\n"
-    "Check a host: libvirt and QEMU settings, certificates, lock manager, clock and limits. The\n"
-    "default is the host of the agent that you are connected to.\n\n"
-    "With VM and HOST, list everything that prevents the migration of VM to HOST. The command\n"
-    "checks both hosts through libvirt, and also placement rules, memory and disk capacity, and\n"
-    "operator commands such as cordon and hold. The same checks run again before every\n"
-    "migration.\n\n"
-    "Each finding has a code, the evidence and a remedy. A finding that does not block migrations\n"
-    "is marked as advice. The exit status is 1 if there are any findings.\n\n"
-    "  --codes  explain every reason code, including those that appear in plans\n\n"
-    "Examples:\n"
-    "  skein doctor\n"
-    "  skein doctor hv2\n"
-    "  skein doctor web1 hv2\n"
-    "  skein doctor -o json | jq -r '.findings[].code'\n";
-
-static const struct table_column columns[] = {
-    {.name = "CODE"}, {.name = "FOUND", .wrap = true}, {.name = "TO DO", .wrap = true}};
 
 /* The VM's UUID, and the API path that examines its migration on its host (to be freed). */
 static int find_vm(const struct cli *cli, const char *name, const char *to, char uuid[UUID_SIZE],
@@ -74,26 +53,24 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
+static char *remedy_cell(const json_t *finding)
+{
+    return xasprintf("%s%s", flag_at(finding, "advice") ? "(advice) " : "",
+                     text_of(finding, "remedy"));
+}
+
+static const struct table_column columns[] = {
+    {"CODE", .path = "code", .absent = "?"},
+    {"FOUND", .path = "evidence", .absent = "", .wrap = true},
+    {"TO DO", .cell = remedy_cell, .wrap = true},
+};
+
 static void print_findings(const json_t *answer, const char *none)
 {
-    const json_t *findings = json_object_get(answer, "findings"), *f;
-    size_t i;
-    if (json_array_size(findings) == 0) {
+    const json_t *findings = json_at(answer, "findings");
+    if (json_array_size(findings) == 0)
         puts(none);
-        return;
-    }
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(findings, i, f)
-    {
-        table_line(t);
-        table_set(t, 0, text_or(f, "code", "?"));
-        table_set(t, 1, text_or(f, "evidence", ""));
-        _cleanup_(freep) char *remedy =
-            xasprintf("%s%s", json_is_true(json_object_get(f, "advice")) ? "(advice) " : "",
-                      text_or(f, "remedy", ""));
-        table_set(t, 2, remedy);
-    }
-    table_print(t, stdout);
+    table_show(stdout, columns, ARRAY_SIZE(columns), findings, false);
 }
 
 static int print_codes(const struct cli *cli)
@@ -109,44 +86,53 @@ static int print_codes(const struct cli *cli)
     return 0;
 }
 
-int cmd_doctor(int argc, char **argv)
+CLI_COMMAND(
+    cmd_doctor, bool, codes, (.name = "doctor", .formats = CLI_JSON, .max = 2),
+    "usage: skein doctor [-o table|json] [--socket PATH] [HOST | VM HOST]\n"
+    "       skein doctor --codes [-o table|json]\n\n"
+    "Check a host: libvirt and QEMU settings, certificates, lock manager, clock and limits. The\n"
+    "default is the host of the agent that you are connected to.\n\n"
+    "With VM and HOST, list everything that prevents the migration of VM to HOST. The command\n"
+    "checks both hosts through libvirt, and also placement rules, memory and disk capacity, and\n"
+    "operator commands such as cordon and hold. The same checks run again before every\n"
+    "migration.\n\n"
+    "Each finding has a code, the evidence and a remedy. A finding that does not block migrations\n"
+    "is marked as advice. The exit status is 1 if there are any findings.\n\n",
+    OPTION("--codes", codes, "explain every reason code, including those that appear in plans"),
+    EXAMPLES("  skein doctor\n"
+             "  skein doctor hv2\n"
+             "  skein doctor web1 hv2\n"
+             "  skein doctor -o json | jq -r '.findings[].code'\n"))
 {
-    struct cli cli = {.command = "doctor", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     char uuid[UUID_SIZE];
-    bool codes = false;
-    const struct cli_option options[] = {{"codes", '\0', &codes, NULL}, {0}};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 2);
-    if (rc != CLI_GO)
-        return rc;
     if (codes)
-        return print_codes(&cli);
-    const char *vm = cli.n_operands == 2 ? cli.operands[0] : NULL;
-    const char *to = cli.n_operands > 0 ? cli.operands[cli.n_operands - 1] : "";
+        return print_codes(cli);
+    const char *vm = cli->n_operands == 2 ? cli->operands[0] : NULL;
+    const char *to = cli->n_operands > 0 ? cli->operands[cli->n_operands - 1] : "";
     _cleanup_(freep) char *path = NULL;
-    if (cli.n_operands > 0 && check_host(&cli, to, &err) < 0) {
-        if (vm == NULL && err.code == ERR_NOT_FOUND)
-            return cli_usage(&cli, "%s; to check a VM, specify both VM and HOST", err.msg);
-        return cli_failed(&err);
+    if (cli->n_operands > 0 && check_host(cli, to, err) < 0) {
+        if (vm == NULL && err->code == ERR_NOT_FOUND)
+            return cli_usage(cli, "%s; to check a VM, specify both VM and HOST", err->msg);
+        return cli_failed(err);
     }
     if (vm == NULL)
         path = xasprintf("/v1/doctor%s%s", to[0] != '\0' ? "?host=" : "", to);
-    else if (find_vm(&cli, vm, to, uuid, &path, &err) < 0)
-        return cli_failed(&err);
-    if (cli_get(&cli, path, &answer, &err) < 0)
-        return cli_failed(&err);
+    else if (find_vm(cli, vm, to, uuid, &path, err) < 0)
+        return cli_failed(err);
+    if (cli_get(cli, path, &answer, err) < 0)
+        return cli_failed(err);
     if (vm == NULL && to[0] != '\0' && strcmp(text_or(answer, "host", to), to) != 0) {
-        err_set(&err, ERR_UNSUPPORTED, "this agent is too old to forward the check to %s", to);
-        return cli_failed(&err);
+        err_set(err, ERR_UNSUPPORTED, "this agent is too old to forward the check to %s", to);
+        return cli_failed(err);
     }
     doctor_rename(json_object_get(answer, "findings"));
     if (vm != NULL)
-        add_planners(&cli, uuid, to, answer);
+        add_planners(cli, uuid, to, answer);
     _cleanup_(freep) char *none =
         vm != NULL ? xasprintf("nothing is in the way of moving %s to %s", vm, to)
                    : xasprintf("nothing is wrong with %s", text_or(answer, "host", "?"));
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
         print_findings(answer, none);

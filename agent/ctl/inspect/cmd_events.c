@@ -1,24 +1,11 @@
 /* skein events: what happens in the fleet, from the audit logs of this host and its peers. */
-#include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/record.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define LIMIT_MAX 500 /* the agent keeps no more */
-
-static const char help[] =
-    "usage: skein events [-f] [--limit N] [-o table|json] [--socket PATH]\n\n"
-    "Show recent events from this host and the hosts that it is connected to. Events are audit\n"
-    "records about plans, approvals, permits, migrations and refusals. An agent only has the\n"
-    "events since it started; for a host's full history, use skein audit list.\n\n"
-    "  -f, --follow   keep running and show new events as they happen\n"
-    "  -n, --limit N  show at most N past events (default: 20)\n"
-    "  -o json        print one JSON object per line: {\"host\", \"seq\", \"record\"}\n\n"
-    "Examples:\n"
-    "  skein events -f\n"
-    "  skein events -f -o json | jq -c 'select(.record.event | startswith(\"move.\"))'\n";
 
 static void print_event(const struct cli *cli, json_t *event)
 {
@@ -56,20 +43,25 @@ static int show_recent(const struct cli *cli, int limit, struct err *err)
     return rc;
 }
 
-int cmd_events(int argc, char **argv)
+struct events_args {
+    bool follow;
+    int limit;
+};
+
+CLI_COMMAND(
+    cmd_events, struct events_args, a, (.name = "events", .formats = CLI_JSON),
+    "usage: skein events [-f] [--limit N] [-o table|json] [--socket PATH]\n\n"
+    "Show recent events from this host and the hosts that it is connected to. Events are audit\n"
+    "records about plans, approvals, permits, migrations and refusals. An agent only has the\n"
+    "events since it started; for a host's full history, use skein audit list.\n\n",
+    OPTION("-f, --follow", a.follow, "keep running and show new events as they happen"),
+    OPTION_NUMBER("-n, --limit N", a.limit, 20, LIMIT_MAX,
+                  "show at most N past events (default: 20)"),
+    HELP_ENTRY("-o json", "print one JSON object per line: {\"host\", \"seq\", \"record\"}"),
+    EXAMPLES("  skein events -f\n"
+             "  skein events -f -o json | jq -c 'select(.record.event | startswith(\"move.\"))'\n"))
 {
-    bool follow = false;
-    const char *limit_text = NULL;
-    const struct cli_option options[] = {
-        {"follow", 'f', &follow, NULL}, {"limit", 'n', NULL, &limit_text}, {0}};
-    struct cli cli = {.command = "events", .help = help, .formats = CLI_JSON};
-    struct err err = {0};
-    int limit = 20, rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (limit_text != NULL && args_number("--limit", limit_text, LIMIT_MAX, &limit, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    _cleanup_(freep) char *path = xasprintf("/v1/events?limit=%d", limit);
-    rc = follow ? cli_follow(&cli, path, came, &cli, &err) : show_recent(&cli, limit, &err);
-    return rc < 0 ? cli_failed(&err) : 0;
+    _cleanup_(freep) char *path = xasprintf("/v1/events?limit=%d", a.limit);
+    int rc = a.follow ? cli_follow(cli, path, came, cli, err) : show_recent(cli, a.limit, err);
+    return rc < 0 ? cli_failed(err) : 0;
 }

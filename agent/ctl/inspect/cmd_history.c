@@ -1,4 +1,5 @@
 /* skein history: who moved what, when and why, in the whole cluster. */
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/subject.h"
@@ -10,70 +11,43 @@
 #define LIMIT_MAX 100000
 #define SINCE_MAX_S ((int64_t)3650 * 86400)
 
-static const char help[] =
-    "usage: skein history [--since TIME] [--user NAME] [--limit N] [-o table|wide|json] "
-    "[VM|HOST]\n\n"
-    "Show who moved which VM, when and why, oldest first. The history covers the whole cluster,\n"
-    "and every agent gives the same answer. It includes migrations by users and policies,\n"
-    "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n\n"
-    "With VM or HOST, show only its records, even if it no longer exists. If a host and a VM have\n"
-    "the same name, write host/NAME or vm/NAME.\n\n"
-    "  --since TIME  show only the last TIME, such as 90m, 12h or 7d\n"
-    "  --user NAME   show only what this user requested or approved\n"
-    "  --limit N     show the newest N records (default: 50)\n"
-    "  -o wide       add the approvers and the downtime\n\n"
-    "Examples:\n"
-    "  skein history\n"
-    "  skein history web1\n"
-    "  skein history hv3 --since 7d\n"
-    "  skein history --user anna -o json | jq -r '.records[].vm'\n";
+static char *time_cell(const json_t *record)
+{
+    return xasprintf("%.19sZ", text_or(record, "at", "?"));
+}
+
+static char *host_cell(const json_t *record)
+{
+    if (text_at(record, "to") == NULL)
+        return xstrdup(text_or(record, "host", "-"));
+    return xasprintf("%s -> %s", text_or(record, "host", "?"), text_at(record, "to"));
+}
+
+static char *why_cell(const json_t *record)
+{
+    if (text_at(record, "message") == NULL)
+        return xstrdup(text_of(record, "reason"));
+    return xasprintf("%s (%s)", text_of(record, "reason"), text_at(record, "message"));
+}
 
 static const struct table_column columns[] = {
-    {.name = "TIME"},
-    {.name = "EVENT"},
-    {.name = "VM"},
-    {.name = "HOST"},
-    {.name = "RESULT"},
-    {.name = "BY"},
-    {.name = "APPROVED BY", .wide = true},
-    {.name = "DOWNTIME", .right = true, .wide = true},
-    {.name = "PLAN"},
-    {.name = "WHY", .wrap = true},
+    {"TIME", .cell = time_cell},
+    {"EVENT", .path = "event", .absent = "?"},
+    {"VM", .path = "vm"},
+    {"HOST", .cell = host_cell},
+    {"RESULT", .path = "state", .unit = CELL_STATE},
+    {"BY", .path = "person", .other = "approvers"},
+    {"APPROVED BY", .path = "approvers", .wide = true},
+    {"DOWNTIME", .path = "downtime_ms", .unit = CELL_MS, .wide = true},
+    {"PLAN", .path = "plan"},
+    {"WHY", .cell = why_cell, .wrap = true},
 };
-
-enum { TIME, EVENT, VM, HOST, RESULT, BY, APPROVERS, DOWNTIME, PLAN, WHY };
-
-static void add_record(struct table *t, const json_t *r)
-{
-    char downtime[TEXT_SIZE];
-    const char *to = text_at(r, "to"), *message = text_at(r, "message");
-    _cleanup_(freep) char *time = xasprintf("%.19sZ", text_or(r, "at", "?"));
-    _cleanup_(freep) char *host = to != NULL ? xasprintf("%s -> %s", text_or(r, "host", "?"), to)
-                                             : xstrdup(text_or(r, "host", "-"));
-    _cleanup_(freep) char *why = message != NULL
-                                     ? xasprintf("%s (%s)", text_or(r, "reason", ""), message)
-                                     : xstrdup(text_or(r, "reason", ""));
-    table_line(t);
-    table_set(t, TIME, time);
-    table_set(t, EVENT, text_or(r, "event", "?"));
-    table_set(t, VM, text_or(r, "vm", "-"));
-    table_set(t, HOST, host);
-    table_set_state(t, RESULT, text_or(r, "state", "-"));
-    table_set(t, BY, text_or(r, "person", text_or(r, "approvers", "-")));
-    table_set(t, APPROVERS, text_or(r, "approvers", "-"));
-    table_set(t, DOWNTIME, text_ms(number_at(r, "downtime_ms"), downtime));
-    table_set(t, PLAN, text_or(r, "plan", "-"));
-    table_set(t, WHY, why);
-}
 
 static void print_history(const struct cli *cli, const json_t *doc)
 {
     const json_t *records = json_object_get(doc, "records");
     size_t n = json_array_size(records);
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), cli->format == CLI_WIDE);
-    for (size_t i = 0; i < n; i++)
-        add_record(t, json_array_get(records, i));
-    table_print(t, stdout);
+    table_show(stdout, columns, ARRAY_SIZE(columns), records, cli->format == CLI_WIDE);
     fflush(stdout);
     if (n == 0)
         puts("no matching records");
@@ -139,42 +113,53 @@ static void note_unknown_user(const struct cli *cli, const char *user)
                 user);
 }
 
-int cmd_history(int argc, char **argv)
+struct history_args {
+    const char *since, *user;
+    int limit;
+};
+
+CLI_COMMAND(
+    cmd_history, struct history_args, a,
+    (.name = "history", .formats = CLI_JSON | CLI_WIDE, .max = 1),
+    "usage: skein history [--since TIME] [--user NAME] [--limit N] [-o table|wide|json] "
+    "[VM|HOST]\n\n"
+    "Show who moved which VM, when and why, oldest first. The history covers the whole cluster,\n"
+    "and every agent gives the same answer. It includes migrations by users and policies,\n"
+    "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n\n"
+    "With VM or HOST, show only its records, even if it no longer exists. If a host and a VM have\n"
+    "the same name, write host/NAME or vm/NAME.\n\n",
+    OPTION("--since TIME", a.since, "show only the last TIME, such as 90m, 12h or 7d"),
+    OPTION("--user NAME", a.user, "show only what this user requested or approved"),
+    OPTION_NUMBER("-n, --limit N", a.limit, LIMIT_DEFAULT, LIMIT_MAX,
+                  "show the newest N records (default: 50)"),
+    HELP_ENTRY("-o wide", "add the approvers and the downtime"),
+    EXAMPLES("  skein history\n"
+             "  skein history web1\n"
+             "  skein history hv3 --since 7d\n"
+             "  skein history --user anna -o json | jq -r '.records[].vm'\n"))
 {
-    const char *since = NULL, *user = NULL, *limit_text = NULL;
-    const struct cli_option options[] = {{"since", '\0', NULL, &since},
-                                         {"user", '\0', NULL, &user},
-                                         {"limit", 'n', NULL, &limit_text},
-                                         {0}};
-    struct cli cli = {.command = "history", .help = help, .formats = CLI_JSON | CLI_WIDE};
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(buf_done) struct buf path = {0};
-    struct err err = {0};
     int64_t seconds = 0;
-    int limit = LIMIT_DEFAULT, rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_number(&cli, "--limit", limit_text, LIMIT_MAX, &limit) != 0)
-        return 2;
-    if (since != NULL && duration_parse("--since", since, SINCE_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (since != NULL && since[strspn(since, "0123456789")] == '\0')
-        fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", since,
-                since);
-    buf_addf(&path, "/v1/timeline?limit=%d", limit);
-    if (since != NULL)
+    if (a.since != NULL && duration_parse("--since", a.since, SINCE_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.since != NULL && a.since[strspn(a.since, "0123456789")] == '\0')
+        fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", a.since,
+                a.since);
+    buf_addf(&path, "/v1/timeline?limit=%d", a.limit);
+    if (a.since != NULL)
         buf_addf(&path, "&seconds=%lld", (long long)seconds);
-    if (user != NULL)
-        add_name(&path, "user", user);
-    rc = cli.n_operands > 0 ? fetch_for(&cli, path.data, cli.operands[0], &doc, &err)
-                            : fetch(&cli, path.data, NULL, NULL, &doc, &err);
+    if (a.user != NULL)
+        add_name(&path, "user", a.user);
+    int rc = cli->n_operands > 0 ? fetch_for(cli, path.data, cli->operands[0], &doc, err)
+                                 : fetch(cli, path.data, NULL, NULL, &doc, err);
     if (rc < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        print_history(&cli, doc);
-    if (user != NULL && number_at(doc, "total") == 0)
-        note_unknown_user(&cli, user);
+        print_history(cli, doc);
+    if (a.user != NULL && number_at(doc, "total") == 0)
+        note_unknown_user(cli, a.user);
     return 0;
 }

@@ -2,32 +2,12 @@
  * disks that moves to another site have kept. */
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein leftovers [--site SITE] [--host HOST] [--vm VM] [-o table|wide|json]\n"
-    "       skein leftovers --release [--dry-run] --site SITE | --host HOST | --vm VM [options]\n\n"
-    "List the files that migrations have left on the hosts, and why Skein has not deleted them.\n\n"
-    "--release deletes the source disks that were kept after a move to another site. The command\n"
-    "lists the files and asks for confirmation. A host deletes a file only if the VM runs on\n"
-    "another host with its own copy, and no VM, image or process uses the file.\n"
-    "To remove any other file, delete it on its host (virsh vol-delete PATH, or rm).\n\n"
-    "  --site SITE             only the files on the hosts of this site\n"
-    "  --host HOST             only the files on this host\n"
-    "  --vm VM                 only the files of this VM (name or UUID)\n"
-    "  --release               delete the kept source disks (operator or admin role)\n"
-    "  --dry-run               with --release: list the files, and delete nothing\n" SIGN_HELP
-    "\nExamples:\n"
-    "  skein leftovers\n"
-    "  skein leftovers --host hv1 -o json | jq -r '.leftovers[].path'\n"
-    "  skein leftovers --release --site ams --dry-run\n"
-    "  skein leftovers --release --vm web1 --reason \"verified in fra\"\n";
 
 struct selection {
     const char *site, *host, *vm;
@@ -79,34 +59,21 @@ static int check_selection(const struct cli *cli, const struct selection *s, str
 
 /* ---- tables ---- */
 
-static const char *const keys[] = {"host", "vm", "kind", "size_mib", "since", "path"};
-
 static void print_files(FILE *to, const json_t *files, bool wide, const char *title,
                         const char *last_key)
 {
-    const struct table_column columns[] = {{.name = "HOST"},
-                                           {.name = "VM"},
-                                           {.name = "KIND"},
-                                           {.name = "SIZE", .right = true},
-                                           {.name = "SINCE", .wide = true},
-                                           {.name = "PATH"},
-                                           {.name = title, .wrap = true}};
-    char size[TEXT_SIZE];
+    const struct table_column columns[] = {
+        {"HOST", .path = "host"},
+        {"VM", .path = "vm"},
+        {"KIND", .path = "kind"},
+        {"SIZE", .path = "size_mib", .unit = CELL_MIB},
+        {"SINCE", .path = "since", .wide = true},
+        {"PATH", .path = "path"},
+        {title, .path = last_key, .wrap = true},
+    };
     _cleanup_json_ json_t *list = json_deep_copy(files);
     text_tidy_json(&list);
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), wide);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *file = json_array_get(list, i);
-        table_line(t);
-        for (size_t k = 0; k < ARRAY_SIZE(keys); k++) {
-            const json_t *value = json_object_get(file, keys[k]);
-            table_set(t, k,
-                      json_is_integer(value) ? text_mib(json_integer_value(value), size)
-                                             : text_or(file, keys[k], "-"));
-        }
-        table_set(t, ARRAY_SIZE(keys), text_or(file, last_key, "-"));
-    }
-    table_print(t, to);
+    table_show(to, columns, ARRAY_SIZE(columns), list, wide);
 }
 
 /* ---- releasing ---- */
@@ -241,40 +208,50 @@ static void show(const struct cli *cli, const json_t *doc)
         fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
 }
 
-int cmd_leftovers(int argc, char **argv)
+struct leftovers_args {
+    struct sign_args sign;
+    struct selection s;
+    bool releases, dry_run;
+};
+
+CLI_COMMAND(
+    cmd_leftovers, struct leftovers_args, a, (.name = "leftovers", .formats = CLI_JSON | CLI_WIDE),
+    "usage: skein leftovers [--site SITE] [--host HOST] [--vm VM] [-o table|wide|json]\n"
+    "       skein leftovers --release [--dry-run] --site SITE | --host HOST | --vm VM [options]\n\n"
+    "List the files that migrations have left on the hosts, and why Skein has not deleted them.\n\n"
+    "--release deletes the source disks that were kept after a move to another site. The command\n"
+    "lists the files and asks for confirmation. A host deletes a file only if the VM runs on\n"
+    "another host with its own copy, and no VM, image or process uses the file.\n"
+    "To remove any other file, delete it on its host (virsh vol-delete PATH, or rm).\n\n",
+    OPTION("--site SITE", a.s.site, "only the files on the hosts of this site"),
+    OPTION("--host HOST", a.s.host, "only the files on this host"),
+    OPTION("--vm VM", a.s.vm, "only the files of this VM (name or UUID)"),
+    OPTION("--release", a.releases, "delete the kept source disks (operator or admin role)"),
+    OPTION("--dry-run", a.dry_run, "with --release: list the files, and delete nothing"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein leftovers\n"
+             "  skein leftovers --host hv1 -o json | jq -r '.leftovers[].path'\n"
+             "  skein leftovers --release --site ams --dry-run\n"
+             "  skein leftovers --release --vm web1 --reason \"verified in fra\"\n"))
 {
-    struct sign_args sign = {0};
-    struct selection s = {0};
-    bool releases = false, dry_run = false;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign),
-                                         {"site", '\0', NULL, &s.site},
-                                         {"host", '\0', NULL, &s.host},
-                                         {"vm", '\0', NULL, &s.vm},
-                                         {"release", '\0', &releases, NULL},
-                                         {"dry-run", '\0', &dry_run, NULL},
-                                         {0}};
-    struct cli cli = {.command = "leftovers", .help = help, .formats = CLI_JSON | CLI_WIDE};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
+    int rc;
+    if (a.dry_run && !a.releases)
+        return cli_usage(cli, "--dry-run requires --release");
+    if (a.releases && a.s.site == NULL && a.s.host == NULL && a.s.vm == NULL)
+        return cli_usage(cli, "--release requires --site, --host or --vm");
+    if (a.releases && !a.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (dry_run && !releases)
-        return cli_usage(&cli, "--dry-run requires --release");
-    if (releases && s.site == NULL && s.host == NULL && s.vm == NULL)
-        return cli_usage(&cli, "--release requires --site, --host or --vm");
-    if (releases && !dry_run && (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (releases && !dry_run && !sign.yes && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
-    if (cli_call(&cli, "/v1/leftovers", NULL, &doc, &err) < 0)
-        return cli_failed(&err);
-    json_object_set_new(doc, "leftovers", select_files(json_object_get(doc, "leftovers"), &s));
+    if (a.releases && !a.dry_run && !a.sign.yes && !isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    if (cli_call(cli, "/v1/leftovers", NULL, &doc, err) < 0)
+        return cli_failed(err);
+    json_object_set_new(doc, "leftovers", select_files(json_object_get(doc, "leftovers"), &a.s));
     if (json_array_size(json_object_get(doc, "leftovers")) == 0 &&
-        check_selection(&cli, &s, &err) < 0)
-        return cli_failed(&err);
-    if (releases)
-        return release(&cli, &sign, dry_run, doc, &err) < 0 ? cli_failed(&err) : 0;
-    show(&cli, doc);
+        check_selection(cli, &a.s, err) < 0)
+        return cli_failed(err);
+    if (a.releases)
+        return release(cli, &a.sign, a.dry_run, doc, err) < 0 ? cli_failed(err) : 0;
+    show(cli, doc);
     return 0;
 }

@@ -5,27 +5,12 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/agent_program.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/process.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein sensors [-o table|json] [--config FILE]\n\n"
-    "Show this machine's sensors, and which ones Skein uses for the CPU temperature, the air\n"
-    "temperatures and the power draw. The agent does not have to be running.\n\n"
-    "If several sensors are equally suitable, Skein uses the hottest. Implausible readings are\n"
-    "ignored. To choose another sensor, set sensors.cpu, sensors.inlet or sensors.outlet; see\n"
-    "skein-agent.conf(5).\n\n"
-    "  -c, --config FILE   the agent's configuration (default: /etc/skein/agent.conf, if\n"
-    "                      readable)\n\n"
-    "The JSON output has all sensors and the fields cpu_celsius, cpu_max_celsius, inlet_celsius,\n"
-    "inlet_max_celsius, outlet_celsius and watts. A field is null if there is no sensor for it.\n\n"
-    "Examples:\n"
-    "  skein sensors\n"
-    "  skein sensors -o json | jq .cpu_celsius\n";
 
 /* What skein-agent says of the sensors; NULL: it has said why not. */
 static json_t *ask(const char *config)
@@ -124,18 +109,29 @@ static void print_sensors(const json_t *sensors)
     table_print(t, stdout);
 }
 
-int cmd_sensors(int argc, char **argv)
+CLI_COMMAND(
+    cmd_sensors, const char *, config, (.name = "sensors", .formats = CLI_JSON, .column = 22),
+    "usage: skein sensors [-o table|json] [--config FILE]\n\n"
+    "Show this machine's sensors, and which ones Skein uses for the CPU temperature, the air\n"
+    "temperatures and the power draw. The agent does not have to be running.\n\n"
+    "If several sensors are equally suitable, Skein uses the hottest. Implausible readings are\n"
+    "ignored. To choose another sensor, set sensors.cpu, sensors.inlet or sensors.outlet; see\n"
+    "skein-agent.conf(5).\n\n",
+    OPTION("-c, --config FILE", config,
+           "the agent's configuration (default: /etc/skein/agent.conf, if\n"
+           "readable)"),
+    HELP_TEXT("\n"
+              "The JSON output has all sensors and the fields cpu_celsius, cpu_max_celsius, "
+              "inlet_celsius,\n"
+              "inlet_max_celsius, outlet_celsius and watts. A field is null if there is no sensor "
+              "for it.\n"),
+    EXAMPLES("  skein sensors\n"
+             "  skein sensors -o json | jq .cpu_celsius\n"))
 {
-    struct cli cli = {.command = "sensors", .help = help, .formats = CLI_JSON};
-    const char *config = NULL;
-    const struct cli_option options[] = {{"config", 'c', NULL, &config}, {0}};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
     _cleanup_json_ json_t *doc = ask(config);
     if (doc == NULL)
         return 1;
-    if (cli.format == CLI_JSON) {
+    if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;
     }

@@ -1,21 +1,9 @@
 /* skein status: the cluster on one screen. */
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/inspect/status_view.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein status [-o table|json] [--save FILE] [--socket PATH]\n\n"
-    "Show a summary of the cluster: health, leader and voters, hosts, plans, running migrations\n"
-    "and pending approvals. If nothing is migrating, the output explains why.\n"
-    "The line that starts with \"planner\" names the leader.\n\n"
-    "  --save FILE  instead, save a snapshot of the cluster for the commands that have the option\n"
-    "               --snapshot (-: standard output)\n\n"
-    "Examples:\n"
-    "  skein status\n"
-    "  skein status --save now.json\n"
-    "  skein status -o json | jq -r '.health[].code'\n";
 
 static int save_snapshot(const struct cli *cli, const json_t *status, const char *path,
                          struct err *err)
@@ -37,21 +25,25 @@ static int save_snapshot(const struct cli *cli, const json_t *status, const char
     return rc;
 }
 
-int cmd_status(int argc, char **argv)
+CLI_COMMAND(
+    cmd_status, const char *, save, (.name = "status", .formats = CLI_JSON),
+    "usage: skein status [-o table|json] [--save FILE] [--socket PATH]\n\n"
+    "Show a summary of the cluster: health, leader and voters, hosts, plans, running migrations\n"
+    "and pending approvals. If nothing is migrating, the output explains why.\n"
+    "The line that starts with \"planner\" names the leader.\n\n",
+    OPTION("--save FILE", save,
+           "instead, save a snapshot of the cluster for the commands that have the option\n"
+           "--snapshot (-: standard output)"),
+    EXAMPLES("  skein status\n"
+             "  skein status --save now.json\n"
+             "  skein status -o json | jq -r '.health[].code'\n"))
 {
-    const char *save = NULL;
-    const struct cli_option options[] = {{"save", '\0', NULL, &save}, {0}};
-    struct cli cli = {.command = "status", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *status = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_get(&cli, "/v1/status", &status, &err) < 0)
-        return cli_failed(&err);
+    if (cli_get(cli, "/v1/status", &status, err) < 0)
+        return cli_failed(err);
     if (save != NULL)
-        return save_snapshot(&cli, status, save, &err) < 0 ? cli_failed(&err) : 0;
-    if (cli.format == CLI_JSON)
+        return save_snapshot(cli, status, save, err) < 0 ? cli_failed(err) : 0;
+    if (cli->format == CLI_JSON)
         cli_print_json(status);
     else
         status_print(stdout, status);

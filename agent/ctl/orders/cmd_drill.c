@@ -2,24 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
-    "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
-    "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
-    "with running VMs cannot be put into standby.\n\n"
-    "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
-    "role. To test a host's fence devices instead, use skein fence drill.\n\n" SIGN_HELP
-    "" WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
-    "Examples:\n"
-    "  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n";
 
 static int request(const struct cli *cli, const struct sign_args *args, json_t **ret,
                    struct err *err)
@@ -34,18 +21,28 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
     return sign_post(cli, signer, command, "/v1/drills", ret, err);
 }
 
-int cmd_drill(int argc, char **argv)
+struct drill_args {
+    struct sign_args sign;
+    struct wait_args wait;
+};
+
+CLI_COMMAND(
+    cmd_drill, struct drill_args, a, (.name = "drill", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
+    "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
+    "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
+    "with running VMs cannot be put into standby.\n\n"
+    "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
+    "role. To test a host's fence devices instead, use skein fence drill.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n"))
 {
-    struct sign_args sign = {0};
-    struct wait_args wait = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), WAIT_OPTION(wait), {0}};
-    struct cli cli = {.command = "drill", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 || (rc = sign_check(&cli, &sign)) != 0)
+    int rc;
+    if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (request(&cli, &sign, &answer, &err) < 0)
-        return cli_failed(&err);
-    return wait_answered(&cli, answer, true, &wait);
+    if (request(cli, &a.sign, &answer, err) < 0)
+        return cli_failed(err);
+    return wait_answered(cli, answer, true, &a.wait);
 }

@@ -1,4 +1,5 @@
 /* skein ha status: which VMs are protected, and what stands in the way of a restart. */
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
@@ -8,21 +9,6 @@
 
 #define SHORTFALL_LINES 10
 #define NAMED_HOSTS 10
-
-static const char help[] =
-    "usage: skein ha status [--host HOST] [-o json] [VM]\n\n"
-    "Show whether high availability is enabled, which hosts are fenced automatically, which hosts\n"
-    "are lost, and whether the protected VMs of a failed host would fit on the other hosts. For\n"
-    "each VM, show whether it is protected, or the reason and the remedy if it is not. While high\n"
-    "availability is disabled, the list shows which VMs could be protected.\n\n"
-    "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
-    "host is unreachable).\n\n"
-    "  --host HOST   show only the VMs of this host\n"
-    "  -o json       print the same information as JSON\n\n"
-    "Examples:\n"
-    "  skein ha status\n"
-    "  skein ha status db1\n"
-    "  skein ha status -o json | jq -r '.vms[] | select(.protected | not) | .name'\n";
 
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
@@ -296,25 +282,33 @@ static int check_host(const struct cli *cli, const json_t *ha, const char *host,
     return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", host);
 }
 
-int cmd_ha_status(int argc, char **argv)
+CLI_COMMAND(
+    cmd_ha_status, const char *, host,
+    (.name = "ha status", .formats = CLI_JSON, .max = 1, .column = 16),
+    "usage: skein ha status [--host HOST] [-o json] [VM]\n\n"
+    "Show whether high availability is enabled, which hosts are fenced automatically, which hosts\n"
+    "are lost, and whether the protected VMs of a failed host would fit on the other hosts. For\n"
+    "each VM, show whether it is protected, or the reason and the remedy if it is not. While high\n"
+    "availability is disabled, the list shows which VMs could be protected.\n\n"
+    "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
+    "host is unreachable).\n\n",
+    OPTION("--host HOST", host, "show only the VMs of this host"),
+    HELP_ENTRY("-o json", "print the same information as JSON"),
+    EXAMPLES("  skein ha status\n"
+             "  skein ha status db1\n"
+             "  skein ha status -o json | jq -r '.vms[] | select(.protected | not) | .name'\n"))
 {
-    const char *host = NULL;
-    const struct cli_option options[] = {{"host", '\0', NULL, &host}, {0}};
-    struct cli cli = {.command = "ha status", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *ha = NULL;
     const json_t *vm = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (ha_fetch(&cli, host, &ha, &err) < 0 || check_host(&cli, ha, host, &err) < 0 ||
-        (cli.n_operands > 0 && vm_find(json_object_get(ha, "vms"), cli.operands[0], &vm, &err) < 0))
-        return cli_failed(&err);
-    if (add_capacity(&cli, ha, &err) < 0)
-        fprintf(stderr, "warning: cannot check the capacity: %s\n", err.msg);
+    if (ha_fetch(cli, host, &ha, err) < 0 || check_host(cli, ha, host, err) < 0 ||
+        (cli->n_operands > 0 &&
+         vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0))
+        return cli_failed(err);
+    if (add_capacity(cli, ha, err) < 0)
+        fprintf(stderr, "warning: cannot check the capacity: %s\n", err->msg);
     if (vm != NULL)
         json_object_set_new(ha, "vms", json_pack("[O]", vm));
-    if (cli.format == CLI_JSON) {
+    if (cli->format == CLI_JSON) {
         cli_print_json(ha);
         return 0;
     }

@@ -5,38 +5,11 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/agent_program.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "proto/base/util.h"
 
 #define ARGUMENTS_MAX 12
-
-static const char help[] =
-    "usage: skein recover [-c CONFIG] [--out FILE | --from FILE] [--yes --reason TEXT]\n\n"
-    "Replace the voters after the cluster has permanently lost its quorum. Run the command on a\n"
-    "host whose agent is stopped. The new voters are taken from raft.voters in CONFIG (default:\n"
-    "/etc/skein/agent.conf). The recovery is recorded in the host's audit log.\n\n"
-    "Without --yes, the command only shows the state of this host's Raft log and the planned\n"
-    "changes.\n\n"
-    "  --out FILE     also write the Raft log to FILE, for the other new voters\n"
-    "  --from FILE    use the Raft log that another new voter wrote\n"
-    "  --yes          perform the recovery\n"
-    "  --reason TEXT  the reason to record in the audit log\n\n"
-    "Follow these steps in order:\n"
-    "  1. Power off the lost voters and remove their state directories.\n"
-    "  2. Stop all remaining agents. VMs keep running.\n"
-    "  3. Run skein recover on each remaining voter. Choose the voter with the highest term,\n"
-    "     and among those the one with the highest entry.\n"
-    "  4. Set raft.voters to the new voters in every agent.conf.\n"
-    "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
-    "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
-    "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
-    "If no voter survives, there is no log to recover. Do steps 1, 2 and 4, include at least one\n"
-    "host that was not a voter before, and start all agents. Then recreate all drains, rules,\n"
-    "standing orders and tokens.\n\n"
-    "Examples:\n"
-    "  skein recover\n"
-    "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n";
 
 static int become_agent(const char *const *options, const char *const *values, bool yes)
 {
@@ -56,22 +29,47 @@ static int become_agent(const char *const *options, const char *const *values, b
     return 3;
 }
 
-int cmd_recover(int argc, char **argv)
+struct recover_args {
+    const char *config, *out, *from, *reason;
+    bool yes;
+};
+
+CLI_COMMAND(
+    cmd_recover, struct recover_args, a, (.name = "recover"),
+    "usage: skein recover [-c CONFIG] [--out FILE | --from FILE] [--yes --reason TEXT]\n\n"
+    "Replace the voters after the cluster has permanently lost its quorum. Run the command on a\n"
+    "host whose agent is stopped. The new voters are taken from raft.voters in CONFIG (default:\n"
+    "/etc/skein/agent.conf). The recovery is recorded in the host's audit log.\n\n"
+    "Without --yes, the command only shows the state of this host's Raft log and the planned\n"
+    "changes.\n\n",
+    OPTION("--out FILE", a.out, "also write the Raft log to FILE, for the other new voters"),
+    OPTION("--from FILE", a.from, "use the Raft log that another new voter wrote"),
+    OPTION("--yes", a.yes, "perform the recovery"),
+    OPTION("--reason TEXT", a.reason, "the reason to record in the audit log"),
+    HELP_TEXT(
+        "\n"
+        "Follow these steps in order:\n"
+        "  1. Power off the lost voters and remove their state directories.\n"
+        "  2. Stop all remaining agents. VMs keep running.\n"
+        "  3. Run skein recover on each remaining voter. Choose the voter with the highest term,\n"
+        "     and among those the one with the highest entry.\n"
+        "  4. Set raft.voters to the new voters in every agent.conf.\n"
+        "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
+        "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
+        "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
+        "If no voter survives, there is no log to recover. Do steps 1, 2 and 4, include at least "
+        "one\n"
+        "host that was not a voter before, and start all agents. Then recreate all drains, rules,\n"
+        "standing orders and tokens.\n"),
+    OPTION_OR("-c, --config FILE", a.config, "/etc/skein/agent.conf", NULL),
+    EXAMPLES("  skein recover\n"
+             "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n"))
 {
     static const char *const names[] = {"-c", "--out", "--from", "--reason", NULL};
-    struct cli cli = {.command = "recover", .help = help};
-    const char *values[] = {"/etc/skein/agent.conf", NULL, NULL, NULL};
-    bool yes = false;
-    const struct cli_option options[] = {
-        {"config", 'c', NULL, &values[0]}, {"out", '\0', NULL, &values[1]},
-        {"from", '\0', NULL, &values[2]},  {"reason", '\0', NULL, &values[3]},
-        {"yes", '\0', &yes, NULL},         {0}};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (values[1] != NULL && values[2] != NULL)
-        return cli_usage(&cli, "--out cannot be used with --from");
-    if (yes && values[3] == NULL)
-        return cli_usage(&cli, "--yes requires --reason TEXT, which is recorded in the audit log");
-    return become_agent(names, values, yes);
+    if (a.out != NULL && a.from != NULL)
+        return cli_usage(cli, "--out cannot be used with --from");
+    if (a.yes && a.reason == NULL)
+        return cli_usage(cli, "--yes requires --reason TEXT, which is recorded in the audit log");
+    const char *values[] = {a.config, a.out, a.from, a.reason};
+    return become_agent(names, values, a.yes);
 }

@@ -1,6 +1,7 @@
 /* skein start: a signed request to start a VM on the best host. */
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
@@ -10,24 +11,6 @@
 
 /* The XML travels in a signed command, which is encoded and limited to 192 KiB. */
 #define DEFINITION_MAX (96u << 10)
-
-static const char help[] =
-    "usage: skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
-    "       skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] --xml FILE\n"
-    "\n"
-    "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
-    "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
-    "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
-    "admin role.\n"
-    "\n" SELF_APPROVAL_HELP
-    "  --xml FILE              the libvirt domain XML of a new VM (-: standard input)\n"
-    "  --host HOST             start the VM on this host, if the host can take it\n" SIGN_HELP
-        WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait the finished plan\n"
-    "\n"
-    "Examples:\n"
-    "  skein start db2\n"
-    "  skein start --xml web9.xml --yes --wait\n";
 
 static int check_kind(const json_t *answer, struct err *err)
 {
@@ -78,35 +61,42 @@ static void release_capacity(const struct cli *cli, const json_t *placed)
         reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
 }
 
-int cmd_start(int argc, char **argv)
+struct start_args {
+    struct sign_args sign;
+    struct wait_args wait;
+    const char *file, *host;
+};
+
+CLI_COMMAND(
+    cmd_start, struct start_args, a, (.name = "start", .formats = CLI_JSON, .max = 1),
+    "usage: skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
+    "       skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] --xml FILE\n\n"
+    "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
+    "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
+    "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
+    "admin role.\n\n" SELF_APPROVAL_HELP,
+    OPTION("--xml FILE", a.file, "the libvirt domain XML of a new VM (-: standard input)"),
+    OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein start db2\n"
+             "  skein start --xml web9.xml --yes --wait\n"))
 {
-    struct sign_args sign = {0};
-    struct wait_args wait = {0};
-    const char *file = NULL, *host = NULL;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign),
-                                         WAIT_OPTION(wait),
-                                         {"xml", '\0', NULL, &file},
-                                         {"host", '\0', NULL, &host},
-                                         {0}};
-    struct cli cli = {.command = "start", .help = help, .formats = CLI_JSON};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *xml = NULL, *placed = NULL, *answer = NULL;
     json_t *command = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
+    int rc;
+    if ((a.file != NULL) == (cli->n_operands == 1))
+        return cli_usage(cli, "specify either a VM or --xml FILE");
+    if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if ((file != NULL) == (cli.n_operands == 1))
-        return cli_usage(&cli, "specify either a VM or --xml FILE");
-    if ((rc = wait_check(&cli, &wait)) != 0 || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if ((file != NULL && placement_read_xml(file, &xml, &err) < 0) ||
-        sign_open(&cli, &sign, &signer, &err) < 0 ||
-        make_command(&cli, xml, host, &command, &placed, &err) < 0 ||
-        sign_post(&cli, signer, command, "/v1/migrations", &answer, &err) < 0) {
-        release_capacity(&cli, placed);
-        return cli_failed(&err);
+    if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
+        sign_open(cli, &a.sign, &signer, err) < 0 ||
+        make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
+        sign_post(cli, signer, command, "/v1/migrations", &answer, err) < 0) {
+        release_capacity(cli, placed);
+        return cli_failed(err);
     }
-    struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
-    return self_approve_request(&approval, answer, &wait);
+    struct self_approval approval = self_approval_open(cli, signer, &a.sign, &a.wait);
+    return self_approve_request(&approval, answer, &a.wait);
 }

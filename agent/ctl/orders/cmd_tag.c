@@ -1,6 +1,6 @@
 /* skein tag: list, set and remove the tags of hosts and VMs. */
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -11,28 +11,7 @@
 #define OPERANDS_MAX 200
 #define CHANGES_MAX 100 /* in one signed command */
 
-static const char help[] =
-    "usage: skein tag [-o table|json] [HOST|VM]...\n"
-    "       skein tag [--remove KEY]... HOST|VM... [KEY=VALUE]...\n\n"
-    "List, set or remove the tags of hosts and VMs. Placement rules, approval rules and policies\n"
-    "select by tags. A change takes effect at once. The cluster stores the tags, so they survive\n"
-    "migrations and restarts. If a host and a VM have the same name, write host/NAME or "
-    "vm/NAME.\n\n"
-    "A change requires the operator or admin role. Only an admin may change a tag that an\n"
-    "approval rule uses.\n\n"
-    "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"
-    "this command replaces such a tag with the same key.\n\n"
-    "  --remove KEY            remove this tag (repeatable)\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein tag\n"
-    "  skein tag hv3 gpu=a100 room=b\n"
-    "  skein tag db1 db2 licence=oracle\n"
-    "  skein tag hv3 --remove room\n";
-
 /* ---- the list ---- */
-
-static const struct table_column columns[] = {
-    {.name = "KIND"}, {.name = "NAME"}, {.name = "KEY"}, {.name = "VALUE"}, {.name = "SOURCE"}};
 
 /* Adds a row for each tag of the hosts or VMs to rows, by the name of the tag's setting. */
 static int add_effective(const struct cli *cli, enum tag_kind kind, json_t *rows, struct err *err)
@@ -105,23 +84,23 @@ static bool is_selected(const json_t *subjects, const json_t *row)
     return json_array_size(subjects) == 0;
 }
 
+static char *source_cell(const json_t *row)
+{
+    if (text_at(row, "person") == NULL)
+        return xstrdup(text_of(row, "source"));
+    return xasprintf("signed by %s", text_at(row, "person"));
+}
+
+static const struct table_column columns[] = {
+    {"KIND", .path = "kind", .absent = ""}, {"NAME", .path = "name", .absent = ""},
+    {"KEY", .path = "key", .absent = ""},   {"VALUE", .path = "value", .absent = ""},
+    {"SOURCE", .cell = source_cell},
+};
+
 static void print_table(json_t **list)
 {
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     text_tidy_json(list);
-    for (size_t i = 0; i < json_array_size(*list); i++) {
-        const json_t *row = json_array_get(*list, i);
-        _cleanup_(freep) char *source = text_at(row, "person") != NULL
-                                            ? xasprintf("signed by %s", text_at(row, "person"))
-                                            : xstrdup(text_or(row, "source", ""));
-        table_line(t);
-        table_set(t, 0, text_or(row, "kind", ""));
-        table_set(t, 1, text_or(row, "name", ""));
-        table_set(t, 2, text_or(row, "key", ""));
-        table_set(t, 3, text_or(row, "value", ""));
-        table_set(t, 4, source);
-    }
-    table_print(t, stdout);
+    table_show(stdout, columns, ARRAY_SIZE(columns), *list, false);
     if (json_array_size(*list) == 0)
         puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
 }
@@ -263,32 +242,44 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
     return sign_command(cli, sign, command, "/v1/config", &answer, err);
 }
 
-int cmd_tag(int argc, char **argv)
+struct tag_args {
+    struct sign_args sign;
+    const char *removals[CLI_MANY_MAX + 1];
+};
+
+CLI_COMMAND(
+    cmd_tag, struct tag_args, a, (.name = "tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
+    "usage: skein tag [-o table|json] [HOST|VM]...\n"
+    "       skein tag [--remove KEY]... HOST|VM... [KEY=VALUE]...\n\n"
+    "List, set or remove the tags of hosts and VMs. Placement rules, approval rules and policies\n"
+    "select by tags. A change takes effect at once. The cluster stores the tags, so they survive\n"
+    "migrations and restarts. If a host and a VM have the same name, write host/NAME or "
+    "vm/NAME.\n\n"
+    "A change requires the operator or admin role. Only an admin may change a tag that an\n"
+    "approval rule uses.\n\n"
+    "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"
+    "this command replaces such a tag with the same key.\n\n",
+    OPTION("--remove KEY", a.removals, "remove this tag (repeatable)"), SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein tag\n"
+             "  skein tag hv3 gpu=a100 room=b\n"
+             "  skein tag db1 db2 licence=oracle\n"
+             "  skein tag hv3 --remove room\n"))
 {
-    struct sign_args sign = {0};
-    const char *removals[CLI_MANY_MAX + 1] = {0};
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {"remove", CLI_MANY, NULL, removals}, {0}};
-    struct cli cli = {.command = "tag", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, OPERANDS_MAX);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli.n_operands == 1 && strcmp(cli.operands[0], "list") == 0)
-        cli.n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
-    if (read_changes(&cli, removals, changes, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
+    if (cli->n_operands == 1 && strcmp(cli->operands[0], "list") == 0)
+        cli->n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
+    if (read_changes(cli, a.removals, changes, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     bool changing = json_object_size(changes) > 0;
-    if (changing && sign_check(&cli, &sign) != 0)
+    if (changing && sign_check(cli, &a.sign) != 0)
         return 2;
-    if (cli.n_operands > 0 &&
-        (fetch_tags(&cli, rows, &err) < 0 || find_subjects(&cli, rows, subjects, &err) < 0))
-        return cli_failed(&err);
+    if (cli->n_operands > 0 &&
+        (fetch_tags(cli, rows, err) < 0 || find_subjects(cli, rows, subjects, err) < 0))
+        return cli_failed(err);
     if (changing && json_array_size(subjects) == 0)
-        return cli_usage(&cli, "specify the hosts or VMs to tag");
-    if ((changing && change_tags(&cli, &sign, rows, subjects, changes, &err) < 0) ||
-        list_tags(&cli, subjects, &err) < 0)
-        return cli_failed(&err);
+        return cli_usage(cli, "specify the hosts or VMs to tag");
+    if ((changing && change_tags(cli, &a.sign, rows, subjects, changes, err) < 0) ||
+        list_tags(cli, subjects, err) < 0)
+        return cli_failed(err);
     return 0;
 }

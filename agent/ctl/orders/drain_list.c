@@ -6,34 +6,21 @@
 #include "proto/canon.h"
 
 static const struct table_column columns[] = {
-    {.name = "HOST"},
-    {.name = "STATE"},
-    {.name = "VMS", .right = true},
-    {.name = "MOVING", .right = true},
-    {.name = "STUCK", .right = true},
-    {.name = "MOVED", .right = true},
-    {.name = "UNTIL"},
-    {.name = "BY"},
-    {.name = "SINCE"},
-    {.name = "REASON", .wrap = true},
+    {"HOST", .path = "host", .absent = "?"},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"VMS", .path = "vms", .unit = CELL_COUNT},
+    {"MOVING", .path = "moving", .unit = CELL_NUMBER},
+    {"STUCK", .path = "blocked", .unit = CELL_COUNT},
+    {"MOVED", .path = "away", .unit = CELL_COUNT},
+    {"UNTIL", .path = "deadline"},
+    {"BY", .path = "person", .absent = "?"},
+    {"SINCE", .path = "since"},
+    {"REASON", .path = "reason", .absent = "", .wrap = true},
 };
-
-static void set_count(struct table *t, size_t column, int64_t n)
-{
-    char text[TEXT_SIZE];
-    table_set(t, column, text_number(n, text));
-}
-
-static int64_t length(const json_t *record, const char *key)
-{
-    return (int64_t)json_array_size(json_object_get(record, key));
-}
 
 int drain_list(const struct cli *cli, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    const json_t *record;
     if (cli_call(cli, "/v1/maintenance", NULL, &doc, err) < 0)
         return -(int)err->code;
     if (cli->format == CLI_JSON) {
@@ -41,22 +28,7 @@ int drain_list(const struct cli *cli, struct err *err)
         return 0;
     }
     text_tidy_json(&doc);
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(json_object_get(doc, "hosts"), i, record)
-    {
-        table_line(t);
-        table_set(t, 0, text_or(record, "host", "?"));
-        table_set_state(t, 1, text_or(record, "state", "?"));
-        set_count(t, 2, length(record, "vms"));
-        set_count(t, 3, number_at(record, "moving"));
-        set_count(t, 4, length(record, "blocked"));
-        set_count(t, 5, length(record, "away"));
-        table_set(t, 6, text_or(record, "deadline", "-"));
-        table_set(t, 7, text_or(record, "person", "?"));
-        table_set(t, 8, text_or(record, "since", "-"));
-        table_set(t, 9, text_or(record, "reason", ""));
-    }
-    table_print(t, stdout);
+    table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "hosts"), false);
     _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
     shut_off_print(stdout, shut_off);
     return 0;

@@ -75,35 +75,34 @@ static void print_head(FILE *to, const json_t *roll)
             message);
 }
 
+static char *stage_cell(const json_t *host)
+{
+    return xstrdup(stage_of(host));
+}
+
+static char *message_cell(const json_t *host)
+{
+    return xstrdup(message_of(host));
+}
+
+static const struct table_column host_columns[] = {
+    {"HOST", .path = "host", .absent = "?"},
+    {"STAGE", .cell = stage_cell},
+    {"SINCE", .path = "since", .unit = CELL_AGO, .right = true},
+    {"MOVED", .path = "moves", .unit = CELL_NUMBER},
+    {"VMS", .path = "vms", .unit = CELL_NUMBER},
+    {"", .cell = message_cell, .wrap = true},
+};
+
 void roll_print(FILE *to, const json_t *roll)
 {
-    static const struct table_column columns[] = {{.name = "HOST"},
-                                                  {.name = "STAGE"},
-                                                  {.name = "SINCE", .right = true},
-                                                  {.name = "MOVED", .right = true},
-                                                  {.name = "VMS", .right = true},
-                                                  {.name = "", .wrap = true}};
-    char text[TEXT_SIZE];
-    size_t i;
-    const json_t *host;
     _cleanup_(freep) char *windows = json_join(json_object_get(roll, "windows"), ", ");
     print_head(to, roll);
     fprintf(to, "program %s, signed by %s until %s%s%s; %lld moves so far\n",
             text_or(roll, "program", "?"), text_or(roll, "person", "?"),
             text_or(roll, "expires_at", "?"), windows[0] != '\0' ? ", within " : "", windows,
             (long long)number_at(roll, "moves"));
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(json_object_get(roll, "hosts"), i, host)
-    {
-        table_line(t);
-        table_set(t, 0, text_or(host, "host", "?"));
-        table_set(t, 1, stage_of(host));
-        table_set(t, 2, text_ago(time_at(host, "since"), args_now(), text));
-        table_set(t, 3, text_number(number_at(host, "moves"), text));
-        table_set(t, 4, text_number(number_at(host, "vms"), text));
-        table_set(t, 5, message_of(host));
-    }
-    table_print(t, to);
+    table_show(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
     if (strcmp(text_or(roll, "state", ""), "stopped") == 0)
         fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
               "up: skein roll cancel\n",

@@ -2,7 +2,9 @@
 #include <getopt.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/listing.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -10,91 +12,37 @@
 
 /* ---- list ---- */
 
-static const char list_help[] =
-    "usage: skein plan list [--limit N] [-o table|wide|name|json] [--socket PATH]\n\n"
-    "List the plans that the cluster has stored, newest first.\n\n"
-    "  --limit N  show at most N plans (default: 100)\n\n"
-    "Examples:\n"
-    "  skein plan list\n"
-    "  skein plan list -o json | jq -r '.plans[] | select(.state == \"FAILED\") | .id'\n";
-
 static const struct table_column list_columns[] = {
-    {.name = "PLAN"},
-    {.name = "STATE"},
-    {.name = "CLASS"},
-    {.name = "MOVES", .right = true},
-    {.name = "POLICY", .wide = true},
-    {.name = "AUTHOR", .wide = true},
-    {.name = "MADE"},
-    {.name = "EXPIRES", .wide = true},
-    {.name = "REASON", .cut = true},
+    {"PLAN", .path = "id", .absent = "?"},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"CLASS", .path = "class"},
+    {"MOVES", .path = "actions", .unit = CELL_NUMBER},
+    {"POLICY", .path = "policy", .wide = true},
+    {"AUTHOR", .path = "author", .wide = true},
+    {"MADE", .path = "made_at", .unit = CELL_AGO},
+    {"EXPIRES", .path = "expires_at", .wide = true},
+    {"REASON", .path = "reason", .cut = true},
 };
 
-enum {
-    LIST_ID,
-    LIST_STATE,
-    LIST_CLASS,
-    LIST_MOVES,
-    LIST_POLICY,
-    LIST_AUTHOR,
-    LIST_MADE,
-    LIST_EXPIRES,
-    LIST_REASON
-};
-
-static void list_plan(struct table *t, const json_t *plan, msec now)
+static void warn_if_empty(const json_t *doc)
 {
-    char text[TEXT_SIZE];
-    table_line(t);
-    table_set(t, LIST_ID, text_or(plan, "id", "?"));
-    table_set_state(t, LIST_STATE, text_or(plan, "state", "?"));
-    table_set(t, LIST_CLASS, text_or(plan, "class", "-"));
-    table_set(t, LIST_MOVES, text_number(number_at(plan, "actions"), text));
-    table_set(t, LIST_POLICY, text_or(plan, "policy", "-"));
-    table_set(t, LIST_AUTHOR, text_or(plan, "author", "-"));
-    table_set(t, LIST_MADE, text_ago(time_at(plan, "made_at"), now, text));
-    table_set(t, LIST_EXPIRES, text_or(plan, "expires_at", "-"));
-    table_set(t, LIST_REASON, text_or(plan, "reason", "-"));
-}
-
-static void list_plans(const struct cli *cli, const json_t *plans)
-{
-    size_t i;
-    const json_t *plan;
-    struct table *t = table_new(list_columns, ARRAY_SIZE(list_columns), cli->format == CLI_WIDE);
-    json_array_foreach(plans, i, plan)
-    {
-        if (cli->format == CLI_NAME)
-            puts(text_or(plan, "id", "?"));
-        else
-            list_plan(t, plan, args_now());
-    }
-    table_print(t, stdout);
-    if (i == 0 && cli->format != CLI_NAME)
+    if (json_array_size(json_at(doc, "plans")) == 0)
         fputs("there are no plans; try: skein status\n", stderr);
 }
 
-int cmd_plan_list(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_list, int, limit, (.name = "plan list", .formats = CLI_JSON | CLI_WIDE | CLI_NAME),
+    "usage: skein plan list [--limit N] [-o table|wide|name|json] [--socket PATH]\n\n"
+    "List the plans that the cluster has stored, newest first.\n\n",
+    OPTION_NUMBER("-n, --limit N", limit, 0, 500, "show at most N plans (default: 100)"),
+    EXAMPLES("  skein plan list\n"
+             "  skein plan list -o json | jq -r '.plans[] | select(.state == \"FAILED\") | .id'\n"))
 {
-    const char *limit = NULL;
-    const struct cli_option options[] = {{"limit", 'n', NULL, &limit}, {0}};
-    struct cli cli = {
-        .command = "plan list", .help = list_help, .formats = CLI_JSON | CLI_WIDE | CLI_NAME};
-    struct err err = {0};
-    int n = 0, rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (limit != NULL && args_number("--limit", limit, 500, &n, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    _cleanup_(freep) char *path = n > 0 ? xasprintf("/v1/plans?limit=%d", n) : xstrdup("/v1/plans");
-    _cleanup_json_ json_t *doc = NULL;
-    if (cli_get(&cli, path, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
-        cli_print_json(doc);
-    else
-        list_plans(&cli, json_object_get(doc, "plans"));
-    return 0;
+    _cleanup_(freep) char *path =
+        limit > 0 ? xasprintf("/v1/plans?limit=%d", limit) : xstrdup("/v1/plans");
+    const struct listing plans = {path, "plans", list_columns, ARRAY_SIZE(list_columns),
+                                  warn_if_empty};
+    return listing_show(cli, &plans);
 }
 
 /* ---- show ---- */
@@ -104,17 +52,6 @@ static int get_plan(const struct cli *cli, json_t **ret, struct err *err)
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", cli->operands[0]);
     return cli_get(cli, path, ret, err);
 }
-
-static const char show_help[] =
-    "usage: skein plan show [-f] [-o table|wide|json] [--socket PATH] PLAN\n\n"
-    "Show a plan's actions, their reasons and their progress. PLAN is a plan ID or an ID "
-    "prefix.\n\n"
-    "  -f, --follow  show the progress until the plan ends\n"
-    "  -o wide       also show the parameters of each migration and all refused migrations\n\n"
-    "Examples:\n"
-    "  skein plan show 3f2a9c\n"
-    "  skein plan show -f 3f2a9c\n"
-    "  skein plan show 3f2a9c -o json | jq .body.refused\n";
 
 static int follow(const struct cli *cli, const json_t *doc)
 {
@@ -130,21 +67,27 @@ static int follow(const struct cli *cli, const json_t *doc)
     return 0;
 }
 
-int cmd_plan_show(int argc, char **argv)
+CLI_COMMAND(cmd_plan_show, bool, follows,
+            (.name = "plan show", .formats = CLI_JSON | CLI_WIDE, .min = 1, .max = 1),
+            "usage: skein plan show [-f] [-o table|wide|json] [--socket PATH] PLAN\n\n"
+            "Show a plan's actions, their reasons and their progress. PLAN is a plan ID or an ID "
+            "prefix.\n\n",
+            OPTION("-f, --follow", follows, "show the progress until the plan ends"),
+            HELP_ENTRY("-o wide",
+                       "also show the parameters of each migration and all refused migrations"),
+            EXAMPLES("  skein plan show 3f2a9c\n"
+                     "  skein plan show -f 3f2a9c\n"
+                     "  skein plan show 3f2a9c -o json | jq .body.refused\n"))
 {
-    bool follows = false;
-    const struct cli_option options[] = {{"follow", 'f', &follows, NULL}, {0}};
-    struct cli cli = {.command = "plan show", .help = show_help, .formats = CLI_JSON | CLI_WIDE};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = cli_plan_id(&cli, cli.operands[0])) != 0)
+    int rc = cli_plan_id(cli, cli->operands[0]);
+    if (rc != 0)
         return rc;
-    if (get_plan(&cli, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format != CLI_JSON)
-        plan_view(stdout, doc, cli.format == CLI_WIDE);
+    if (get_plan(cli, &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format != CLI_JSON)
+        plan_view(stdout, doc, cli->format == CLI_WIDE);
     else if (!follows)
         cli_print_json(doc);
-    return follows ? follow(&cli, doc) : 0;
+    return follows ? follow(cli, doc) : 0;
 }

@@ -2,6 +2,7 @@
  * itself, so that a file explains as well as an agent does. */
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -10,19 +11,6 @@
 #include "tls/pki/file.h"
 
 #define PLAN_MAX ((size_t)64 << 20)
-
-static const char explain_help[] =
-    "usage: skein plan explain [--vm VM] [-o table|json] [--socket PATH] PLAN\n\n"
-    "Explain the decisions in a plan. For each migration, show why the destination was chosen,\n"
-    "the extra cost of each alternative, and why other hosts were refused. For each VM that\n"
-    "cannot migrate, show the reasons and the smallest change that would allow the migration.\n\n"
-    "PLAN is a plan ID, an ID prefix, or a file written by skein plan make -o json.\n\n"
-    "  --vm VM  explain only this VM\n\n"
-    "Examples:\n"
-    "  skein plan explain 3f2a9c\n"
-    "  skein plan explain 3f2a9c --vm db1\n"
-    "  skein plan make --snapshot now.json --drain hv1 -o json >plan.json\n"
-    "  skein plan explain plan.json -o json | jq '.refused[].relax.text'\n";
 
 /* ---- for people ---- */
 
@@ -162,21 +150,27 @@ static int get_plan(const struct cli *cli, json_t **ret, struct err *err)
     return cli_get(cli, path, ret, err);
 }
 
-int cmd_plan_explain(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_explain, const char *, vm,
+    (.name = "plan explain", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan explain [--vm VM] [-o table|json] [--socket PATH] PLAN\n\n"
+    "Explain the decisions in a plan. For each migration, show why the destination was chosen,\n"
+    "the extra cost of each alternative, and why other hosts were refused. For each VM that\n"
+    "cannot migrate, show the reasons and the smallest change that would allow the migration.\n\n"
+    "PLAN is a plan ID, an ID prefix, or a file written by skein plan make -o json.\n\n",
+    OPTION("--vm VM", vm, "explain only this VM"),
+    EXAMPLES("  skein plan explain 3f2a9c\n"
+             "  skein plan explain 3f2a9c --vm db1\n"
+             "  skein plan make --snapshot now.json --drain hv1 -o json >plan.json\n"
+             "  skein plan explain plan.json -o json | jq '.refused[].relax.text'\n"))
 {
-    const char *vm = NULL;
-    const struct cli_option options[] = {{"vm", '\0', NULL, &vm}, {0}};
-    struct cli cli = {.command = "plan explain", .help = explain_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO)
+    int rc;
+    if (!is_file(cli->operands[0]) && (rc = cli_plan_id(cli, cli->operands[0])) != 0)
         return rc;
-    if (!is_file(cli.operands[0]) && (rc = cli_plan_id(&cli, cli.operands[0])) != 0)
-        return rc;
-    if (get_plan(&cli, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON) {
+    if (get_plan(cli, &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON) {
         _cleanup_json_ json_t *out = explain_json(doc, vm);
         cli_print_json(out);
         return 0;

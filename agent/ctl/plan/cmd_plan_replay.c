@@ -2,7 +2,7 @@
  * again, here, from what it is stored to have read. */
 #include <stdio.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_held.h"
@@ -13,20 +13,6 @@
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
-
-static const char help[] =
-    "usage: skein plan replay [--policy FILE] [-o table|json] [--socket PATH] PLAN\n\n"
-    "Recompute a plan on this machine from its stored inputs: the cluster snapshot, the policy\n"
-    "version, the seed and the search effort. The exit status is 0 if the result has the same\n"
-    "actions and the independent checker finds the plan safe, and 1 otherwise.\n\n"
-    "With the version of Skein that made the plan, the result is identical (\"same\" in JSON).\n"
-    "With another version, explanations and estimates can differ (\"same_actions\").\n\n"
-    "A plan that a user requested (a migration, rollback or drill) has no policy, so it is only\n"
-    "checked.\n\n"
-    "  --policy FILE  read the policy from FILE, if the cluster no longer has that version\n\n"
-    "Examples:\n"
-    "  skein plan replay 3f2a9c\n"
-    "  skein plan replay --policy old/balance.lua -o json 3f2a9c | jq .same\n";
 
 struct run {
     const struct cli *cli;
@@ -238,17 +224,27 @@ static int replay(struct run *r, const char *id, struct err *err)
     return likeness != DIFFERENT && report->ok ? 0 : 1;
 }
 
-int cmd_plan_replay(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_replay, struct run, given,
+    (.name = "plan replay", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan replay [--policy FILE] [-o table|json] [--socket PATH] PLAN\n\n"
+    "Recompute a plan on this machine from its stored inputs: the cluster snapshot, the policy\n"
+    "version, the seed and the search effort. The exit status is 0 if the result has the same\n"
+    "actions and the independent checker finds the plan safe, and 1 otherwise.\n\n"
+    "With the version of Skein that made the plan, the result is identical (\"same\" in JSON).\n"
+    "With another version, explanations and estimates can differ (\"same_actions\").\n\n"
+    "A plan that a user requested (a migration, rollback or drill) has no policy, so it is only\n"
+    "checked.\n\n",
+    OPTION("--policy FILE", given.policy_file,
+           "read the policy from FILE, if the cluster no longer has that version"),
+    EXAMPLES("  skein plan replay 3f2a9c\n"
+             "  skein plan replay --policy old/balance.lua -o json 3f2a9c | jq .same\n"))
 {
-    struct cli cli = {.command = "plan replay", .help = help, .formats = CLI_JSON};
-    _cleanup_(run_done) struct run run = {.cli = &cli};
-    const struct cli_option options[] = {{"policy", '\0', NULL, &run.policy_file}, {0}};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO)
+    _cleanup_(run_done) struct run run = given;
+    run.cli = cli;
+    int rc = cli_plan_id(cli, cli->operands[0]);
+    if (rc != 0)
         return rc;
-    if ((rc = cli_plan_id(&cli, cli.operands[0])) != 0)
-        return rc;
-    rc = replay(&run, cli.operands[0], &err);
-    return rc < 0 ? cli_failed(&err) : rc;
+    rc = replay(&run, cli->operands[0], err);
+    return rc < 0 ? cli_failed(err) : rc;
 }

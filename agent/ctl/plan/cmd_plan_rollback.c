@@ -1,9 +1,8 @@
 /* skein plan rollback: a signed request that what a plan moved goes back to where it was. */
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/site_command.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -13,22 +12,6 @@
 #include "proto/canon.h"
 
 #define MOVES_MAX 150 /* what fits into one signed command */
-
-static const char help[] =
-    "usage: skein plan rollback [--key FILE] [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n\n"
-    "Migrate the VMs of a finished plan back to their original hosts. The command shows the\n"
-    "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
-    "running, cancel it first. Requires the operator or admin role.\n\n"
-    "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
-    "plan approve --rollback and that approval is still valid. If the roster allows\n"
-    "self-approval, the command shows the new plan and asks whether to run it. In a script, use\n"
-    "--yes --wait for the same result.\n\n"
-    "If VMs return to a site that is being drained, the request pauses that drain.\n\n" SIGN_HELP
-    "  --dry-run               show the migrations without requesting them\n" WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait the finished plan\n\n"
-    "Examples:\n"
-    "  skein plan rollback --dry-run 3f2a9c1b7d10\n"
-    "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n";
 
 struct rollback_args {
     struct sign_args sign;
@@ -210,30 +193,39 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     return sign_post(cli, *signer, command, path, ret, err);
 }
 
-int cmd_plan_rollback(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_rollback, struct rollback_args, args,
+    (.name = "plan rollback", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan rollback [--key FILE] [--yes] [--reason TEXT] [--wait[=SECONDS]] PLAN\n\n"
+    "Migrate the VMs of a finished plan back to their original hosts. The command shows the\n"
+    "migrations, asks for confirmation, and prints the ID of a new plan. If PLAN is still\n"
+    "running, cancel it first. Requires the operator or admin role.\n\n"
+    "The new plan must satisfy all rules. It needs approval, unless PLAN was approved with skein\n"
+    "plan approve --rollback and that approval is still valid. If the roster allows\n"
+    "self-approval, the command shows the new plan and asks whether to run it. In a script, use\n"
+    "--yes --wait for the same result.\n\n"
+    "If VMs return to a site that is being drained, the request pauses that drain.\n\n",
+    SIGNING_OPTIONS(args.sign),
+    OPTION("--dry-run", args.dry_run, "show the migrations without requesting them"),
+    OPTION_GROUP(WAIT_HELP, WAIT_OPTION(args.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein plan rollback --dry-run 3f2a9c1b7d10\n"
+             "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n"))
 {
-    struct rollback_args args = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         WAIT_OPTION(args.wait),
-                                         {"dry-run", '\0', &args.dry_run, NULL},
-                                         {0}};
-    struct cli cli = {.command = "plan rollback", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = cli_plan_id(&cli, cli.operands[0])) != 0 ||
-        (rc = wait_check(&cli, &args.wait)) != 0 ||
-        (!args.dry_run && (rc = sign_check(&cli, &args.sign)) != 0))
+    int rc;
+    if ((rc = cli_plan_id(cli, cli->operands[0])) != 0 || (rc = wait_check(cli, &args.wait)) != 0 ||
+        (!args.dry_run && (rc = sign_check(cli, &args.sign)) != 0))
         return rc;
     if (!args.sign.yes && !args.dry_run && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(&cli, &args, &signer, &answer, &err) < 0)
-        return cli_failed(&err);
+    if (request(cli, &args, &signer, &answer, err) < 0)
+        return cli_failed(err);
     if (args.dry_run)
         return 0;
     if (strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") != 0)
-        return wait_answered(&cli, answer, false, &args.wait);
-    struct self_approval approval = self_approval_open(&cli, signer, &args.sign, &args.wait);
+        return wait_answered(cli, answer, false, &args.wait);
+    struct self_approval approval = self_approval_open(cli, signer, &args.sign, &args.wait);
     return self_approve_request(&approval, answer, &args.wait);
 }

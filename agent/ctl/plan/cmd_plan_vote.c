@@ -4,8 +4,8 @@
 #include <getopt.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
@@ -14,59 +14,14 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-#define ANSWER_HELP                                                                                \
-    "  -o json                 print the agent's response, or with --wait the finished plan\n"
-#define COMMON_HELP SIGN_HELP WAIT_HELP ANSWER_HELP
-#define END_HELP SIGN_HELP WAIT_END_HELP ANSWER_HELP
-
-static const char approve_help[] =
-    "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
-    "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
-    "covers exactly the actions that are shown. Requires the approver or admin "
-    "role.\n\n" COMMON_HELP "  --rollback              also approve a later rollback of this plan\n"
-    "  --ticket TEXT           the change ticket, if an approval rule requires one\n\n"
-    "Examples:\n"
-    "  skein plan approve --key ~/.skein/anna.key 3f2a9c1b7d10\n"
-    "  SKEIN_KEY=anna.key skein plan approve --yes --wait=300 3f2a9c1b7d10\n";
-
-static const char reject_help[] =
-    "usage: skein plan reject [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
-    "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
-    "admin role.\n\n" END_HELP "\n"
-    "Examples:\n"
-    "  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n";
-
-static const char cancel_help[] =
-    "usage: skein plan cancel [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
-    "Cancel a plan. No further migration starts, and running migrations are aborted if that is\n"
-    "safe. Requires the operator, approver or admin role.\n\n"
-    "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
-    "cordon or skein restore.\n\n" END_HELP "\n"
-    "Examples:\n"
-    "  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n";
-
-static const char pause_help[] =
-    "usage: skein plan pause [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
-    "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
-    "migrations finish. Requires the operator, approver or admin role.\n\n" COMMON_HELP "\n"
-    "Examples:\n"
-    "  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n";
-
-static const char resume_help[] =
-    "usage: skein plan resume [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
-    "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
-    "the operator, approver or admin role.\n\n" COMMON_HELP "\n"
-    "Examples:\n"
-    "  skein plan resume --key olga.key --wait 3f2a9c1b7d10\n";
-
 static const struct verb {
-    const char *type, *command, *path, *help, *done;
+    const char *type, *path, *done;
     const char *end; /* that is wanted; NULL: SUCCEEDED alone */
-} verbs[] = {{"approve", "plan approve", "approvals", approve_help, "approved", NULL},
-             {"reject", "plan reject", "approvals", reject_help, "rejected", "REJECTED"},
-             {"cancel", "plan cancel", "cancel", cancel_help, "cancelled", "CANCELLED"},
-             {"pause", "plan pause", "pause", pause_help, "paused", NULL},
-             {"resume", "plan resume", "resume", resume_help, "resumed", NULL}};
+} verbs[] = {{"approve", "approvals", "approved", NULL},
+             {"reject", "approvals", "rejected", "REJECTED"},
+             {"cancel", "cancel", "cancelled", "CANCELLED"},
+             {"pause", "pause", "paused", NULL},
+             {"resume", "resume", "resumed", NULL}};
 
 struct vote_args {
     struct sign_args sign;
@@ -130,58 +85,100 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
                "restore HOST\n");
 }
 
-static int vote(const struct verb *verb, int argc, char **argv)
+static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args, struct err *err)
 {
-    struct vote_args args = {.wait.wanted = verb->end};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         WAIT_OPTION(args.wait),
-                                         {"rollback", '\0', &args.rollback, NULL},
-                                         {"ticket", '\0', NULL, &args.ticket},
-                                         {0}};
-    struct cli cli = {.command = verb->command, .help = verb->help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
     char digest[HASH_HEX_SIZE];
     bool drain = false;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO)
+    args->wait.wanted = verb->end;
+    if ((args->rollback || args->ticket != NULL) && strcmp(verb->type, "approve") != 0)
+        return cli_usage(cli, "--rollback and --ticket can only be used with skein plan approve");
+    int rc;
+    if ((rc = cli_plan_id(cli, cli->operands[0])) != 0 ||
+        (rc = wait_check(cli, &args->wait)) != 0 || (rc = sign_check(cli, &args->sign)) != 0)
         return rc;
-    if ((args.rollback || args.ticket != NULL) && strcmp(verb->type, "approve") != 0)
-        return cli_usage(&cli, "--rollback and --ticket can only be used with skein plan approve");
-    if ((rc = cli_plan_id(&cli, cli.operands[0])) != 0 ||
-        (rc = wait_check(&cli, &args.wait)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
-        return rc;
-    if (!args.sign.yes && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
-    if (sign_vote(&cli, verb, &args, digest, &drain, &answer, &err) < 0)
-        return cli_failed(&err);
-    if (!args.wait.given || cli.format != CLI_JSON)
-        say_done(&cli, verb, drain, answer);
+    if (!args->sign.yes && !isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    if (sign_vote(cli, verb, args, digest, &drain, &answer, err) < 0)
+        return cli_failed(err);
+    if (!args->wait.given || cli->format != CLI_JSON)
+        say_done(cli, verb, drain, answer);
     digest[PLAN_ID_SIZE - 1] = '\0';
-    return args.wait.given ? wait_for_plan(&cli, digest, &args.wait) : 0;
+    return args->wait.given ? wait_for_plan(cli, digest, &args->wait) : 0;
 }
 
-int cmd_plan_approve(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_approve, struct vote_args, a,
+    (.name = "plan approve", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
+    "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
+    "covers exactly the actions that are shown. Requires the approver or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    OPTION("--rollback", a.rollback, "also approve a later rollback of this plan"),
+    OPTION("--ticket TEXT", a.ticket, "the change ticket, if an approval rule requires one"),
+    EXAMPLES("  skein plan approve --key ~/.skein/anna.key 3f2a9c1b7d10\n"
+             "  SKEIN_KEY=anna.key skein plan approve --yes --wait=300 3f2a9c1b7d10\n"))
 {
-    return vote(&verbs[0], argc, argv);
+    return vote(cli, &verbs[0], &a, err);
 }
 
-int cmd_plan_reject(int argc, char **argv)
+/* The other commands know these options only to name the command that accepts them. */
+#define APPROVAL_OPTIONS(a)                                                                        \
+    OPTION("--rollback", (a).rollback, NULL), OPTION("--ticket TEXT", (a).ticket, NULL)
+
+CLI_COMMAND(
+    cmd_plan_reject, struct vote_args, a,
+    (.name = "plan reject", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan reject [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
+    "admin role.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_END_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    APPROVAL_OPTIONS(a),
+    EXAMPLES("  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n"))
 {
-    return vote(&verbs[1], argc, argv);
+    return vote(cli, &verbs[1], &a, err);
 }
 
-int cmd_plan_cancel(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_cancel, struct vote_args, a,
+    (.name = "plan cancel", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan cancel [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Cancel a plan. No further migration starts, and running migrations are aborted if that is\n"
+    "safe. Requires the operator, approver or admin role.\n\n"
+    "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
+    "cordon or skein restore.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_END_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n"))
 {
-    return vote(&verbs[2], argc, argv);
+    return vote(cli, &verbs[2], &a, err);
 }
 
-int cmd_plan_pause(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_pause, struct vote_args, a,
+    (.name = "plan pause", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan pause [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
+    "migrations finish. Requires the operator, approver or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    APPROVAL_OPTIONS(a),
+    EXAMPLES("  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n"))
 {
-    return vote(&verbs[3], argc, argv);
+    return vote(cli, &verbs[3], &a, err);
 }
 
-int cmd_plan_resume(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_resume, struct vote_args, a,
+    (.name = "plan resume", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein plan resume [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
+    "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
+    "the operator, approver or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan resume --key olga.key --wait 3f2a9c1b7d10\n"))
 {
-    return vote(&verbs[4], argc, argv);
+    return vote(cli, &verbs[4], &a, err);
 }

@@ -199,38 +199,29 @@ static void view_steps(FILE *to, const json_t *doc, bool full)
 
 /* ---- hosts before and after ---- */
 
-static const struct table_column host_columns[] = {
-    {.name = "HOST"}, {.name = "VMS"}, {.name = "MEMORY"}, {.name = "VCPUS"}, {.name = "CPU USED"}};
-
-static void set_change(struct table *t, size_t column, const char *before, const char *after)
+static char *change(const char *before, const char *after)
 {
-    _cleanup_(freep) char *text =
-        strcmp(before, after) == 0 ? xstrdup(after) : xasprintf("%s -> %s", before, after);
-    table_set(t, column, text);
+    return strcmp(before, after) == 0 ? xstrdup(after) : xasprintf("%s -> %s", before, after);
 }
+
+static const struct table_column host_columns[] = {
+    {"HOST", .path = "host", .absent = "?"},
+    {"VMS", .path = "before.vms", .unit = CELL_NUMBER, .other = "after.vms", .join = change,
+     .left = true},
+    {"MEMORY", .path = "before.memory_mib", .unit = CELL_MIB, .other = "after.memory_mib",
+     .join = change, .left = true},
+    {"VCPUS", .path = "before.vcpus", .unit = CELL_NUMBER, .other = "after.vcpus", .join = change,
+     .left = true},
+    {"CPU USED", .path = "before.used_cores", .unit = CELL_MILLI, .other = "after.used_cores",
+     .join = change, .left = true},
+};
 
 static void view_hosts(FILE *to, const json_t *doc)
 {
-    size_t i;
-    const json_t *host;
-    struct table *t = table_new(host_columns, ARRAY_SIZE(host_columns), false);
-    json_array_foreach(json_at(doc, "body.predicted.hosts"), i, host)
-    {
-        char a[TEXT_SIZE], b[TEXT_SIZE];
-        table_line(t);
-        table_set(t, 0, text_or(host, "host", "?"));
-        set_change(t, 1, text_number(number_at(host, "before.vms"), a),
-                   text_number(number_at(host, "after.vms"), b));
-        set_change(t, 2, text_mib(number_at(host, "before.memory_mib"), a),
-                   text_mib(number_at(host, "after.memory_mib"), b));
-        set_change(t, 3, text_number(number_at(host, "before.vcpus"), a),
-                   text_number(number_at(host, "after.vcpus"), b));
-        set_change(t, 4, text_milli(milli_at(host, "before.used_cores"), a),
-                   text_milli(milli_at(host, "after.used_cores"), b));
-    }
-    if (i > 0)
+    const json_t *hosts = json_at(doc, "body.predicted.hosts");
+    if (json_array_size(hosts) > 0)
         fputc('\n', to);
-    table_print(t, to);
+    table_show(to, host_columns, ARRAY_SIZE(host_columns), hosts, false);
 }
 
 /* ---- what is not moved ---- */

@@ -4,36 +4,26 @@
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
-enum { COLUMN_ID, COLUMN_VM, COLUMN_HOST, COLUMN_VCPUS, COLUMN_MEMORY, COLUMN_ENDS };
-
-static void print_table(const json_t *list)
+static char *memory_cell(const json_t *row)
 {
-    static const struct table_column columns[] = {{.name = "ID"},
-                                                  {.name = "VM"},
-                                                  {.name = "HOST"},
-                                                  {.name = "VCPUS", .right = true},
-                                                  {.name = "MEMORY", .right = true},
-                                                  {.name = "ENDS"}};
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *row = json_array_get(list, i);
-        const char *plan = text_at(row, "plan");
-        char number[TEXT_SIZE];
-        _cleanup_(freep) char *memory =
-            xasprintf("%lld MiB", (long long)number_at(row, "memory_mib"));
-        _cleanup_(freep) char *ends =
-            plan != NULL ? xasprintf("with plan %s", plan)
-                         : xasprintf("in %lld s", (long long)number_at(row, "remaining_seconds"));
-        table_line(t);
-        table_set(t, COLUMN_ID, text_or(row, "id", "-"));
-        table_set(t, COLUMN_VM, text_or(row, "name", "-"));
-        table_set(t, COLUMN_HOST, text_or(row, "host", "-"));
-        table_set(t, COLUMN_VCPUS, text_number(number_at(row, "vcpus"), number));
-        table_set(t, COLUMN_MEMORY, memory);
-        table_set(t, COLUMN_ENDS, ends);
-    }
-    table_print(t, stdout);
+    return xasprintf("%lld MiB", (long long)number_at(row, "memory_mib"));
 }
+
+static char *ends_cell(const json_t *row)
+{
+    if (text_at(row, "plan") != NULL)
+        return xasprintf("with plan %s", text_at(row, "plan"));
+    return xasprintf("in %lld s", (long long)number_at(row, "remaining_seconds"));
+}
+
+static const struct table_column columns[] = {
+    {"ID", .path = "id"},
+    {"VM", .path = "name"},
+    {"HOST", .path = "host"},
+    {"VCPUS", .path = "vcpus", .unit = CELL_NUMBER},
+    {"MEMORY", .cell = memory_cell, .right = true},
+    {"ENDS", .cell = ends_cell},
+};
 
 /* -o name prints the ID of each request once. */
 static void print_ids(const json_t *list)
@@ -61,7 +51,7 @@ int reservations_command_list(const struct cli *cli)
     else if (json_array_size(list) == 0)
         puts("No capacity is reserved.");
     else
-        print_table(list);
+        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
     return 0;
 }
 

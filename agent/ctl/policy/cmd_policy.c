@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_spelling.h"
@@ -47,22 +48,6 @@ static const char help[] =
     "  skein policy test policies/thermal_relief.lua\n"
     "  skein policy explain web1 hv3\n"
     "  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n";
-
-static const char check_help[] =
-    "usage: skein policy check [-o json] POLICY...\n"
-    "\n"
-    "Load each policy in the sandbox, and call each hook once on a small fleet.\n"
-    "Report errors in the syntax, declaration, parameters and hook results, and misspelt fields,\n"
-    "states and approvers, including those in branches that do not run.\n"
-    "Two policies with the same name are an error. For a single policy, list its parameters.\n"
-    "\n"
-    "  --roster FILE  Check approvers against this roster.json or its directory (default on a\n"
-    "                 host: " POLICY_HOST_ROSTER ")\n"
-    "  -o json        Print the declarations as JSON\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy check policies/thermal_relief.lua\n"
-    "  skein policy check -o json policies/night_consolidation.lua mine.lua\n";
 
 static int check_file(const char *path, const char *roster, json_t **ret, struct err *err)
 {
@@ -190,14 +175,22 @@ int policy_print_json(const json_t *doc, struct err *err)
 const char *const policy_run_takes[] = {"snapshot", "policy", "at", "seed",
                                         "param",    "lua-ms", NULL};
 
-static int cmd_check(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_check, const char *, roster,
+    (.name = "policy check", .formats = CLI_JSON, .min = 1, .max = INT_MAX),
+    "usage: skein policy check [-o json] POLICY...\n\n"
+    "Load each policy in the sandbox, and call each hook once on a small fleet.\n"
+    "Report errors in the syntax, declaration, parameters and hook results, and misspelt fields,\n"
+    "states and approvers, including those in branches that do not run.\n"
+    "Two policies with the same name are an error. For a single policy, list its parameters.\n\n",
+    OPTION("--roster FILE", roster,
+           "Check approvers against this roster.json or its directory (default on a\n"
+           "host: " POLICY_HOST_ROSTER ")"),
+    HELP_ENTRY("-o json", "Print the declarations as JSON"),
+    EXAMPLES("  skein policy check policies/thermal_relief.lua\n"
+             "  skein policy check -o json policies/night_consolidation.lua mine.lua\n"))
 {
-    struct cli cli = {.command = "policy check", .help = check_help, .formats = CLI_JSON};
-    const char *roster = NULL;
-    const struct cli_option options[] = {{"roster", '\0', NULL, &roster}, {0}};
-    int rc = cli_parse(&cli, argc, argv, options, 1, INT_MAX);
-    return rc != CLI_GO ? rc
-                        : check_all(cli.n_operands, cli.operands, roster, cli.format == CLI_JSON);
+    return check_all(cli->n_operands, cli->operands, roster, cli->format == CLI_JSON);
 }
 
 int cmd_policy(int argc, char **argv)

@@ -31,8 +31,6 @@ int cmd_policy_manual(int argc, char **argv);
 void policy_print_automation(const json_t *policy);
 
 /* --param NAME=VALUE, any number of times: {"param", CLI_MANY, NULL, P.texts} in the options. */
-#define POLICY_PARAM_HELP                                                                          \
-    "  --param NAME=VALUE      Store this parameter with the version; may be repeated\n"
 
 struct policy_params {
     const char *texts[CLI_MANY_MAX + 1];

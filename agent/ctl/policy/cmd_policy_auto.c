@@ -1,7 +1,7 @@
 /* skein policy auto, manual: the automation level of a policy. The level "auto" is a standing order
  * that lasts until it is revoked. */
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/shipped.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -50,33 +50,10 @@ static bool lasts(const json_t *order)
 
 /* ---- auto ---- */
 
-static const char auto_help[] =
-    "usage: skein policy auto [OPTION]... NAME|FILE.lua\n"
-    "\n"
-    "Let the active version of a policy act without approval, until you run skein policy manual.\n"
-    "If the cluster has no active version, the shipped policy of this name is activated first.\n"
-    "With the path of a policy file, that version is activated first. Requires the admin role.\n"
-    "\n"
-    "The command signs a standing order that does not expire. The order survives package upgrades\n"
-    "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
-    "the roster, or if one of your certificates is revoked. skein status then reports that.\n"
-    "\n"
-    "The order covers one version. After skein policy promote or revert, run this command again.\n"
-    "Limits that you do not give are copied from the policy's current standing order. The default\n"
-    "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n"
-    "\n"
-    "  --param NAME=VALUE      first change this parameter of the active version (repeatable)\n"
-    "  --upgrade               first activate the shipped version, with the stored parameters\n"
-    "  --reset-limits          do not copy the limits of the current standing "
-    "order\n" ORDER_LIMITS_HELP SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein policy auto --key admin.key thermal_relief\n"
-    "  skein policy auto --key admin.key --param limit=70 --moves-per-hour 20 thermal_relief\n"
-    "  skein policy auto --key admin.key --upgrade thermal_relief\n";
-
 struct auto_args {
     struct sign_args sign;
     struct order_limits limits;
+    struct policy_params typed; /* the texts of --param */
     struct policy_params *params;
     bool upgrade, reset;
 };
@@ -232,40 +209,42 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     return 0;
 }
 
-int cmd_policy_auto(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_auto, struct auto_args, args,
+    (.name = "policy auto", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy auto [OPTION]... NAME|FILE.lua\n\n"
+    "Let the active version of a policy act without approval, until you run skein policy manual.\n"
+    "If the cluster has no active version, the shipped policy of this name is activated first.\n"
+    "With the path of a policy file, that version is activated first. Requires the admin role.\n\n"
+    "The command signs a standing order that does not expire. The order survives package upgrades\n"
+    "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
+    "the roster, or if one of your certificates is revoked. skein status then reports that.\n\n"
+    "The order covers one version. After skein policy promote or revert, run this command again.\n"
+    "Limits that you do not give are copied from the policy's current standing order. The default\n"
+    "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n\n",
+    OPTION("--param NAME=VALUE", args.typed.texts,
+           "first change this parameter of the active version (repeatable)"),
+    OPTION("--upgrade", args.upgrade,
+           "first activate the shipped version, with the stored parameters"),
+    OPTION("--reset-limits", args.reset, "do not copy the limits of the current standing order"),
+    OPTION_GROUP(ORDER_LIMITS_HELP, ORDER_LIMITS_OPTIONS(args.limits)), SIGNING_OPTIONS(args.sign),
+    EXAMPLES(
+        "  skein policy auto --key admin.key thermal_relief\n"
+        "  skein policy auto --key admin.key --param limit=70 --moves-per-hour 20 thermal_relief\n"
+        "  skein policy auto --key admin.key --upgrade thermal_relief\n"))
 {
-    _cleanup_(policy_params_done) struct policy_params params = {0};
-    struct auto_args args = {.params = &params};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         ORDER_LIMITS_OPTIONS(args.limits),
-                                         {"param", CLI_MANY, NULL, params.texts},
-                                         {"upgrade", '\0', &args.upgrade, NULL},
-                                         {"reset-limits", '\0', &args.reset, NULL},
-                                         {0}};
-    struct cli cli = {.command = "policy auto", .help = auto_help, .formats = CLI_JSON};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO)
-        return rc;
+    _cleanup_(policy_params_done) struct policy_params params = args.typed;
+    args.params = &params;
+    int rc;
     if (args.sign.lifetime != NULL)
-        return cli_usage(&cli, "an automation level does not expire; for a time limit, use skein "
-                               "order add --lifetime");
-    if ((rc = policy_params_take(&cli, &params)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
+        return cli_usage(cli, "an automation level does not expire; for a time limit, use skein "
+                              "order add --lifetime");
+    if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    return make_automatic(&cli, &args, &err) < 0 ? cli_failed(&err) : 0;
+    return make_automatic(cli, &args, err) < 0 ? cli_failed(err) : 0;
 }
 
 /* ---- manual ---- */
-
-static const char manual_help[] =
-    "usage: skein policy manual [--key FILE] [--cert FILE] [--reason TEXT] NAME\n"
-    "\n"
-    "Require a user's approval for the plans of a policy again. This removes every standing order\n"
-    "that approves the policy's plans, including time-limited ones. Plans that these orders\n"
-    "approved start no further migrations. Requires the approver or admin role.\n"
-    "\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein policy manual --key admin.key --reason \"change freeze\" thermal_relief\n";
 
 static int remove_order(const struct cli *cli, const struct signer *signer, const json_t *order,
                         struct err *err)
@@ -308,23 +287,24 @@ static int make_manual(const struct cli *cli, const struct sign_args *sign, json
     return 0;
 }
 
-int cmd_policy_manual(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_manual, struct sign_args, sign,
+    (.name = "policy manual", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy manual [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
+    "Require a user's approval for the plans of a policy again. This removes every standing order\n"
+    "that approves the policy's plans, including time-limited ones. Plans that these orders\n"
+    "approved start no further migrations. Requires the approver or admin role.\n\n",
+    SIGNED_BY(sign),
+    EXAMPLES("  skein policy manual --key admin.key --reason \"change freeze\" thermal_relief\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "policy manual", .help = manual_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *removed = json_array();
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (make_manual(&cli, &sign, removed, &err) < 0)
-        return cli_failed(&err);
+    if (make_manual(cli, &sign, removed, err) < 0)
+        return cli_failed(err);
     _cleanup_json_ json_t *answer =
-        json_pack("{s:s, s:O}", "policy", cli.operands[0], "removed", removed);
-    if (cli.format == CLI_JSON)
+        json_pack("{s:s, s:O}", "policy", cli->operands[0], "removed", removed);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
-        printf("%s is manual: its plans need approval\n", cli.operands[0]);
+        printf("%s is manual: its plans need approval\n", cli->operands[0]);
     return 0;
 }

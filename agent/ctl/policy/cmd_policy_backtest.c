@@ -4,42 +4,12 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "tls/pki/file.h"
 
 #define SAMPLES_MAX ((size_t)64 << 10) /* of a PlanetLab file; the real ones have about 1 KiB */
-
-static const char help[] =
-    "usage: skein policy backtest POLICY... --trace DIR [OPTION]...\n"
-    "\n"
-    "Replay recorded load with one or more policies in control, and compare the result with\n"
-    "making no moves. The replay models migration time, power and CPU temperature.\n"
-    "Several policies run together as in a cluster: guards apply, and a plan that only optimises\n"
-    "gives way to a conflicting plan. Every plan counts as approved.\n"
-    "\n"
-    "  POLICY              A Lua file, or the name of a shipped policy\n"
-    "  --trace DIR         Read the load from DIR: snapshots named NAME.json (recorded), or one\n"
-    "                      file of 288 percentages per VM (planetlab)\n"
-    "  --format FORMAT     recorded (default) or planetlab\n"
-    "  --memory MODE       For planetlab: ignore memory as the published model does (ignore, the\n"
-    "                      default), or count it on hosts that are large enough (count)\n"
-    "  --cloudsim          For planetlab: measure as CloudSim 3.0.3 does, and compare with its\n"
-    "                      LR-MMT heuristic\n"
-    "  --seed N            Use this seed instead of the snapshot's\n"
-    "  --param NAME=VALUE  Set a parameter in every policy that has it. Write POLICY.NAME=VALUE\n"
-    "                      to set it in one policy\n"
-    "  --moves             List every move\n"
-    "  --svg FILE          Write a chart of hosts in use, load, power and moves over time\n"
-    "  -o json             Print the results as JSON\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy backtest policies/night_consolidation.lua --trace recorded/2026-11-28\n"
-    "  skein policy backtest balance thermal_relief --trace week --param balance.max_moves=10 "
-    "--moves\n"
-    "  skein policy backtest mine.lua --trace 20110303 --format planetlab --svg day.svg -o json\n"
-    "  skein policy backtest policies/consolidation.lua --trace 20110303 --format planetlab "
-    "--cloudsim\n";
 
 static void options_done(struct backtest_options *o)
 {
@@ -183,48 +153,66 @@ static int one_of(const struct cli *cli, const char *option, const char *text, c
                : cli_usage(cli, "%s \"%.20s\" is not known; use %s or %s", option, text, no, yes);
 }
 
-static int parse(int argc, char **argv, struct backtest_options *o)
-{
-    const char *format = NULL, *memory = NULL, *seed = NULL, **params = o->typed_params;
-    const struct cli_option options[] = {{"trace", '\0', NULL, &o->trace},
-                                         {"format", '\0', NULL, &format},
-                                         {"memory", '\0', NULL, &memory},
-                                         {"cloudsim", '\0', &o->cloudsim, NULL},
-                                         {"svg", '\0', NULL, &o->svg},
-                                         {"seed", '\0', NULL, &seed},
-                                         {"param", CLI_MANY, NULL, params},
-                                         {"moves", '\0', &o->list_moves, NULL},
-                                         {0}};
-    struct cli cli = {.command = "policy backtest", .help = help, .formats = CLI_JSON};
-    int rc = cli_parse(&cli, argc, argv, options, 0, INT_MAX);
-    if (rc != CLI_GO ||
-        (rc = one_of(&cli, "--format", format, "planetlab", "recorded", &o->planetlab)) != 0 ||
-        (rc = one_of(&cli, "--memory", memory, "count", "ignore", &o->memory_counts)) != 0 ||
-        (rc = cli_seed(&cli, seed, &o->has_seed, &o->seed)) != 0)
-        return rc;
-    for (size_t i = 0; params[i] != NULL; i++)
-        if ((rc = cli_param(&cli, params[i], &o->params)) != 0)
-            return rc;
-    if (cli.n_operands == 0)
-        return cli_usage(&cli, "name at least one policy");
-    if (o->trace == NULL)
-        return cli_usage(&cli, "--trace is missing");
-    if (o->cloudsim && format == NULL)
-        o->planetlab = true;
-    if (o->cloudsim && (!o->planetlab || o->memory_counts))
-        return cli_usage(&cli, "--cloudsim is for --format planetlab, and ignores memory");
-    o->paths = cli.operands;
-    o->n_paths = cli.n_operands;
-    o->json = cli.format == CLI_JSON;
-    return CLI_GO;
-}
+struct backtest_args {
+    struct backtest_options options;
+    const char *format, *memory, *seed;
+};
 
-int cmd_policy_backtest(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_backtest, struct backtest_args, a,
+    (.name = "policy backtest", .formats = CLI_JSON, .max = INT_MAX),
+    "usage: skein policy backtest POLICY... --trace DIR [OPTION]...\n\n"
+    "Replay recorded load with one or more policies in control, and compare the result with\n"
+    "making no moves. The replay models migration time, power and CPU temperature.\n"
+    "Several policies run together as in a cluster: guards apply, and a plan that only optimises\n"
+    "gives way to a conflicting plan. Every plan counts as approved.\n\n"
+    "  POLICY              A Lua file, or the name of a shipped policy\n",
+    OPTION("--trace DIR", a.options.trace,
+           "Read the load from DIR: snapshots named NAME.json (recorded), or one\n"
+           "file of 288 percentages per VM (planetlab)"),
+    OPTION("--format FORMAT", a.format, "recorded (default) or planetlab"),
+    OPTION("--memory MODE", a.memory,
+           "For planetlab: ignore memory as the published model does (ignore, the\n"
+           "default), or count it on hosts that are large enough (count)"),
+    OPTION("--cloudsim", a.options.cloudsim,
+           "For planetlab: measure as CloudSim 3.0.3 does, and compare with its\n"
+           "LR-MMT heuristic"),
+    OPTION("--seed N", a.seed, "Use this seed instead of the snapshot's"),
+    OPTION("--param NAME=VALUE", a.options.typed_params,
+           "Set a parameter in every policy that has it. Write POLICY.NAME=VALUE\n"
+           "to set it in one policy"),
+    OPTION("--moves", a.options.list_moves, "List every move"),
+    OPTION("--svg FILE", a.options.svg,
+           "Write a chart of hosts in use, load, power and moves over time"),
+    HELP_ENTRY("-o json", "Print the results as JSON"),
+    EXAMPLES(
+        "  skein policy backtest policies/night_consolidation.lua --trace recorded/2026-11-28\n"
+        "  skein policy backtest balance thermal_relief --trace week --param balance.max_moves=10 "
+        "--moves\n"
+        "  skein policy backtest mine.lua --trace 20110303 --format planetlab --svg day.svg -o "
+        "json\n"
+        "  skein policy backtest policies/consolidation.lua --trace 20110303 --format planetlab "
+        "--cloudsim\n"))
 {
-    _cleanup_(options_done) struct backtest_options o = {0};
-    struct err err = {0};
-    int rc = parse(argc, argv, &o);
-    if (rc != CLI_GO)
+    _cleanup_(options_done) struct backtest_options o = a.options;
+    int rc;
+    if ((rc = one_of(cli, "--format", a.format, "planetlab", "recorded", &o.planetlab)) != 0 ||
+        (rc = one_of(cli, "--memory", a.memory, "count", "ignore", &o.memory_counts)) != 0 ||
+        (rc = cli_seed(cli, a.seed, &o.has_seed, &o.seed)) != 0)
         return rc;
-    return backtest(&o, &err) < 0 ? cli_failed(&err) : 0;
+    for (size_t i = 0; o.typed_params[i] != NULL; i++)
+        if ((rc = cli_param(cli, o.typed_params[i], &o.params)) != 0)
+            return rc;
+    if (cli->n_operands == 0)
+        return cli_usage(cli, "name at least one policy");
+    if (o.trace == NULL)
+        return cli_usage(cli, "--trace is missing");
+    if (o.cloudsim && a.format == NULL)
+        o.planetlab = true;
+    if (o.cloudsim && (!o.planetlab || o.memory_counts))
+        return cli_usage(cli, "--cloudsim is for --format planetlab, and ignores memory");
+    o.paths = cli->operands;
+    o.n_paths = cli->n_operands;
+    o.json = cli->format == CLI_JSON;
+    return backtest(&o, err) < 0 ? cli_failed(err) : 0;
 }

@@ -1,7 +1,7 @@
 /* skein policy explain: why a VM is where it is, and why it does not go elsewhere; of the running
  * cluster with its active policies, or of a snapshot with one. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -13,29 +13,6 @@
 #include "tls/pki/file.h"
 
 #define PLANS_LOOKED_AT 20 /* for the one that brought the VM to its host */
-
-static const char help[] =
-    "usage: skein policy explain [OPTION]... VM [HOST]\n"
-    "       skein policy explain --snapshot FILE [OPTION]... POLICY VM [HOST]\n"
-    "\n"
-    "Explain why a VM is on its host, and why it does not move.\n"
-    "Show what each active policy would do with the VM now. For every other host, or for HOST, "
-    "show\n"
-    "either the reason for a refusal and how to lift it, or the host's score from 0 to 100.\n"
-    "\n"
-    "  --policy FILE       Evaluate only this policy, which need not be active\n"
-    "  --snapshot FILE     Use this snapshot instead of the running cluster; - is standard input\n"
-    "  --at TIME           Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)\n"
-    "  --param NAME=VALUE  Set a parameter of the policies; may be repeated\n"
-    "  --seed N            Use this seed instead of the snapshot's\n"
-    "  --lua-ms N          Limit the CPU time of each policy's Lua code to N milliseconds\n"
-    "  -o json             Print the result as JSON\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy explain web1\n"
-    "  skein policy explain web1 hv3\n"
-    "  skein policy explain --policy mine.lua -o json web1 | jq '.answers[] | select(.code)'\n"
-    "  skein policy explain --snapshot now.json --at 2026-11-23T02:00:00Z night.lua web1\n";
 
 /* ---- what is asked ---- */
 
@@ -188,8 +165,6 @@ static void add_plan(const struct cli *cli, json_t *doc)
 
 /* ---- for people ---- */
 
-static const struct table_column policy_columns[] = {
-    {.name = "POLICY"}, {.name = "MOVES IT TO"}, {.name = "WHY", .wrap = true}};
 static const struct table_column answer_columns[] = {
     {.name = "HOST"}, {.name = "DECIDED BY"}, {.name = "ANSWER"}, {.name = "WHY", .wrap = true}};
 
@@ -204,21 +179,11 @@ static void print_where(const json_t *doc)
     printf("\n\n");
 }
 
-static void print_policies(const json_t *doc)
-{
-    size_t i;
-    const json_t *p;
-    struct table *t = table_new(policy_columns, ARRAY_SIZE(policy_columns), false);
-    json_array_foreach(json_object_get(doc, "policies"), i, p)
-    {
-        const char *to = text_at(p, "to");
-        table_line(t);
-        table_set(t, 0, text_or(p, "name", "?"));
-        table_set(t, 1, to != NULL ? to : "-");
-        table_set(t, 2, text_or(p, "outcome", ""));
-    }
-    table_print(t, stdout);
-}
+static const struct table_column policy_columns[] = {
+    {"POLICY", .path = "name", .absent = "?"},
+    {"MOVES IT TO", .path = "to"},
+    {"WHY", .path = "outcome", .absent = "", .wrap = true},
+};
 
 /* "planner", or for whose plans alone it refuses. */
 static char *who(const json_t *answer)
@@ -284,34 +249,49 @@ static int explain(const struct cli *cli, struct words *w, struct explain_vm *x,
     }
     text_tidy_json(&doc);
     print_where(doc);
-    print_policies(doc);
+    table_show(stdout, policy_columns, ARRAY_SIZE(policy_columns), json_at(doc, "policies"), false);
     print_answers(doc);
     return 0;
 }
 
-int cmd_policy_explain(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_explain, struct words, given,
+    (.name = "policy explain", .formats = CLI_JSON, .min = 1, .max = 3),
+    "usage: skein policy explain [OPTION]... VM [HOST]\n"
+    "       skein policy explain --snapshot FILE [OPTION]... POLICY VM [HOST]\n\n"
+    "Explain why a VM is on its host, and why it does not move.\n"
+    "Show what each active policy would do with the VM now. For every other host, or for HOST, "
+    "show\n"
+    "either the reason for a refusal and how to lift it, or the host's score from 0 to 100.\n\n",
+    OPTION("--policy FILE", given.policy, "Evaluate only this policy, which need not be active"),
+    OPTION("--snapshot FILE", given.snapshot,
+           "Use this snapshot instead of the running cluster; - is standard input"),
+    OPTION("--at TIME", given.at,
+           "Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)"),
+    OPTION("--param NAME=VALUE", given.params.texts,
+           "Set a parameter of the policies; may be repeated"),
+    OPTION("--seed N", given.seed, "Use this seed instead of the snapshot's"),
+    OPTION("--lua-ms N", given.lua_ms,
+           "Limit the CPU time of each policy's Lua code to N milliseconds"),
+    HELP_ENTRY("-o json", "Print the result as JSON"),
+    EXAMPLES(
+        "  skein policy explain web1\n"
+        "  skein policy explain web1 hv3\n"
+        "  skein policy explain --policy mine.lua -o json web1 | jq '.answers[] | select(.code)'\n"
+        "  skein policy explain --snapshot now.json --at 2026-11-23T02:00:00Z night.lua web1\n"))
 {
-    _cleanup_(words_done) struct words w = {0};
+    _cleanup_(words_done) struct words w = given;
     _cleanup_(explain_vm_done) struct explain_vm x = {0};
-    const struct cli_option options[] = {{"snapshot", '\0', NULL, &w.snapshot},
-                                         {"policy", '\0', NULL, &w.policy},
-                                         {"at", '\0', NULL, &w.at},
-                                         {"seed", '\0', NULL, &w.seed},
-                                         {"lua-ms", '\0', NULL, &w.lua_ms},
-                                         {"param", CLI_MANY, NULL, w.params.texts},
-                                         {0}};
-    struct cli cli = {.command = "policy explain", .help = help, .formats = CLI_JSON};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 3);
-    if (rc != CLI_GO || (rc = take_run(&cli, &w, &x.run)) != 0)
+    int rc = take_run(cli, &w, &x.run);
+    if (rc != 0)
         return rc;
     int first = w.snapshot != NULL && w.policy == NULL; /* the policy's file */
-    if (cli.n_operands < first + 1 || cli.n_operands > first + 2)
-        return cli_usage(&cli, first ? "name a policy, a VM, and optionally a host"
-                                     : "name a VM, and optionally a host");
+    if (cli->n_operands < first + 1 || cli->n_operands > first + 2)
+        return cli_usage(cli, first ? "name a policy, a VM, and optionally a host"
+                                    : "name a VM, and optionally a host");
     if (first)
-        w.policy = cli.operands[0];
-    x.vm = cli.operands[first];
-    x.host = cli.n_operands > first + 1 ? cli.operands[first + 1] : NULL;
-    return explain(&cli, &w, &x, &err) < 0 ? cli_failed(&err) : 0;
+        w.policy = cli->operands[0];
+    x.vm = cli->operands[first];
+    x.host = cli->n_operands > first + 1 ? cli->operands[first + 1] : NULL;
+    return explain(cli, &w, &x, err) < 0 ? cli_failed(err) : 0;
 }

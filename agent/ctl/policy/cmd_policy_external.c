@@ -1,22 +1,11 @@
 /* skein policy external: the values from Prometheus in the running cluster's snapshot. */
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein policy external [-o json]\n"
-    "\n"
-    "List the values from Prometheus that policies currently see. A value that is not listed is\n"
-    "nil in a policy. To add a query, see skein config set; skein status reports failing queries.\n"
-    "\n"
-    "  -o json  Print {\"values\": [{\"field\", \"of\", \"value\"}]}\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy external\n"
-    "  skein policy external -o json\n";
 
 static void add_values(json_t *values, const char *variable, const char *of, const json_t *object)
 {
@@ -38,43 +27,39 @@ static void add_list(json_t *values, const char *variable, const json_t *list)
     }
 }
 
-static void print_values(const json_t *values)
+static char *value_cell(const json_t *row)
 {
-    static const struct table_column columns[] = {
-        {.name = "FIELD"}, {.name = "OF"}, {.name = "VALUE"}};
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < json_array_size(values); i++) {
-        const json_t *one = json_array_get(values, i);
-        _cleanup_(freep) char *number =
-            xasprintf("%.15g", json_number_value(json_object_get(one, "value")));
-        table_line(t);
-        table_set(t, 0, text_or(one, "field", ""));
-        table_set(t, 1, text_or(one, "of", ""));
-        table_set(t, 2, number);
-    }
-    table_print(t, stdout);
+    return xasprintf("%.15g", json_number_value(json_at(row, "value")));
 }
 
-int cmd_policy_external(int argc, char **argv)
+static const struct table_column columns[] = {
+    {"FIELD", .path = "field", .absent = ""},
+    {"OF", .path = "of", .absent = ""},
+    {"VALUE", .cell = value_cell},
+};
+
+CLI_PLAIN_COMMAND(
+    cmd_policy_external, (.name = "policy external", .formats = CLI_JSON),
+    "usage: skein policy external [-o json]\n\n"
+    "List the values from Prometheus that policies currently see. A value that is not listed is\n"
+    "nil in a policy. To add a query, see skein config set; skein status reports failing "
+    "queries.\n\n",
+    HELP_ENTRY("-o json", "Print {\"values\": [{\"field\", \"of\", \"value\"}]}"),
+    EXAMPLES("  skein policy external\n"
+             "  skein policy external -o json\n"))
 {
-    struct cli cli = {.command = "policy external", .help = help, .formats = CLI_JSON};
-    const struct cli_option options[] = {{0}};
-    struct err err = {0};
     _cleanup_json_ json_t *snapshot = NULL, *doc = json_pack("{s:[]}", "values");
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_call(&cli, "/v1/snapshot", NULL, &snapshot, &err) < 0)
-        return cli_failed(&err);
+    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, err) < 0)
+        return cli_failed(err);
     json_t *values = json_object_get(doc, "values");
     add_values(values, "c", text_or(snapshot, "cluster", "?"), snapshot);
     add_list(values, "host", json_object_get(snapshot, "hosts"));
     add_list(values, "vm", json_object_get(snapshot, "vms"));
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (json_array_size(values) == 0)
         puts("No external value is known; try: skein config show, skein status");
     else
-        print_values(values);
+        table_show(stdout, columns, ARRAY_SIZE(columns), values, false);
     return 0;
 }

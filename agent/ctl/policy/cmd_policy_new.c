@@ -3,22 +3,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/shell.h"
 #include "proto/base/util.h"
 
 #define NAME_MAX_LEN 48
-
-static const char help[] =
-    "usage: skein policy new NAME\n"
-    "\n"
-    "Write a small working policy to NAME.lua, and its tests to NAME_test.lua, in the current\n"
-    "directory. Existing files are never overwritten. NAME consists of lower-case letters, digits\n"
-    "and underscores, and starts with a letter.\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy new busy_hosts\n"
-    "  skein policy test busy_hosts.lua\n";
 
 static const char policy_body[] =
     "    api = 1,\n"
@@ -95,21 +85,22 @@ static bool is_valid_name(const char *name)
            (len < 5 || strcmp(name + len - 5, "_test") != 0);
 }
 
-int cmd_policy_new(int argc, char **argv)
+CLI_PLAIN_COMMAND(
+    cmd_policy_new, (.name = "policy new", .min = 1, .max = 1),
+    "usage: skein policy new NAME\n\n"
+    "Write a small working policy to NAME.lua, and its tests to NAME_test.lua, in the current\n"
+    "directory. Existing files are never overwritten. NAME consists of lower-case letters, digits\n"
+    "and underscores, and starts with a letter.\n",
+    EXAMPLES("  skein policy new busy_hosts\n"
+             "  skein policy test busy_hosts.lua\n"))
 {
-    struct cli cli = {.command = "policy new", .help = help};
-    const struct cli_option options[] = {{0}};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO)
-        return rc;
-    _cleanup_(freep) char *name = xstrdup(cli.operands[0]);
+    _cleanup_(freep) char *name = xstrdup(cli->operands[0]);
     char *extension = strrchr(name, '.');
     if (extension != NULL && strcmp(extension, ".lua") == 0)
         *extension = '\0';
     if (!is_valid_name(name))
         return cli_usage(
-            &cli,
+            cli,
             "NAME must start with a letter, have at most %d lower-case letters, digits "
             "and underscores, and not end in _test",
             NAME_MAX_LEN);
@@ -117,11 +108,11 @@ int cmd_policy_new(int argc, char **argv)
     _cleanup_(freep) char *tests_path = xasprintf("%s_test.lua", name);
     _cleanup_(freep) char *policy =
         xasprintf("local P = policy {\n    name = \"%s\",\n%s", name, policy_body);
-    if (create(policy_path, policy, &err) < 0)
-        return cli_failed(&err);
-    if (create(tests_path, tests, &err) < 0) {
+    if (create(policy_path, policy, err) < 0)
+        return cli_failed(err);
+    if (create(tests_path, tests, err) < 0) {
         unlink(policy_path);
-        return cli_failed(&err);
+        return cli_failed(err);
     }
     printf("wrote %s and %s\n"
            "to run the tests: %s\n",

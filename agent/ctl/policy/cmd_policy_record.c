@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/recorded.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -14,23 +15,6 @@
 
 #define RING_DIRECTORY "/var/lib/skein/recorded"
 #define FILE_MAX ((size_t)4 << 30)
-
-static const char help[] =
-    "usage: skein policy record export --to DIR [--from TIME] [--until TIME] [-o json]\n"
-    "                                  [DIRECTORY]...\n"
-    "\n"
-    "Export the snapshots that the leader recorded, as one NAME.json per snapshot in time order.\n"
-    "Each voter records into its own DIRECTORY (default: " RING_DIRECTORY ").\n"
-    "If the leader changed, copy the voters' directories to one host and name all of them.\n"
-    "\n"
-    "  --to DIR       Write to DIR, which is created if needed and must not contain snapshots\n"
-    "  --from TIME    Skip snapshots before TIME, such as 2026-11-28T00:00:00Z\n"
-    "  --until TIME   Skip snapshots at or after TIME\n"
-    "  -o json        Print the number of snapshots and their time range as JSON\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy record export --from 2026-11-28T00:00:00Z --to day\n"
-    "  skein policy backtest policies/balance.lua --trace day\n";
 
 struct exporter {
     const char *to;
@@ -163,28 +147,41 @@ static int run(struct exporter *x, char **folders, int n, struct err *err)
     return rc < 0 ? rc : tell(x, err);
 }
 
+struct export_args {
+    struct exporter x;
+    const char *from, *until;
+};
+
 /* ---- arguments */
 
-static int cmd_export(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_export, struct export_args, a,
+    (.name = "policy record export", .formats = CLI_JSON, .max = INT_MAX, .column = 17),
+    "usage: skein policy record export --to DIR [--from TIME] [--until TIME] [-o json]\n"
+    "                                  [DIRECTORY]...\n\n"
+    "Export the snapshots that the leader recorded, as one NAME.json per snapshot in time order.\n"
+    "Each voter records into its own DIRECTORY (default: " RING_DIRECTORY ").\n"
+    "If the leader changed, copy the voters' directories to one host and name all of them.\n\n",
+    OPTION("--to DIR", a.x.to,
+           "Write to DIR, which is created if needed and must not contain snapshots"),
+    OPTION("--from TIME", a.from, "Skip snapshots before TIME, such as 2026-11-28T00:00:00Z"),
+    OPTION("--until TIME", a.until, "Skip snapshots at or after TIME"),
+    HELP_ENTRY("-o json", "Print the number of snapshots and their time range as JSON"),
+    EXAMPLES("  skein policy record export --from 2026-11-28T00:00:00Z --to day\n"
+             "  skein policy backtest policies/balance.lua --trace day\n"))
 {
-    struct exporter x = {0};
-    struct err err = {0};
-    const char *from = NULL, *until = NULL;
-    const struct cli_option options[] = {
-        {"to", '\0', NULL, &x.to}, {"from", '\0', NULL, &from}, {"until", '\0', NULL, &until}, {0}};
-    struct cli cli = {.command = "policy record export", .help = help, .formats = CLI_JSON};
-    int rc = cli_parse(&cli, argc, argv, options, 0, INT_MAX);
-    if (rc != CLI_GO || (rc = cli_time(&cli, "--from", from, &x.has_from, &x.from)) != 0 ||
-        (rc = cli_time(&cli, "--until", until, &x.has_until, &x.until)) != 0)
+    int rc;
+    if ((rc = cli_time(cli, "--from", a.from, &a.x.has_from, &a.x.from)) != 0 ||
+        (rc = cli_time(cli, "--until", a.until, &a.x.has_until, &a.x.until)) != 0)
         return rc;
-    if (x.to == NULL)
-        return cli_usage(&cli, "--to is missing");
-    x.json = cli.format == CLI_JSON;
-    return run(&x, cli.operands, cli.n_operands, &err) < 0 ? cli_failed(&err) : 0;
+    if (a.x.to == NULL)
+        return cli_usage(cli, "--to is missing");
+    a.x.json = cli->format == CLI_JSON;
+    return run(&a.x, cli->operands, cli->n_operands, err) < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_policy_record(int argc, char **argv)
 {
     static const struct command commands[] = {{"export", NULL, cmd_export}};
-    return commands_run("skein policy record", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein policy record", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

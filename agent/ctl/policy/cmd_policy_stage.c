@@ -1,9 +1,8 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/policy/policy_values.h"
@@ -18,55 +17,22 @@
 
 /* ---- list ---- */
 
-static const char list_help[] =
-    "usage: skein policy list [-o table|json] [--socket PATH]\n"
-    "\n"
-    "List the cluster's policies, and the parameters stored with their versions.\n"
-    "For a shadow version, compare its moves with those of the active version on the same "
-    "snapshot.\n"
-    "\n"
-    "STATE is one of:\n"
-    "  ok           The last evaluation succeeded\n"
-    "  errors       Some hook calls failed\n"
-    "  fails        The last evaluation failed\n"
-    "  broken       The active version has never run, so the previous version runs instead\n"
-    "  resting      The policy is not evaluated until it is needed, for example by a drain\n"
-    "  retired      The policy has no active version\n"
-    "  shadow only  The policy has only a shadow version\n"
-    "\n"
-    "LEVEL is one of:\n"
-    "  manual       The policy's plans need a user's approval\n"
-    "  auto         A standing order approves the plans (see skein policy auto)\n"
-    "  suspended    The policy's standing order covers nothing; the reason is below the table\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy list\n"
-    "  skein policy list -o json | jq '.policies[] | {name, state}'\n";
+static char *promoter_cell(const json_t *policy)
+{
+    bool active = json_is_object(json_at(policy, "active"));
+    return xstrdup(text_or(policy, "active.person", active ? "agent.conf" : "-"));
+}
 
 static const struct table_column list_columns[] = {
-    {.name = "NAME"}, {.name = "STATE"},  {.name = "ACTIVE"}, {.name = "SINCE"},
-    {.name = "BY"},   {.name = "SHADOW"}, {.name = "LEVEL"},  {.name = "LAST OUTCOME"}};
-
-static void set_version(struct table *t, size_t column, const json_t *policy, const char *path)
-{
-    const char *digest = text_at(policy, path);
-    _cleanup_(freep) char *text = xasprintf("%.12s", digest != NULL ? digest : "-");
-    table_set(t, column, text);
-}
-
-static void add_policy(struct table *t, const json_t *p)
-{
-    bool active = json_is_object(json_object_get(p, "active"));
-    table_line(t);
-    table_set(t, 0, text_or(p, "name", "?"));
-    table_set_state(t, 1, text_or(p, "state", "?"));
-    set_version(t, 2, p, "active.digest");
-    table_set(t, 3, text_or(p, "active.since", "-"));
-    table_set(t, 4, text_or(p, "active.person", active ? "agent.conf" : "-"));
-    set_version(t, 5, p, "shadow.digest");
-    table_set(t, 6, text_or(p, "automation.level", "?"));
-    table_set(t, 7, text_or(p, "run.outcome", text_or(p, "shadow_run.outcome", "-")));
-}
+    {"NAME", .path = "name", .absent = "?"},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"ACTIVE", .path = "active.digest", .most = 12},
+    {"SINCE", .path = "active.since"},
+    {"BY", .cell = promoter_cell},
+    {"SHADOW", .path = "shadow.digest", .most = 12},
+    {"LEVEL", .path = "automation.level", .absent = "?"},
+    {"LAST OUTCOME", .path = "run.outcome", .other = "shadow_run.outcome"},
+};
 
 /* As in a comparison of texts: "-" only the active version would, "+" only the one in shadow. */
 static void print_moves(const json_t *moves, const json_t *others, const char *only,
@@ -144,26 +110,38 @@ static void print_notes(const json_t *p)
     }
 }
 
-int cmd_policy_list(int argc, char **argv)
+CLI_PLAIN_COMMAND(
+    cmd_policy_list, (.name = "policy list", .formats = CLI_JSON),
+    "usage: skein policy list [-o table|json] [--socket PATH]\n\n"
+    "List the cluster's policies, and the parameters stored with their versions.\n"
+    "For a shadow version, compare its moves with those of the active version on the same "
+    "snapshot.\n\n"
+    "STATE is one of:\n"
+    "  ok           The last evaluation succeeded\n"
+    "  errors       Some hook calls failed\n"
+    "  fails        The last evaluation failed\n"
+    "  broken       The active version has never run, so the previous version runs instead\n"
+    "  resting      The policy is not evaluated until it is needed, for example by a drain\n"
+    "  retired      The policy has no active version\n"
+    "  shadow only  The policy has only a shadow version\n\n"
+    "LEVEL is one of:\n"
+    "  manual       The policy's plans need a user's approval\n"
+    "  auto         A standing order approves the plans (see skein policy auto)\n"
+    "  suspended    The policy's standing order covers nothing; the reason is below the table\n",
+    EXAMPLES("  skein policy list\n"
+             "  skein policy list -o json | jq '.policies[] | {name, state}'\n"))
 {
-    struct cli cli = {.command = "policy list", .help = list_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, NULL, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_get(&cli, "/v1/policies", &doc, &err) < 0)
-        return cli_failed(&err);
-    policy_values_add(&cli, json_object_get(doc, "policies"));
-    if (cli.format == CLI_JSON) {
+    if (cli_get(cli, "/v1/policies", &doc, err) < 0)
+        return cli_failed(err);
+    policy_values_add(cli, json_object_get(doc, "policies"));
+    if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;
     }
     const json_t *list = json_object_get(doc, "policies"), *p;
     size_t i;
-    struct table *t = table_new(list_columns, ARRAY_SIZE(list_columns), false);
-    json_array_foreach(list, i, p) add_policy(t, p);
-    table_print(t, stdout);
+    table_show(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
     json_array_foreach(list, i, p)
     {
         print_params(p, "active");
@@ -331,24 +309,6 @@ static void print_done(const struct cli *cli, const json_t *answer, const char *
 
 /* ---- shadow ---- */
 
-static const char shadow_help[] =
-    "usage: skein policy shadow [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
-    "                           POLICY-FILE\n"
-    "       skein policy shadow [--key FILE] --param NAME=VALUE... [--reason TEXT] "
-    "NAME\n"
-    "\n"
-    "Add a shadow version of a policy. The cluster evaluates it on live data in every round, but\n"
-    "it proposes no plans. Give a file, the name of a shipped policy that the cluster does not "
-    "have\n"
-    "yet, or the name of an active policy with new parameters.\n"
-    "skein policy list and the audit log show what the version would have done.\n"
-    "Requires the operator or admin role.\n"
-    "\n" POLICY_PARAM_HELP SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein policy shadow --key olga.key my_policy.lua\n"
-    "  skein policy shadow --key olga.key --param threshold=15 my_policy.lua\n"
-    "  skein policy list\n";
-
 static bool is_file(const char *operand)
 {
     size_t n = strlen(operand);
@@ -365,54 +325,50 @@ static int operand_check(const struct cli *cli, bool *ret_file)
     return 0;
 }
 
-int cmd_policy_shadow(int argc, char **argv)
+struct version_args {
+    struct sign_args sign;
+    struct policy_params typed;
+};
+
+CLI_COMMAND(
+    cmd_policy_shadow, struct version_args, a,
+    (.name = "policy shadow", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy shadow [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
+    "                           POLICY-FILE\n"
+    "       skein policy shadow [--key FILE] --param NAME=VALUE... [--reason TEXT] NAME\n\n"
+    "Add a shadow version of a policy. The cluster evaluates it on live data in every round, but\n"
+    "it proposes no plans. Give a file, the name of a shipped policy that the cluster does not "
+    "have\n"
+    "yet, or the name of an active policy with new parameters.\n"
+    "skein policy list and the audit log show what the version would have done.\n"
+    "Requires the operator or admin role.\n\n",
+    OPTION("--param NAME=VALUE", a.typed.texts,
+           "Store this parameter with the version; may be repeated"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein policy shadow --key olga.key my_policy.lua\n"
+             "  skein policy shadow --key olga.key --param threshold=15 my_policy.lua\n"
+             "  skein policy list\n"))
 {
-    struct sign_args sign = {0};
-    _cleanup_(policy_params_done) struct policy_params params = {0};
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {"param", CLI_MANY, NULL, params.texts}, {0}};
-    struct cli cli = {.command = "policy shadow", .help = shadow_help, .formats = CLI_JSON};
+    _cleanup_(policy_params_done) struct policy_params params = a.typed;
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     bool file;
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = policy_params_take(&cli, &params)) != 0 ||
-        (rc = sign_check(&cli, &sign)) != 0 || (rc = operand_check(&cli, &file)) != 0)
+    int rc;
+    if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &a.sign)) != 0 ||
+        (rc = operand_check(cli, &file)) != 0)
         return rc;
     size_t len;
-    if (!file && params.all == NULL && shipped_policy(cli.operands[0], &len) == NULL)
-        return cli_usage(&cli, "give a policy file, or the name of an active policy with --param");
-    if ((file ? policy_version_of_file(cli.operands[0], &params, &v, &err)
-              : version_held(&cli, cli.operands[0], held_active, &params, &v, &file, &err)) < 0 ||
-        send_version(&cli, &sign, "policy-shadow", &v, true, &answer, &err) < 0)
-        return cli_failed(&err);
-    print_done(&cli, answer, "is in shadow");
+    if (!file && params.all == NULL && shipped_policy(cli->operands[0], &len) == NULL)
+        return cli_usage(cli, "give a policy file, or the name of an active policy with --param");
+    if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
+              : version_held(cli, cli->operands[0], held_active, &params, &v, &file, err)) < 0 ||
+        send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0)
+        return cli_failed(err);
+    print_done(cli, answer, "is in shadow");
     return 0;
 }
 
 /* ---- promote ---- */
-
-static const char promote_help[] =
-    "usage: skein policy promote [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
-    "                            NAME | POLICY-FILE\n"
-    "\n"
-    "Make a version of a policy the active one. Requires the admin role.\n"
-    "\n"
-    "  POLICY-FILE  Activate the version in this file\n"
-    "  NAME         Activate the shadow version. With --param and no shadow version, change the\n"
-    "               parameters of the active version. If the cluster does not have this policy,\n"
-    "               activate the shipped policy of this name\n"
-    "\n"
-    "The previous version is kept for skein policy revert, and takes over if the new one cannot "
-    "run.\n"
-    "A standing order covers one version, so plans of the new version wait for approval until you\n"
-    "run skein policy auto NAME or add a new order.\n"
-    "\n" POLICY_PARAM_HELP SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein policy promote --key admin.key my_policy\n"
-    "  skein policy promote --key admin.key --param threshold=15 my_policy\n"
-    "  skein policy promote --key admin.key --reason CHG-4711 ./my_policy.lua\n";
 
 /* A standing order for another version of it approves nothing any more: better said at once. */
 static void warn_of_orders(const struct cli *cli, const struct policy_version *v)
@@ -448,48 +404,50 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
 static const char *const held_shadow[] = {"shadow", NULL};
 static const char *const held[] = {"shadow", "active", NULL}; /* to be given other parameters */
 
-int cmd_policy_promote(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_promote, struct version_args, a,
+    (.name = "policy promote", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy promote [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
+    "                            NAME | POLICY-FILE\n\n"
+    "Make a version of a policy the active one. Requires the admin role.\n\n"
+    "  POLICY-FILE  Activate the version in this file\n"
+    "  NAME         Activate the shadow version. With --param and no shadow version, change the\n"
+    "               parameters of the active version. If the cluster does not have this policy,\n"
+    "               activate the shipped policy of this name\n\n"
+    "The previous version is kept for skein policy revert, and takes over if the new one cannot "
+    "run.\n"
+    "A standing order covers one version, so plans of the new version wait for approval until you\n"
+    "run skein policy auto NAME or add a new order.\n\n",
+    OPTION("--param NAME=VALUE", a.typed.texts,
+           "Store this parameter with the version; may be repeated"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein policy promote --key admin.key my_policy\n"
+             "  skein policy promote --key admin.key --param threshold=15 my_policy\n"
+             "  skein policy promote --key admin.key --reason CHG-4711 ./my_policy.lua\n"))
 {
-    struct sign_args sign = {0};
-    _cleanup_(policy_params_done) struct policy_params params = {0};
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {"param", CLI_MANY, NULL, params.texts}, {0}};
-    struct cli cli = {.command = "policy promote", .help = promote_help, .formats = CLI_JSON};
+    _cleanup_(policy_params_done) struct policy_params params = a.typed;
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     bool file;
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = policy_params_take(&cli, &params)) != 0 ||
-        (rc = sign_check(&cli, &sign)) != 0 || (rc = operand_check(&cli, &file)) != 0)
+    int rc;
+    if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &a.sign)) != 0 ||
+        (rc = operand_check(cli, &file)) != 0)
         return rc;
-    if ((file ? policy_version_of_file(cli.operands[0], &params, &v, &err)
-              : version_held(&cli, cli.operands[0], params.all != NULL ? held : held_shadow,
-                             &params, &v, &file, &err)) < 0 ||
-        send_version(&cli, &sign, "policy-promote", &v, file || params.all != NULL, &answer, &err) <
+    if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
+              : version_held(cli, cli->operands[0], params.all != NULL ? held : held_shadow,
+                             &params, &v, &file, err)) < 0 ||
+        send_version(cli, &a.sign, "policy-promote", &v, file || params.all != NULL, &answer, err) <
             0)
-        return cli_failed(&err);
-    print_done(&cli, answer, "is active");
-    if (cli.format != CLI_JSON) {
-        warn_of_orders(&cli, &v);
-        tell_shadow(&cli, &v);
+        return cli_failed(err);
+    print_done(cli, answer, "is active");
+    if (cli->format != CLI_JSON) {
+        warn_of_orders(cli, &v);
+        tell_shadow(cli, &v);
     }
     return 0;
 }
 
 /* ---- revert ---- */
-
-static const char revert_help[] =
-    "usage: skein policy revert [--key FILE] [--shadow] [--cert FILE] [--reason TEXT] NAME\n"
-    "\n"
-    "Make the previous version of a policy active again. If there is no previous version, the\n"
-    "policy is retired: it stays in the list, and proposes no plans.\n"
-    "Requires the operator, approver or admin role.\n"
-    "\n"
-    "  --shadow                Remove the shadow version instead\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein policy revert --key olga.key --reason \"moves too much\" my_policy\n"
-    "  skein policy revert --key olga.key --shadow my_policy\n";
 
 /* *ret_done: what to say when it is done; to be freed. */
 static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char **ret_done,
@@ -515,24 +473,30 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
     return 0;
 }
 
-int cmd_policy_revert(int argc, char **argv)
+struct revert_args {
+    struct sign_args sign;
+    bool shadow;
+};
+
+CLI_COMMAND(
+    cmd_policy_revert, struct revert_args, a,
+    (.name = "policy revert", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy revert [--key FILE] [--shadow] [--cert FILE] [--reason TEXT] NAME\n\n"
+    "Make the previous version of a policy active again. If there is no previous version, the\n"
+    "policy is retired: it stays in the list, and proposes no plans.\n"
+    "Requires the operator, approver or admin role.\n\n",
+    OPTION("--shadow", a.shadow, "Remove the shadow version instead"), SIGNED_BY(a.sign),
+    EXAMPLES("  skein policy revert --key olga.key --reason \"moves too much\" my_policy\n"
+             "  skein policy revert --key olga.key --shadow my_policy\n"))
 {
-    struct sign_args sign = {0};
-    bool shadow = false;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {"shadow", '\0', &shadow, NULL}, {0}};
-    struct cli cli = {.command = "policy revert", .help = revert_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = NULL;
     _cleanup_(freep) char *done = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (strspn(cli.operands[0], POLICY_NAME_CHARS) != strlen(cli.operands[0]))
-        return cli_usage(&cli, "\"%.64s\" is not a valid policy name", cli.operands[0]);
-    if (revert_command(&cli, shadow, &command, &done, &err) < 0 ||
-        sign_command(&cli, &sign, command, "/v1/policies", &answer, &err) < 0)
-        return cli_failed(&err);
-    print_done(&cli, answer, done);
+    if (strspn(cli->operands[0], POLICY_NAME_CHARS) != strlen(cli->operands[0]))
+        return cli_usage(cli, "\"%.64s\" is not a valid policy name", cli->operands[0]);
+    if (revert_command(cli, a.shadow, &command, &done, err) < 0 ||
+        sign_command(cli, &a.sign, command, "/v1/policies", &answer, err) < 0)
+        return cli_failed(err);
+    print_done(cli, answer, done);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
@@ -18,20 +19,6 @@
 #else
 #define TEST_MS 60000
 #endif
-
-static const char help[] =
-    "usage: skein policy test [-o json] POLICY...\n"
-    "\n"
-    "Run each policy's tests, which are in NAME_test.lua in the same directory.\n"
-    "You can also give the test file instead of the policy.\n"
-    "Every plan that a test makes must also pass the built-in checks: it is deterministic, safe "
-    "after\n"
-    "each step, idempotent, stable under measurement noise, and safe after a partial failure.\n"
-    "\n"
-    "  -o json  Print one JSON report per policy\n"
-    "\n"
-    "Examples:\n"
-    "  skein policy test policies/thermal_relief.lua\n";
 
 /* "dir/name.lua" -> "dir/name_test.lua" */
 static char *test_path(const char *policy)
@@ -220,25 +207,31 @@ static void print_report(const char *policy, const json_t *r)
     printf("\n");
 }
 
-int cmd_policy_test(int argc, char **argv)
+CLI_PLAIN_COMMAND(
+    cmd_policy_test, (.name = "policy test", .formats = CLI_JSON, .min = 1, .max = INT_MAX),
+    "usage: skein policy test [-o json] POLICY...\n\n"
+    "Run each policy's tests, which are in NAME_test.lua in the same directory.\n"
+    "You can also give the test file instead of the policy.\n"
+    "Every plan that a test makes must also pass the built-in checks: it is deterministic, safe "
+    "after\n"
+    "each step, idempotent, stable under measurement noise, and safe after a partial failure.\n\n",
+    HELP_ENTRY("-o json", "Print one JSON report per policy"),
+    EXAMPLES("  skein policy test policies/thermal_relief.lua\n"))
 {
-    struct cli cli = {.command = "policy test", .help = help, .formats = CLI_JSON};
-    int rc = cli_parse(&cli, argc, argv, NULL, 1, INT_MAX), status = 0;
-    if (rc != CLI_GO)
-        return rc;
-    for (int i = 0; i < cli.n_operands; i++) {
-        _cleanup_(freep) char *policy = policy_path(cli.operands[i]);
-        if (is_repeated(&cli, i, policy))
+    int status = 0;
+    int rc;
+    for (int i = 0; i < cli->n_operands; i++) {
+        _cleanup_(freep) char *policy = policy_path(cli->operands[i]);
+        if (is_repeated(cli, i, policy))
             continue;
         _cleanup_json_ json_t *report = NULL;
-        struct err err = {0};
-        rc = run_tests(policy, &report, &err);
-        if (rc == 0 && cli.format == CLI_JSON)
-            rc = policy_print_json(report, &err);
+        rc = run_tests(policy, &report, err);
+        if (rc == 0 && cli->format == CLI_JSON)
+            rc = policy_print_json(report, err);
         else if (rc == 0)
             print_report(policy, report);
         if (rc < 0)
-            status = cli_failed(&err);
+            status = cli_failed(err);
         else if (count_failed(report) > 0 || json_array_size(json_object_get(report, "tests")) == 0)
             status = 1;
     }

@@ -1,5 +1,5 @@
 /* skein report: what was done, why, by whom, how long it took; predicted beside measured. */
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/report/month_command.h"
@@ -7,69 +7,6 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein report [-o table|wide|json|html] [PLAN]\n"
-    "       skein report --month [MONTH] [-o table|json|html|csv] [--rows WHAT]\n"
-    "                    [--mail ADDRESS] [--kept DIR] [--recorded DIR]...\n"
-    "       skein report --keep [--kept DIR]\n\n"
-    "Report on a plan: its migrations, their reasons, the approvers and the measured times.\n"
-    "Without PLAN, report on the most recently started plan. Predicted values are in parentheses.\n"
-    "Each failure is shown with its usual cause and a remedy.\n\n"
-    "-o wide adds the equivalent virsh commands, and -o html prints a self-contained page.\n\n"
-    "  --month [MONTH]    report on a month in UTC: 2026-11, last or this (the default). The\n"
-    "                     report covers migrations by reason, failures, prediction accuracy,\n"
-    "                     energy saved and daily temperatures\n"
-    "  --rows WHAT        with -o csv, print one row per migration (moves, the default) or per\n"
-    "                     host and day (days)\n"
-    "  --mail ADDRESS     send the HTML and CSV reports with sendmail to these comma-separated\n"
-    "                     addresses\n"
-    "  --keep             archive finished plans and current sensor readings for the monthly\n"
-    "                     report; skein-report-keep.timer does this every 10 minutes\n"
-    "  --kept DIR         the archive directory (default: " MONTH_KEPT ")\n"
-    "  --recorded DIR     also use the sensor readings in these recorded cluster snapshots\n"
-    "                     (default: " MONTH_RECORDED ")\n\n"
-    "The default directories apply only to the local agent. With --socket or --url, specify "
-    "them.\n\n"
-    "Examples:\n"
-    "  skein report\n"
-    "  skein report 3f2a9c -o json | jq .totals\n"
-    "  skein report 3f2a9c -o html > report.html\n"
-    "  skein report --month 2026-11 -o html > november.html\n"
-    "  skein report --month last -o csv --rows days > days.csv\n"
-    "  skein report --month last --mail ops@example.org\n";
-
-static const struct table_column columns[] = {
-    {.name = "VM"},
-    {.name = "FROM"},
-    {.name = "TO"},
-    {.name = "STATE"},
-    {.name = "TOOK", .right = true},
-    {.name = "PAUSE", .right = true},
-    {.name = "COPIED", .right = true},
-    {.name = "STARTED", .wide = true},
-    {.name = "ENDED", .wide = true},
-    {.name = "EVIDENCE", .wide = true},
-    {.name = "APPROVED BY", .wide = true},
-    {.name = "BY HAND", .wide = true},
-    {.name = "REMARK", .wrap = true},
-};
-
-enum {
-    MOVE_VM,
-    MOVE_FROM,
-    MOVE_TO,
-    MOVE_STATE,
-    MOVE_TOOK,
-    MOVE_PAUSE,
-    MOVE_COPIED,
-    MOVE_STARTED,
-    MOVE_ENDED,
-    MOVE_EVIDENCE,
-    MOVE_APPROVERS,
-    MOVE_VIRSH,
-    MOVE_REMARK
-};
 
 /* "13 s (14 s)": measured, and predicted where it was. */
 static char *both(const char *measured, const char *predicted)
@@ -80,41 +17,50 @@ static char *both(const char *measured, const char *predicted)
                : xasprintf("%s (%s)", measured, predicted);
 }
 
-static void set_both(struct table *t, size_t column, const char *measured, const char *predicted)
+static char *to_cell(const json_t *move)
 {
-    _cleanup_(freep) char *text = both(measured, predicted);
-    table_set(t, column, text);
+    return xstrdup(text_to(move, "?"));
 }
 
-static void add_move(struct table *t, const json_t *move)
+static char *took_cell(const json_t *move)
 {
-    char a[TEXT_SIZE], b[TEXT_SIZE], span[TEXT_SPAN_SIZE];
-    const char *code = plan_failure_code(move), *reason = text_or(move, "reason", "");
-    _cleanup_(freep) char *remark =
-        text_at(move, "code") != NULL
-            ? xasprintf("%s%s%s%s%s%s", code != NULL ? code : "", code != NULL ? ": " : "",
-                        text_or(move, "message", ""), reason[0] != '\0' ? " (planned for: " : "",
-                        reason, reason[0] != '\0' ? ")" : "")
-            : xstrdup(reason);
-    table_line(t);
-    table_set(t, MOVE_VM, text_or(move, "vm", "?"));
-    table_set(t, MOVE_FROM, text_or(move, "from", "?"));
-    table_set(t, MOVE_TO, text_to(move, "?"));
-    table_set_state(t, MOVE_STATE, text_or(move, "state", "?"));
-    set_both(
-        t, MOVE_TOOK, text_ms(number_at(move, "duration_ms"), a),
+    char took[TEXT_SIZE], span[TEXT_SPAN_SIZE];
+    return both(
+        text_ms(number_at(move, "duration_ms"), took),
         text_span(number_at(move, "predicted.duration_ms"), number_at(move, "deadline_s"), span));
-    set_both(t, MOVE_PAUSE, text_ms(number_at(move, "downtime_ms"), a),
-             text_ms(number_at(move, "predicted.downtime_ms"), b));
-    set_both(t, MOVE_COPIED, text_mib(number_at(move, "transferred_mib"), a),
-             text_mib(number_at(move, "predicted.transferred_mib"), b));
-    table_set(t, MOVE_STARTED, text_or(move, "started_at", "-"));
-    table_set(t, MOVE_ENDED, text_or(move, "ended_at", "-"));
-    table_set(t, MOVE_EVIDENCE, text_or(move, "evidence", ""));
-    table_set(t, MOVE_APPROVERS, text_or(move, "approvers", "-"));
-    table_set(t, MOVE_VIRSH, text_or(move, "virsh", "-"));
-    table_set(t, MOVE_REMARK, remark);
 }
+
+static char *remark_cell(const json_t *move)
+{
+    const char *code = plan_failure_code(move), *reason = text_of(move, "reason");
+    if (text_at(move, "code") == NULL)
+        return xstrdup(reason);
+    struct buf remark = {0};
+    if (code != NULL)
+        buf_addf(&remark, "%s: ", code);
+    buf_adds(&remark, text_of(move, "message"));
+    if (reason[0] != '\0')
+        buf_addf(&remark, " (planned for: %s)", reason);
+    return buf_take(&remark);
+}
+
+static const struct table_column columns[] = {
+    {"VM", .path = "vm", .absent = "?"},
+    {"FROM", .path = "from", .absent = "?"},
+    {"TO", .cell = to_cell},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"TOOK", .cell = took_cell, .right = true},
+    {"PAUSE", .path = "downtime_ms", .unit = CELL_MS, .other = "predicted.downtime_ms",
+     .join = both},
+    {"COPIED", .path = "transferred_mib", .unit = CELL_MIB, .other = "predicted.transferred_mib",
+     .join = both},
+    {"STARTED", .path = "started_at", .wide = true},
+    {"ENDED", .path = "ended_at", .wide = true},
+    {"EVIDENCE", .path = "evidence", .absent = "", .wide = true},
+    {"APPROVED BY", .path = "approvers", .wide = true},
+    {"BY HAND", .path = "virsh", .wide = true},
+    {"REMARK", .cell = remark_cell, .wrap = true},
+};
 
 static void print_head(const json_t *report)
 {
@@ -189,7 +135,7 @@ static void print_report(const struct cli *cli, const json_t *report)
     print_head(report);
     json_array_foreach(json_object_get(report, "moves"), i, move)
     {
-        add_move(t, move);
+        table_add(t, move);
         done = text_is_move(move) ? done : "done";
     }
     table_print(t, stdout);
@@ -197,29 +143,60 @@ static void print_report(const struct cli *cli, const json_t *report)
     print_totals(json_object_get(report, "totals"), done);
 }
 
-int cmd_report(int argc, char **argv)
+CLI_COMMAND(
+    cmd_report, struct month_args, month,
+    (.name = "report", .formats = CLI_JSON | CLI_WIDE | CLI_HTML | CLI_CSV, .max = 1, .column = 21),
+    "usage: skein report [-o table|wide|json|html] [PLAN]\n"
+    "       skein report --month [MONTH] [-o table|json|html|csv] [--rows WHAT]\n"
+    "                    [--mail ADDRESS] [--kept DIR] [--recorded DIR]...\n"
+    "       skein report --keep [--kept DIR]\n\n"
+    "Report on a plan: its migrations, their reasons, the approvers and the measured times.\n"
+    "Without PLAN, report on the most recently started plan. Predicted values are in parentheses.\n"
+    "Each failure is shown with its usual cause and a remedy.\n\n"
+    "-o wide adds the equivalent virsh commands, and -o html prints a self-contained page.\n\n",
+    OPTION_MAYBE("--month [MONTH]", month.given, month.month,
+                 "report on a month in UTC: 2026-11, last or this (the default). The\n"
+                 "report covers migrations by reason, failures, prediction accuracy,\n"
+                 "energy saved and daily temperatures"),
+    OPTION("--rows WHAT", month.rows,
+           "with -o csv, print one row per migration (moves, the default) or per\n"
+           "host and day (days)"),
+    OPTION("--mail ADDRESS", month.mail,
+           "send the HTML and CSV reports with sendmail to these comma-separated\n"
+           "addresses"),
+    OPTION("--keep", month.keep,
+           "archive finished plans and current sensor readings for the monthly\n"
+           "report; skein-report-keep.timer does this every 10 minutes"),
+    OPTION("--kept DIR", month.kept, "the archive directory (default: " MONTH_KEPT ")"),
+    OPTION("--recorded DIR", month.recorded,
+           "also use the sensor readings in these recorded cluster snapshots\n"
+           "(default: " MONTH_RECORDED ")"),
+    HELP_TEXT("\n"
+              "The default directories apply only to the local agent. With --socket or --url, "
+              "specify them.\n"),
+    EXAMPLES("  skein report\n"
+             "  skein report 3f2a9c -o json | jq .totals\n"
+             "  skein report 3f2a9c -o html > report.html\n"
+             "  skein report --month 2026-11 -o html > november.html\n"
+             "  skein report --month last -o csv --rows days > days.csv\n"
+             "  skein report --month last --mail ops@example.org\n"))
 {
-    struct month_args month = {0};
-    const struct cli_option options[] = {MONTH_OPTIONS(month), {0}};
-    struct cli cli = {
-        .command = "report", .help = help, .formats = CLI_JSON | CLI_WIDE | CLI_HTML | CLI_CSV};
     _cleanup_json_ json_t *report = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO || (rc = month_command(&cli, &month)) != CLI_GO)
+    int rc = month_command(cli, &month);
+    if (rc != CLI_GO)
         return rc;
-    const char *plan = cli.n_operands > 0 ? cli.operands[0] : NULL;
-    if (plan != NULL && (rc = cli_plan_id(&cli, plan)) != 0)
+    const char *plan = cli->n_operands > 0 ? cli->operands[0] : NULL;
+    if (plan != NULL && (rc = cli_plan_id(cli, plan)) != 0)
         return rc;
     _cleanup_(freep) char *path =
         plan != NULL ? xasprintf("/v1/plans/%s/report", plan) : xstrdup("/v1/report");
-    if (cli_get(&cli, path, &report, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (cli_get(cli, path, &report, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(report);
-    else if (cli.format == CLI_HTML)
+    else if (cli->format == CLI_HTML)
         report_html(stdout, report);
     else
-        print_report(&cli, report);
+        print_report(cli, report);
     return 0;
 }

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/report/bundle_logs.h"
 #include "agent/ctl/report/report_html.h"
@@ -15,21 +15,6 @@
 #include "proto/canon.h"
 
 #define RECORDS 1000 /* of the audit, the newest: the store gives no more at once */
-
-static const char help[] =
-    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] PLAN\n\n"
-    "Collect diagnostic files about a plan: the plan, its report and its cluster snapshot; this\n"
-    "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
-    "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
-    "the host's name.\n\n"
-    "The bundle contains VM names. It holds nothing that is secret from users who can read the\n"
-    "plan.\n\n"
-    "  --ssh           also collect the files from the plan's other hosts through ssh\n"
-    "  --to DIRECTORY  the output directory (default: skein-PLAN); without ssh, run the command\n"
-    "                  on each host with the same shared directory\n\n"
-    "Examples:\n"
-    "  skein support-bundle --ssh 3f2a9c\n"
-    "  skein support-bundle --to /srv/incident-12 3f2a9c\n";
 
 struct bundle {
     const struct cli *cli;
@@ -295,25 +280,38 @@ static int collect(struct bundle *b, const char *plan, struct err *err)
     return rc < 0 ? rc : host_parts(b, report, err);
 }
 
-int cmd_support_bundle(int argc, char **argv)
+struct bundle_args {
+    const char *to;
+    bool others;
+};
+
+CLI_COMMAND(
+    cmd_support_bundle, struct bundle_args, a, (.name = "support-bundle", .min = 1, .max = 1),
+    "usage: skein support-bundle [--ssh] [--to DIRECTORY] [--socket PATH] PLAN\n\n"
+    "Collect diagnostic files about a plan: the plan, its report and its cluster snapshot; this\n"
+    "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
+    "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
+    "the host's name.\n\n"
+    "The bundle contains VM names. It holds nothing that is secret from users who can read the\n"
+    "plan.\n\n",
+    OPTION("--ssh", a.others, "also collect the files from the plan's other hosts through ssh"),
+    OPTION("--to DIRECTORY", a.to,
+           "the output directory (default: skein-PLAN); without ssh, run the command\n"
+           "on each host with the same shared directory"),
+    EXAMPLES("  skein support-bundle --ssh 3f2a9c\n"
+             "  skein support-bundle --to /srv/incident-12 3f2a9c\n"))
 {
-    const char *to = NULL;
-    bool others = false;
-    const struct cli_option options[] = {
-        {"to", '\0', NULL, &to}, {"ssh", '\0', &others, NULL}, {0}};
-    struct cli cli = {.command = "support-bundle", .help = help};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = cli_plan_id(&cli, cli.operands[0])) != 0)
+    int rc = cli_plan_id(cli, cli->operands[0]);
+    if (rc != 0)
         return rc;
     _cleanup_(freep) char *directory =
-        to != NULL ? xstrdup(to) : xasprintf("skein-%s", cli.operands[0]);
-    _cleanup_(freep) char *host = name_of_host(&cli, &err);
+        a.to != NULL ? xstrdup(a.to) : xasprintf("skein-%s", cli->operands[0]);
+    _cleanup_(freep) char *host = name_of_host(cli, err);
     if (host == NULL)
-        return cli_failed(&err);
-    struct bundle b = {.cli = &cli, .directory = directory, .host = host, .others = others};
-    if (collect(&b, cli.operands[0], &err) < 0)
-        return cli_failed(&err);
+        return cli_failed(err);
+    struct bundle b = {.cli = cli, .directory = directory, .host = host, .others = a.others};
+    if (collect(&b, cli->operands[0], err) < 0)
+        return cli_failed(err);
     printf("%s\n", directory);
     if (b.missing > 0)
         fprintf(stderr, "%u parts of the bundle could not be collected on this host\n", b.missing);

@@ -16,6 +16,7 @@
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
 #include "tls/pki/roots.h"
@@ -45,12 +46,6 @@ static bool add(struct changes *c, const char *path, const char *before, char *t
     char *real = realpath(path, NULL); /* a link stays one */
     c->items[c->n++] = (struct change){real != NULL ? real : xstrdup(path), text};
     return true;
-}
-
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
 }
 
 /* Texts of a list, borrowed; to be freed. */

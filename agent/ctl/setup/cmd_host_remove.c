@@ -5,6 +5,7 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/setup/fleet.h"
@@ -15,26 +16,6 @@
 #define WAIT_S 120       /* for a new leader or voter */
 #define FORGET_WAIT_S 60 /* until the other hosts notice that the agent has stopped */
 #define NAMES_MAX 300    /* characters of VM names in a message */
-
-static const char help[] =
-    "usage: skein host remove [OPTION]... HOST\n\n"
-    "Remove a host from the cluster permanently. The command shows its steps and asks once. It\n"
-    "migrates the host's running and shut-off VMs, hands over the issuer and voter roles, undoes\n"
-    "the host's setup, and revokes its certificates. It also works if the host is dead. If the\n"
-    "command is interrupted, run it again. Requires the admin role and the identity directory.\n\n"
-    "  --yes                   do not ask for confirmation\n"
-    "  --dry-run               show the steps without running them\n"
-    "  --abandon-vms           leave shut-off VMs, or the VMs of a dead host, on that host\n"
-    "  --force                 continue if no host can replace the voter, or if other hosts "
-    "cannot\n"
-    "                          be reached over ssh\n"
-    "  --directory DIR         the identity directory (default: from the context)\n"
-    "  --key FILE, --cert FILE your admin key and certificate (default: from the context)\n"
-    "  --passphrase-file FILE  read the key's passphrase from FILE (default: prompt)\n\n"
-    "Examples:\n"
-    "  skein host remove --dry-run hv1\n"
-    "  skein host remove hv1\n"
-    "  skein host remove --yes --abandon-vms hv3\n";
 
 struct removal {
     struct cli cli;
@@ -447,29 +428,43 @@ static int run(struct removal *r, struct err *err)
     return carry_out(r, err);
 }
 
-static int cmd_host_remove(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_host_remove, struct removal, given, (.name = "host remove", .min = 1, .max = 1),
+    "usage: skein host remove [OPTION]... HOST\n\n"
+    "Remove a host from the cluster permanently. The command shows its steps and asks once. It\n"
+    "migrates the host's running and shut-off VMs, hands over the issuer and voter roles, undoes\n"
+    "the host's setup, and revokes its certificates. It also works if the host is dead. If the\n"
+    "command is interrupted, run it again. Requires the admin role and the identity directory.\n\n",
+    OPTION("-y, --yes", given.sign.yes, "do not ask for confirmation"),
+    OPTION("--dry-run", given.dry_run, "show the steps without running them"),
+    OPTION("--abandon-vms", given.abandon,
+           "leave shut-off VMs, or the VMs of a dead host, on that host"),
+    OPTION("--force", given.force,
+           "continue if no host can replace the voter, or if other hosts cannot\n"
+           "be reached over ssh"),
+    OPTION("--directory DIR", given.directory,
+           "the identity directory (default: from the context)"),
+    HELP_TEXT(
+        "  --key FILE, --cert FILE your admin key and certificate (default: from the context)\n"),
+    OPTION("--passphrase-file FILE", given.sign.passphrase_file,
+           "read the key's passphrase from FILE (default: prompt)"),
+    OPTION("--key FILE", given.sign.key, NULL), OPTION("--cert FILE", given.sign.certificate, NULL),
+    EXAMPLES("  skein host remove --dry-run hv1\n"
+             "  skein host remove hv1\n"
+             "  skein host remove --yes --abandon-vms hv3\n"))
 {
-    _cleanup_(removal_done) struct removal r = {.cli = {.command = "host remove", .help = help}};
-    const struct cli_option options[] = {{"yes", 'y', &r.sign.yes, NULL},
-                                         {"dry-run", '\0', &r.dry_run, NULL},
-                                         {"abandon-vms", '\0', &r.abandon, NULL},
-                                         {"force", '\0', &r.force, NULL},
-                                         {"directory", '\0', NULL, &r.directory},
-                                         {"key", '\0', NULL, &r.sign.key},
-                                         {"cert", '\0', NULL, &r.sign.certificate},
-                                         {"passphrase-file", '\0', NULL, &r.sign.passphrase_file},
-                                         {0}};
-    struct err err = {0};
-    int rc = cli_parse(&r.cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = cli_identity_directory(&r.cli, &r.directory)) != 0 ||
+    _cleanup_(removal_done) struct removal r = given;
+    int rc;
+    r.cli = *cli;
+    if ((rc = cli_identity_directory(&r.cli, &r.directory)) != 0 ||
         (!r.dry_run && (rc = sign_check(&r.cli, &r.sign)) != 0))
         return rc;
     r.cli.avoid = r.host = r.cli.operands[0];
-    return run(&r, &err) < 0 ? cli_failed(&err) : 0;
+    return run(&r, err) < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_host(int argc, char **argv)
 {
     static const struct command commands[] = {{"remove", NULL, cmd_host_remove}};
-    return commands_run("skein host", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein host", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

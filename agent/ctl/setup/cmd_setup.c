@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/hosts_file.h"
 #include "agent/ctl/setup/fleet.h"
@@ -18,60 +19,6 @@
 
 #define HOSTS_MAX 1000
 #define SETTINGS_COMMAND_MAX 65536 /* bytes, with the signer's certificate */
-
-static const char help[] =
-    "usage: skein setup [OPTION]... HOST...             set up hosts from a workstation, over ssh\n"
-    "       skein setup [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
-    "       skein setup [--certificates DIR] [--peers NAME=IP,...] [OPTION]...    set up this "
-    "host\n"
-    "       skein setup --undo [HOST...]\n\n"
-    "Add libvirt hosts to a cluster. The command installs the packages and certificates,\n"
-    "configures libvirt and QEMU, writes agent.conf and starts the agent. It shows the changes\n"
-    "and asks for confirmation first. On a workstation, it also creates your client\n"
-    "configuration (see skein context --help).\n\n"
-    "Running VMs, your own settings and libvirt's other TLS clients are preserved. Running the\n"
-    "command again changes nothing. To add a host later, run the command with that host.\n\n"
-    "  --yes                 do not ask for confirmation\n"
-    "  --dry-run             show the changes without making them\n"
-    "  --undo                restore every file to its state before the setup\n"
-    "  --witness HOST        also set up HOST as a witness, which votes but runs no VMs and\n"
-    "                        needs no libvirt; two hosts need one for high availability\n\n"
-    "Options for a workstation:\n"
-    "  --hosts FILE          read the hosts from FILE, one or more per line: [user@]host[:port]\n"
-    "  --inventory FILE      read the hosts from an Ansible inventory (INI or YAML)\n"
-    "  --limit LIST          use only these inventory groups and hosts; !NAME excludes one\n"
-    "  --directory DIR       the identity directory with the cluster's CA keys, created if\n"
-    "                        missing; do not store it on the hosts (default: the context's\n"
-    "                        directory, or ~/skein-identity)\n"
-    "  --cluster NAME        the name of a new cluster (default: skein)\n"
-    "  --admin NAME          the first admin of a new cluster (default: your user name)\n"
-    "  --passphrase-file FILE  encrypt that admin's key with the first line of FILE\n"
-    "  --packages DIR        the directory with the .deb or .rpm files (default: the current\n"
-    "                        directory, or else the hosts' repositories); for a mixed cluster,\n"
-    "                        use the subdirectories 12, 13, 24.04, el9 and el10\n"
-    "  --network PREFIX      connect the hosts through addresses with this prefix, such as\n"
-    "                        10.0.5.\n"
-    "  --storage-local RULE  which jobs may copy local disks: stay, drain or always\n"
-    "  --storage-unlocked RULE  whether VMs on Ceph RBD and on other disks without locks may\n"
-    "                        migrate: refuse or allow\n\n"
-    "If the VMs of a new cluster need one of these two settings, the command proposes drain or\n"
-    "allow, and --yes accepts the proposal. An existing cluster changes only with the options.\n\n"
-    "Options for a single host:\n"
-    "  --certificates DIR    the output of skein cert issue for this host (default: use the\n"
-    "                        installed certificates)\n"
-    "  --peers NAME=IP,...   the other hosts\n"
-    "  --voters LIST         the hosts that elect the leader; the list must be the same on all\n"
-    "                        hosts (default: the first hosts)\n"
-    "  --address IP          the address that this host listens on (default: from its\n"
-    "                        certificate)\n\n"
-    "The command uses your ssh configuration, agent and jump hosts. A remote user other than root\n"
-    "needs passwordless sudo.\n\n"
-    "Examples:\n"
-    "  skein setup hv1 hv2 hv3\n"
-    "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
-    "  skein setup --witness w1 hv1 hv2\n"
-    "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
-    "  skein setup --undo hv3\n";
 
 struct setup_args {
     const char *hosts, *inventory, *limit, *directory, *cluster, *admin, *passphrase_file,
@@ -283,53 +230,97 @@ static int check_storage_options(const struct setup_args *a, bool many, struct e
     return 0;
 }
 
-int cmd_setup(int argc, char **argv)
+CLI_COMMAND(
+    cmd_setup, struct setup_args, a, (.name = "setup", .max = HOSTS_MAX, .column = 24),
+    "usage: skein setup [OPTION]... HOST...             set up hosts from a workstation, over ssh\n"
+    "       skein setup [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
+    "       skein setup [--certificates DIR] [--peers NAME=IP,...] [OPTION]...    set up this "
+    "host\n"
+    "       skein setup --undo [HOST...]\n\n"
+    "Add libvirt hosts to a cluster. The command installs the packages and certificates,\n"
+    "configures libvirt and QEMU, writes agent.conf and starts the agent. It shows the changes\n"
+    "and asks for confirmation first. On a workstation, it also creates your client\n"
+    "configuration (see skein context --help).\n\n"
+    "Running VMs, your own settings and libvirt's other TLS clients are preserved. Running the\n"
+    "command again changes nothing. To add a host later, run the command with that host.\n\n",
+    OPTION("-y, --yes", a.yes, "do not ask for confirmation"),
+    OPTION("--dry-run", a.dry_run, "show the changes without making them"),
+    OPTION("--undo", a.undo, "restore every file to its state before the setup"),
+    OPTION("--witness HOST", a.witness,
+           "also set up HOST as a witness, which votes but runs no VMs and\n"
+           "needs no libvirt; two hosts need one for high availability"),
+    HELP_TEXT("\n"
+              "Options for a workstation:\n"),
+    OPTION("--hosts FILE", a.hosts,
+           "read the hosts from FILE, one or more per line: [user@]host[:port]"),
+    OPTION("-i, --inventory FILE", a.inventory,
+           "read the hosts from an Ansible inventory (INI or YAML)"),
+    OPTION("--limit LIST", a.limit,
+           "use only these inventory groups and hosts; !NAME excludes one"),
+    OPTION("--directory DIR", a.directory,
+           "the identity directory with the cluster's CA keys, created if\n"
+           "missing; do not store it on the hosts (default: the context's\n"
+           "directory, or ~/skein-identity)"),
+    OPTION("--cluster NAME", a.cluster, "the name of a new cluster (default: skein)"),
+    OPTION("--admin NAME", a.admin, "the first admin of a new cluster (default: your user name)"),
+    OPTION("--passphrase-file FILE", a.passphrase_file,
+           "encrypt that admin's key with the first line of FILE"),
+    OPTION("--packages DIR", a.packages,
+           "the directory with the .deb or .rpm files (default: the current\n"
+           "directory, or else the hosts' repositories); for a mixed cluster,\n"
+           "use the subdirectories 12, 13, 24.04, el9 and el10"),
+    OPTION("--network PREFIX", a.network,
+           "connect the hosts through addresses with this prefix, such as\n"
+           "10.0.5."),
+    OPTION("--storage-local RULE", a.storage_local,
+           "which jobs may copy local disks: stay, drain or always"),
+    OPTION("--storage-unlocked RULE", a.storage_unlocked,
+           "whether VMs on Ceph RBD and on other disks without locks may\n"
+           "migrate: refuse or allow"),
+    HELP_TEXT("\n"
+              "If the VMs of a new cluster need one of these two settings, the command proposes "
+              "drain or\n"
+              "allow, and --yes accepts the proposal. An existing cluster changes only with the "
+              "options.\n\n"
+              "Options for a single host:\n"),
+    OPTION("--certificates DIR", a.certificates,
+           "the output of skein cert issue for this host (default: use the\n"
+           "installed certificates)"),
+    OPTION("--peers NAME=IP,...", a.peers, "the other hosts"),
+    OPTION("--voters LIST", a.voters,
+           "the hosts that elect the leader; the list must be the same on all\n"
+           "hosts (default: the first hosts)"),
+    OPTION("--address IP", a.address,
+           "the address that this host listens on (default: from its\n"
+           "certificate)"),
+    HELP_TEXT("\n"
+              "The command uses your ssh configuration, agent and jump hosts. A remote user other "
+              "than root\n"
+              "needs passwordless sudo.\n"),
+    OPTION("--facts", a.facts, NULL), OPTION("--order FILE", a.order, NULL),
+    OPTION("--signed-settings", a.signed_settings, NULL),
+    EXAMPLES("  skein setup hv1 hv2 hv3\n"
+             "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
+             "  skein setup --witness w1 hv1 hv2\n"
+             "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
+             "  skein setup --undo hv3\n"))
 {
-    struct setup_args a = {0};
-    const struct cli_option options[] = {{"yes", 'y', &a.yes, NULL},
-                                         {"dry-run", '\0', &a.dry_run, NULL},
-                                         {"undo", '\0', &a.undo, NULL},
-                                         {"facts", '\0', &a.facts, NULL},
-                                         {"order", '\0', NULL, &a.order},
-                                         {"signed-settings", '\0', &a.signed_settings, NULL},
-                                         {"storage-local", '\0', NULL, &a.storage_local},
-                                         {"storage-unlocked", '\0', NULL, &a.storage_unlocked},
-                                         {"hosts", '\0', NULL, &a.hosts},
-                                         {"inventory", 'i', NULL, &a.inventory},
-                                         {"limit", '\0', NULL, &a.limit},
-                                         {"directory", '\0', NULL, &a.directory},
-                                         {"cluster", '\0', NULL, &a.cluster},
-                                         {"admin", '\0', NULL, &a.admin},
-                                         {"passphrase-file", '\0', NULL, &a.passphrase_file},
-                                         {"packages", '\0', NULL, &a.packages},
-                                         {"network", '\0', NULL, &a.network},
-                                         {"witness", '\0', NULL, &a.witness},
-                                         {"certificates", '\0', NULL, &a.certificates},
-                                         {"peers", '\0', NULL, &a.peers},
-                                         {"voters", '\0', NULL, &a.voters},
-                                         {"address", '\0', NULL, &a.address},
-                                         {0}};
-    struct cli cli = {.command = "setup", .help = help};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, HOSTS_MAX);
-    if (rc != CLI_GO)
-        return rc;
-    bool many = cli.n_operands > 0 || a.hosts != NULL || a.inventory != NULL ||
+    bool many = cli->n_operands > 0 || a.hosts != NULL || a.inventory != NULL ||
                 (a.witness != NULL && a.certificates == NULL && a.peers == NULL);
     if (many &&
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
-        return cli_usage(&cli, "--certificates, --peers, --voters and --address can only be used "
-                               "to set up the local host");
+        return cli_usage(cli, "--certificates, --peers, --voters and --address can only be used "
+                              "to set up the local host");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
-        return cli_usage(&cli, "--limit requires --inventory");
-    if (check_storage_options(&a, many, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
+        return cli_usage(cli, "--limit requires --inventory");
+    if (check_storage_options(&a, many, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     if (a.signed_settings)
-        return post_settings(&cli, &err) < 0 ? cli_failed(&err) : 0;
+        return post_settings(cli, err) < 0 ? cli_failed(err) : 0;
     if (a.facts) {
         _cleanup_json_ json_t *facts = host_facts();
         cli_print_json(facts);
         return 0;
     }
-    return (many ? fleet(&cli, &a, &err) : this_host(&a, &err)) < 0 ? cli_failed(&err) : 0;
+    return (many ? fleet(cli, &a, err) : this_host(&a, err)) < 0 ? cli_failed(err) : 0;
 }

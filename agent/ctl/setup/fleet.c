@@ -190,13 +190,13 @@ static int check_all_reached(const struct fleet *f, struct err *err)
     if (f->n == 0)
         return err_set(err, ERR_UNAVAILABLE, "ssh reaches no host that could become the issuer");
     for (size_t k = 0; k < json_array_size(staying); k++) {
-        const char *name = fleet_text(json_array_get(staying, k), "name");
+        const char *name = text_of(json_array_get(staying, k), "name");
         bool reached = strcmp(name, f->options->leaving) == 0;
         for (size_t i = 0; i < f->n; i++) {
             const json_t *facts = f->hosts[i].facts;
-            reached = reached ||
-                      (json_object_get(facts, "certificate") != NULL &&
-                       strcmp(fleet_text(json_object_get(facts, "member"), "host"), name) == 0);
+            reached =
+                reached || (json_object_get(facts, "certificate") != NULL &&
+                            strcmp(text_of(json_object_get(facts, "member"), "host"), name) == 0);
         }
         if (!reached)
             return err_set(err, ERR_UNAVAILABLE,
@@ -264,9 +264,9 @@ static void forget_departed(struct fleet *f)
     authority_list(&f->authority, args_now(), &issued, &err);
     for (size_t i = 0; i < json_array_size(issued); i++) {
         const json_t *crt = json_array_get(issued, i);
-        const char *status = fleet_text(crt, "status");
-        name = fleet_text(crt, "name");
-        if (strcmp(fleet_text(crt, "use"), "agent") == 0 && strcmp(status, "expired") != 0 &&
+        const char *status = text_of(crt, "status");
+        name = text_of(crt, "name");
+        if (strcmp(text_of(crt, "use"), "agent") == 0 && strcmp(status, "expired") != 0 &&
             !json_is_false(json_object_get(revoked, name)))
             json_object_set_new(revoked, name, json_boolean(strcmp(status, "revoked") == 0));
     }

@@ -16,7 +16,7 @@ static bool needs_new_certificates(const struct fleet *f, const struct fleet_hos
     struct err err;
     char issuer[NAME_SIZE] = "";
     size_t len = sizeof issuer - 1;
-    if (chain_read(fleet_text(h->facts, "certificate"), &chain, &err) < 0)
+    if (chain_read(text_of(h->facts, "certificate"), &chain, &err) < 0)
         return false;
     if (anchor_new(f->authority.machines_document, f->authority.crl, &machines, &err) == 0 &&
         anchor_revoked_at(machines, chain.crts, chain.n) != INT64_MAX)
@@ -49,7 +49,7 @@ static struct fleet_host *choose(const struct fleet *f, bool vacant)
 
 void fleet_choose_issuer(struct fleet *f)
 {
-    const char *name = fleet_text(f->notes, "issuer");
+    const char *name = text_of(f->notes, "issuer");
     bool vacant = name[0] != '\0' && host_named(f, name) == NULL &&
                   json_object_get(json_object_get(f->notes, "hosts"), name) == NULL;
     struct fleet_host *issuer = name[0] == '\0' || vacant ? choose(f, vacant) : host_named(f, name);

@@ -29,7 +29,7 @@ void fleet_remember(struct fleet *f)
 
 static struct inventory_host host_of(const json_t *way)
 {
-    return (struct inventory_host){.name = xstrdup(fleet_text(way, "name")),
+    return (struct inventory_host){.name = xstrdup(text_of(way, "name")),
                                    .address = copy_of(way, "address"),
                                    .user = copy_of(way, "user"),
                                    .port = copy_of(way, "port"),
@@ -58,7 +58,7 @@ void fleet_recall(const json_t *notes, struct inventory *hosts)
         bool given = false;
         for (size_t i = 0; i < hosts->n; i++)
             given = given || strcmp(hosts->hosts[i].name, name) == 0 ||
-                    strcmp(hosts->hosts[i].name, fleet_text(way, "name")) == 0;
+                    strcmp(hosts->hosts[i].name, text_of(way, "name")) == 0;
         if (given || json_object_get(json_object_get(notes, "hosts"), name) == NULL)
             continue;
         hosts->hosts = xrealloc(hosts->hosts, hosts->n + 1, sizeof *hosts->hosts);
@@ -106,8 +106,8 @@ void fleet_leave_out(struct fleet *f, struct ssh_task *tasks)
 void fleet_forget_host(json_t *notes, const char *name)
 {
     json_t *known = json_object_get(notes, "hosts");
-    if (strcmp(name, fleet_text(notes, "issuer")) == 0 && json_object_get(known, name) != NULL)
-        fleet_retire_issuer(notes, name, fleet_text(known, name));
+    if (strcmp(name, text_of(notes, "issuer")) == 0 && json_object_get(known, name) != NULL)
+        fleet_retire_issuer(notes, name, text_of(known, name));
     json_object_del(known, name);
 }
 
@@ -124,8 +124,8 @@ void fleet_forget(json_t *notes, const struct inventory *hosts)
         for (size_t i = 0; i < hosts->n; i++) {
             const char *said = hosts->hosts[i].name;
             gone =
-                gone || strcmp(said, fleet_text(way, "name")) == 0 ||
-                strcmp(said, fleet_text(known, name)) == 0 ||
+                gone || strcmp(said, text_of(way, "name")) == 0 ||
+                strcmp(said, text_of(known, name)) == 0 ||
                 (strcspn(said, ".") == strlen(name) && strncasecmp(said, name, strlen(name)) == 0);
         }
         if (gone)

@@ -14,30 +14,24 @@
 #define LASTS_MS (30 * 86400000LL) /* a certificate that ends sooner is made anew */
 #define VOTERS_MAX 5
 
-const char *fleet_text(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
-}
-
 /* ---- who is who ---- */
 
 /* "hv1" of "hv1.example.com"; a member keeps its name. */
 static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const json_t *member = json_object_get(h->facts, "member");
-    const char *own = fleet_text(h->facts, "name");
+    const char *own = text_of(h->facts, "name");
     if (json_is_object(member) &&
-        strcmp(fleet_text(member, "cluster"), f->authority.cluster.uuid) != 0)
+        strcmp(text_of(member, "cluster"), f->authority.cluster.uuid) != 0)
         return err_set(
             err, ERR_CONFLICT,
             "%s belongs to another cluster, %s. Specify that cluster's identity directory with "
             "--directory, or remove the host from that cluster with --undo",
-            h->to->name, fleet_text(member, "name"));
+            h->to->name, text_of(member, "name"));
     h->member = json_is_object(member) &&
                 json_integer_value(json_object_get(member, "until")) > args_now() + LASTS_MS;
-    h->name = json_is_object(member) ? xstrdup(fleet_text(member, "host"))
-                                     : strndup(own, strcspn(own, "."));
+    h->name =
+        json_is_object(member) ? xstrdup(text_of(member, "host")) : strndup(own, strcspn(own, "."));
     if (strcmp(h->name, "localhost") == 0 || h->name[0] == '\0')
         return err_set(err, ERR_INVALID,
                        "%s has no unique host name; set one with: hostnamectl hostname NAME",
@@ -60,7 +54,7 @@ static const char *address_in(const json_t *facts, const char *network)
 /* Where ssh arrived, unless that is the host's loopback: from the host itself, or by a tunnel. */
 static const char *reached(const json_t *facts)
 {
-    const char *at = fleet_text(facts, "reached");
+    const char *at = text_of(facts, "reached");
     return at[0] != '\0' && address_in(facts, at)[0] != '\0' ? at : "";
 }
 
@@ -87,7 +81,7 @@ static const char *like_the_others(const struct fleet *f, const json_t *facts)
 static int address_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const char *network = f->options->network;
-    const char *known = fleet_text(json_object_get(f->notes, "hosts"), h->name);
+    const char *known = text_of(json_object_get(f->notes, "hosts"), h->name);
     const char *address = network != NULL    ? address_in(h->facts, network)
                           : known[0] != '\0' ? known
                                              : reached(h->facts);
@@ -120,9 +114,9 @@ static int check_unknown(const struct fleet *f, struct err *err)
         return -(int)err->code;
     json_array_foreach(issued, k, one)
     {
-        const char *name = fleet_text(one, "name");
-        bool known = strcmp(fleet_text(one, "use"), use_name(USE_AGENT)) != 0 ||
-                     strcmp(fleet_text(one, "status"), "valid") != 0;
+        const char *name = text_of(one, "name");
+        bool known = strcmp(text_of(one, "use"), use_name(USE_AGENT)) != 0 ||
+                     strcmp(text_of(one, "status"), "valid") != 0;
         for (size_t i = 0; i < f->n; i++)
             known = known || strcmp(f->hosts[i].name, name) == 0;
         if (!known)
@@ -199,14 +193,14 @@ char *fleet_with_port(const char *address, const char *port)
 
 static bool issues(const struct fleet *f, const struct fleet_host *h)
 {
-    return strcmp(fleet_text(f->notes, "issuer"), h->name) == 0;
+    return strcmp(text_of(f->notes, "issuer"), h->name) == 0;
 }
 
 static int issue(const struct fleet *f, const struct fleet_host *h, const char *folder,
                  struct err *err)
 {
     _cleanup_(freep) char *skein = xasprintf("%s/skein", folder);
-    const char *full = fleet_text(h->facts, "name"), *dialled = h->to->name;
+    const char *full = text_of(h->facts, "name"), *dialled = h->to->name;
     bool named = strspn(dialled, "0123456789.:abcdefABCDEF") != strlen(dialled) &&
                  strcmp(dialled, full) != 0 && strcmp(dialled, h->name) != 0;
     const char *dns[] = {h->name, strcmp(full, h->name) != 0 ? full : dialled, dialled};
@@ -244,8 +238,8 @@ static void add_others(const struct fleet *f, json_t *order)
     _cleanup_(buf_done) struct buf authorities = {0};
     json_t *members = json_array();
     for (size_t i = 0; i < f->n; i++) {
-        const char *client = fleet_text(f->hosts[i].facts, "client");
-        buf_adds(&authorities, fleet_text(f->hosts[i].facts, "authorities"));
+        const char *client = text_of(f->hosts[i].facts, "client");
+        buf_adds(&authorities, text_of(f->hosts[i].facts, "authorities"));
         if (client[0] != '\0' && strncmp(client, own, strlen(own)) != 0)
             json_array_append_new(members, json_string(client));
     }
@@ -258,7 +252,7 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                 struct err *err)
 {
     const json_t *hosts = json_object_get(f->notes, "hosts");
-    const char *issuer = fleet_text(hosts, fleet_text(f->notes, "issuer")), *name;
+    const char *issuer = text_of(hosts, text_of(f->notes, "issuer")), *name;
     json_t *seeds = json_array(), *address, *files = NULL;
     json_object_foreach((json_t *)(uintptr_t)hosts, name, address)
     {

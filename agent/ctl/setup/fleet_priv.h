@@ -7,6 +7,7 @@
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 #include "tls/authority/authority.h"
 
 #define FLEET_NOTES "fleet.json"
@@ -30,8 +31,6 @@ struct fleet {
         *notes; /* owned: {"hosts": {NAME: IP}, "voters": [NAME], "issuer": NAME, "ssh": {...}} */
 };
 
-/* "" where it is no text. */
-const char *fleet_text(const json_t *o, const char *key);
 /* To be freed. */
 char *fleet_with_port(const char *address, const char *port);
 

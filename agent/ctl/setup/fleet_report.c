@@ -90,10 +90,10 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
         json_array_foreach(json_object_get(answer, "findings"), k, finding)
         {
             _cleanup_(freep) char *line =
-                xasprintf("%s\n  %s\n  to do: %s", fleet_text(finding, "code"),
-                          fleet_text(finding, "evidence"), fleet_text(finding, "remedy"));
+                xasprintf("%s\n  %s\n  to do: %s", text_of(finding, "code"),
+                          text_of(finding, "evidence"), text_of(finding, "remedy"));
             json_object_set_new(found, line,
-                                json_sprintf("%s %s", fleet_text(found, line), f->hosts[i].name));
+                                json_sprintf("%s %s", text_of(found, line), f->hosts[i].name));
         }
     }
     json_object_foreach(found, text, hosts)

@@ -1,6 +1,8 @@
 #include "agent/ctl/show/table.h"
 
 #include <libsmartcols.h>
+#include <limits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
@@ -38,9 +40,10 @@ struct table *table_new(const struct table_column *columns, size_t n, bool wide)
     }
     for (size_t i = 0; i < n; i++) {
         const struct table_column *c = &columns[i];
+        bool right = c->right || (c->unit >= CELL_NUMBER && !c->left);
         if (wide || !c->wide)
             scols_table_new_column(t->table, c->name != NULL ? c->name : "", 0,
-                                   (c->right ? SCOLS_FL_RIGHT : 0) | (c->cut ? SCOLS_FL_TRUNC : 0) |
+                                   (right ? SCOLS_FL_RIGHT : 0) | (c->cut ? SCOLS_FL_TRUNC : 0) |
                                        (c->wrap ? SCOLS_FL_WRAP : 0));
     }
     return t;
@@ -80,6 +83,65 @@ void table_set_state(struct table *t, size_t column, const char *state)
     const char *color = text_state_color(state);
     if (at >= 0 && color != NULL)
         scols_cell_set_color(scols_line_get_cell(t->line, (size_t)at), color);
+}
+
+static char *format_value(const struct table_column *c, const json_t *row, const char *path)
+{
+    char text[TEXT_SIZE];
+    struct timespec now;
+    const json_t *value = json_at(row, path);
+    const char *absent = c->absent != NULL ? c->absent : "-";
+    switch (c->unit) {
+    case CELL_LIST:
+        return json_array_size(value) > 0 ? json_join(value, ", ") : xstrdup(absent);
+    case CELL_AGO:
+        clock_gettime(CLOCK_REALTIME, &now);
+        return xstrdup(
+            text_ago(time_at(row, path), now.tv_sec * 1000 + now.tv_nsec / 1000000, text));
+    case CELL_NUMBER:
+        return xstrdup(text_number(number_at(row, path), text));
+    case CELL_COUNT:
+        return xasprintf("%zu", json_array_size(value));
+    case CELL_MILLI:
+        return xstrdup(text_milli(milli_at(row, path), text));
+    case CELL_MIB:
+        return xstrdup(text_mib(number_at(row, path), text));
+    case CELL_MS:
+        return xstrdup(text_ms(number_at(row, path), text));
+    case CELL_TEXT:
+    case CELL_STATE:
+        break;
+    }
+    return xasprintf("%.*s", c->most > 0 ? c->most : INT_MAX, text_or(row, path, absent));
+}
+
+static char *format_cell(const struct table_column *c, const json_t *row)
+{
+    if (c->cell != NULL)
+        return c->cell(row);
+    REQUIRE(c->path != NULL);
+    if (c->join != NULL) {
+        _cleanup_(freep) char *value = format_value(c, row, c->path);
+        _cleanup_(freep) char *other = format_value(c, row, c->other);
+        return c->join(value, other);
+    }
+    if (c->other != NULL && text_at(row, c->path) == NULL)
+        return format_value(c, row, c->other);
+    return format_value(c, row, c->path);
+}
+
+void table_add(struct table *t, const json_t *row)
+{
+    table_line(t);
+    for (size_t i = 0; i < t->n; i++) {
+        if (shown(t, i) < 0)
+            continue;
+        _cleanup_(freep) char *text = format_cell(&t->columns[i], row);
+        if (t->columns[i].unit == CELL_STATE)
+            table_set_state(t, i, text);
+        else
+            table_set(t, i, text);
+    }
 }
 
 /* What the others leave of the terminal to the columns that wrap; 0: too little to read there. */
@@ -131,4 +193,13 @@ void table_print(struct table *t, FILE *to)
     fflush(to);
     scols_unref_table(t->table);
     free(t);
+}
+
+void table_show(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
+                bool wide)
+{
+    struct table *t = table_new(columns, n, wide);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        table_add(t, json_array_get(rows, i));
+    table_print(t, to);
 }

@@ -3,7 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/hosts_file.h"
@@ -25,43 +25,9 @@
 #define TIMEOUT_MAX 600 /* seconds */
 #define EVERY_MAX 86400
 
-static const char help[] =
-    "usage: skein survey [OPTION]... HOST...\n"
-    "       skein survey [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
-    "       skein survey --every TIME --to DIR HOST...\n"
-    "       skein survey --snapshot FILE [--page FILE] [-o FORMAT]\n"
-    "\n"
-    "Inspect hosts over ssh and a read-only libvirt connection. Nothing is installed or changed.\n"
-    "Report load and temperature, whether the fleet survives a host failure, which VMs cannot "
-    "move\n"
-    "and why, and how long a drain takes. Show the moves that the shipped policy balance would "
-    "make,\n"
-    "and the power that the shipped policy consolidation would save.\n"
-    "\n"
-    "  HOST                hv1, anna@hv1:2222, or a libvirt URI; your ssh configuration applies\n"
-    "  --hosts FILE        Read hosts from FILE, one or more per line: [user@]host[:port]\n"
-    "  --inventory FILE    Read hosts from an Ansible inventory (INI or YAML)\n"
-    "  --limit GROUP       Use only these groups and hosts of the inventory\n"
-    "  --timeout SECONDS   Wait this long for each host (default: 10)\n"
-    "  --policy FILE       Also show what this policy would do\n"
-    "  --page FILE         Also write the full report as one HTML page\n"
-    "  --save FILE         Also save the snapshot\n"
-    "  --every TIME        Take a snapshot at this interval, such as 5m, until interrupted\n"
-    "  --to DIR            With --every: save the snapshots in DIR, for skein policy backtest\n"
-    "  --snapshot FILE     Survey this snapshot instead of hosts; - is standard input\n"
-    "  -o json             Print the snapshot, which all offline commands accept\n"
-    "  -o advice           Print the report as JSON\n"
-    "\n"
-    "Examples:\n"
-    "  skein survey hv1 hv2 hv3 --page fleet.html\n"
-    "  skein survey --inventory /etc/ansible/hosts --limit hypervisors --save fleet.json\n"
-    "  skein survey --snapshot fleet.json -o advice\n"
-    "  skein survey --snapshot fleet.json --policy policies/spread_ha.lua\n"
-    "  skein survey hv1 hv2 -o json | skein policy eval --snapshot - policies/balance.lua\n"
-    "  skein survey --every 5m --to week hv1 hv2 hv3\n";
-
 struct options {
     const char *snapshot, *policy, *page, *save, *hosts, *inventory, *limit, *every, *to;
+    const char *timeout_text;
     int timeout;
     struct survey_hosts of;
 };
@@ -336,36 +302,56 @@ static int check_usage(const struct cli *cli, const struct options *o)
     return 0;
 }
 
-int cmd_survey(int argc, char **argv)
+CLI_COMMAND(
+    cmd_survey, struct options, o,
+    (.name = "survey", .formats = CLI_JSON | CLI_ADVICE, .max = HOSTS_MAX),
+    "usage: skein survey [OPTION]... HOST...\n"
+    "       skein survey [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
+    "       skein survey --every TIME --to DIR HOST...\n"
+    "       skein survey --snapshot FILE [--page FILE] [-o FORMAT]\n\n"
+    "Inspect hosts over ssh and a read-only libvirt connection. Nothing is installed or changed.\n"
+    "Report load and temperature, whether the fleet survives a host failure, which VMs cannot "
+    "move\n"
+    "and why, and how long a drain takes. Show the moves that the shipped policy balance would "
+    "make,\n"
+    "and the power that the shipped policy consolidation would save.\n\n"
+    "  HOST                hv1, anna@hv1:2222, or a libvirt URI; your ssh configuration applies\n",
+    OPTION("--hosts FILE", o.hosts,
+           "Read hosts from FILE, one or more per line: [user@]host[:port]"),
+    OPTION("-i, --inventory FILE", o.inventory,
+           "Read hosts from an Ansible inventory (INI or YAML)"),
+    OPTION("--limit GROUP", o.limit, "Use only these groups and hosts of the inventory"),
+    OPTION("--timeout SECONDS", o.timeout_text, "Wait this long for each host (default: 10)"),
+    OPTION("--policy FILE", o.policy, "Also show what this policy would do"),
+    OPTION("--page FILE", o.page, "Also write the full report as one HTML page"),
+    OPTION("--save FILE", o.save, "Also save the snapshot"),
+    OPTION("--every TIME", o.every,
+           "Take a snapshot at this interval, such as 5m, until interrupted"),
+    OPTION("--to DIR", o.to, "With --every: save the snapshots in DIR, for skein policy backtest"),
+    OPTION("--snapshot FILE", o.snapshot,
+           "Survey this snapshot instead of hosts; - is standard input"),
+    HELP_ENTRY("-o json", "Print the snapshot, which all offline commands accept"),
+    HELP_ENTRY("-o advice", "Print the report as JSON"),
+    EXAMPLES(
+        "  skein survey hv1 hv2 hv3 --page fleet.html\n"
+        "  skein survey --inventory /etc/ansible/hosts --limit hypervisors --save fleet.json\n"
+        "  skein survey --snapshot fleet.json -o advice\n"
+        "  skein survey --snapshot fleet.json --policy policies/spread_ha.lua\n"
+        "  skein survey hv1 hv2 -o json | skein policy eval --snapshot - policies/balance.lua\n"
+        "  skein survey --every 5m --to week hv1 hv2 hv3\n"))
 {
-    const char *timeout = NULL;
-    struct options o = {.timeout = 10};
-    const struct cli_option options[] = {{"snapshot", '\0', NULL, &o.snapshot},
-                                         {"policy", '\0', NULL, &o.policy},
-                                         {"page", '\0', NULL, &o.page},
-                                         {"save", '\0', NULL, &o.save},
-                                         {"timeout", '\0', NULL, &timeout},
-                                         {"hosts", '\0', NULL, &o.hosts},
-                                         {"inventory", 'i', NULL, &o.inventory},
-                                         {"limit", '\0', NULL, &o.limit},
-                                         {"every", '\0', NULL, &o.every},
-                                         {"to", '\0', NULL, &o.to},
-                                         {0}};
-    struct cli cli = {.command = "survey", .help = help, .formats = CLI_JSON | CLI_ADVICE};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, HOSTS_MAX);
-    if (rc != CLI_GO)
+    o.timeout = 10;
+    int rc = cli_quantity(cli, "--timeout", o.timeout_text, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout);
+    if (rc != 0)
         return rc;
-    if ((rc = cli_quantity(&cli, "--timeout", timeout, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout)) != 0)
-        return rc;
-    if ((rc = check_usage(&cli, &o)) != 0)
+    if ((rc = check_usage(cli, &o)) != 0)
         return rc;
     int64_t every = 0;
-    rc = o.every != NULL ? duration_parse("--every", o.every, EVERY_MAX, &every, &err) : 0;
+    rc = o.every != NULL ? duration_parse("--every", o.every, EVERY_MAX, &every, err) : 0;
     if (rc == 0)
-        rc = choose_hosts(&cli, &o, &err);
+        rc = choose_hosts(cli, &o, err);
     if (rc == 0)
-        rc = every > 0 ? record(&o, every, &err) : survey(&cli, &o, &err);
+        rc = every > 0 ? record(&o, every, err) : survey(cli, &o, err);
     survey_hosts_done(&o.of);
-    return rc < 0 ? cli_failed(&err) : 0;
+    return rc < 0 ? cli_failed(err) : 0;
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/output.h"
@@ -27,41 +28,6 @@
 #define DEADLINE_S 600
 #define HALVED_TIMES 4 /* at half the bandwidth: twice the time, and as much again for rounds */
 #define HALVED_LEAST_S 30
-
-static const char help[] =
-    "usage: skein tune [--key FILE] [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
-    "                  [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
-    "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n\n"
-    "Find the best migration settings for a running VM. The command migrates the VM to each HOST\n"
-    "and back with several profiles. For each outbound migration, it measures the time, the\n"
-    "downtime, the data transferred and the guest's slowdown. It then prints the best profile,\n"
-    "and the VM metadata that selects this profile.\n\n"
-    "The VM is migrated back after each trial, even if you press Ctrl-C. Every migration is a\n"
-    "plan that needs approval. The command approves it with --approver-key, or with your key if\n"
-    "users may approve their own plans. Otherwise, it waits for an approver.\n\n"
-    "  --try PROFILE           try only this profile (repeatable): a comma-separated list of\n"
-    "                          precopy, postcopy, postcopy-after-precopy, no-auto-converge,\n"
-    "                          xbzrle, parallel=N and bandwidth=MIB. The default profiles are\n"
-    "                          precopy, no-auto-converge, xbzrle, parallel=4, half the bandwidth\n"
-    "                          of the first trial, and post-copy if the VM allows it\n"
-    "  --best GOAL             what to minimise: time (the default), pause (downtime), bytes, or\n"
-    "                          guest (the time that the guest loses)\n"
-    "  --rounds N              try each profile N times per host (default: 1)\n"
-    "  --bandwidth MIB         limit each trial to this many MiB/s\n"
-    "  --downtime MS           limit the downtime of each trial\n"
-    "  --deadline TIME         limit the duration of each trial (default: 10m)\n"
-    "  --for TIME              start no more trials after this time (default: 1h)\n"
-    "  --page FILE             also write an HTML report with charts\n"
-    "  --dry-run               show the trials without running them\n"
-    "  --approver-key FILE     approve each migration with this second user's key\n"
-    "  --approver-cert FILE    that user's certificate (default: next to the key)\n"
-    "  --ticket TEXT           the change ticket, if an approval rule requires one\n" SIGN_HELP "\n"
-    "The exit status is 0 if all trials ran, at least one profile works, and the VM is back on\n"
-    "its original host.\n\n"
-    "Examples:\n"
-    "  skein tune --key olga.key --page db1.html db1 hv3\n"
-    "  skein tune --key olga.key --approver-key anna.key --bandwidth 200 --for 30m db1 hv3 hv4\n"
-    "  skein tune --key olga.key --try precopy --try xbzrle,bandwidth=50 --best bytes db1 hv3\n";
 
 struct tune_args {
     struct sign_args sign, approver;
@@ -417,37 +383,64 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
     return tune(&t, p, page, err);
 }
 
-int cmd_tune(int argc, char **argv)
+CLI_COMMAND(
+    cmd_tune, struct tune_args, a,
+    (.name = "tune", .formats = CLI_JSON | CLI_HTML, .min = 2, .max = 1 + HOSTS_MAX),
+    "usage: skein tune [--key FILE] [--approver-key FILE] [--try PROFILE]... [--best GOAL]\n"
+    "                  [--rounds N] [--bandwidth MIB] [--downtime MS] [--deadline TIME]\n"
+    "                  [--for TIME] [--page FILE] [--dry-run] [-o table|json|html] VM HOST...\n\n"
+    "Find the best migration settings for a running VM. The command migrates the VM to each HOST\n"
+    "and back with several profiles. For each outbound migration, it measures the time, the\n"
+    "downtime, the data transferred and the guest's slowdown. It then prints the best profile,\n"
+    "and the VM metadata that selects this profile.\n\n"
+    "The VM is migrated back after each trial, even if you press Ctrl-C. Every migration is a\n"
+    "plan that needs approval. The command approves it with --approver-key, or with your key if\n"
+    "users may approve their own plans. Otherwise, it waits for an approver.\n\n",
+    OPTION("--try PROFILE", a.tries,
+           "try only this profile (repeatable): a comma-separated list of\n"
+           "precopy, postcopy, postcopy-after-precopy, no-auto-converge,\n"
+           "xbzrle, parallel=N and bandwidth=MIB. The default profiles are\n"
+           "precopy, no-auto-converge, xbzrle, parallel=4, half the bandwidth\n"
+           "of the first trial, and post-copy if the VM allows it"),
+    OPTION("--best GOAL", a.best,
+           "what to minimise: time (the default), pause (downtime), bytes, or\n"
+           "guest (the time that the guest loses)"),
+    OPTION("--rounds N", a.rounds, "try each profile N times per host (default: 1)"),
+    OPTION("--bandwidth MIB", a.bandwidth, "limit each trial to this many MiB/s"),
+    OPTION("--downtime MS", a.downtime, "limit the downtime of each trial"),
+    OPTION("--deadline TIME", a.deadline, "limit the duration of each trial (default: 10m)"),
+    OPTION("--for TIME", a.span, "start no more trials after this time (default: 1h)"),
+    OPTION("--page FILE", a.page, "also write an HTML report with charts"),
+    OPTION("--dry-run", a.dry_run, "show the trials without running them"),
+    OPTION("--approver-key FILE", a.approver.key,
+           "approve each migration with this second user's key"),
+    OPTION("--approver-cert FILE", a.approver.certificate,
+           "that user's certificate (default: next to the key)"),
+    OPTION("--ticket TEXT", a.ticket, "the change ticket, if an approval rule requires one"),
+    SIGNING_OPTIONS(a.sign),
+    HELP_TEXT("\n"
+              "The exit status is 0 if all trials ran, at least one profile works, and the VM is "
+              "back on\n"
+              "its original host.\n"),
+    EXAMPLES("  skein tune --key olga.key --page db1.html db1 hv3\n"
+             "  skein tune --key olga.key --approver-key anna.key --bandwidth 200 --for 30m db1 "
+             "hv3 hv4\n"
+             "  skein tune --key olga.key --try precopy --try xbzrle,bandwidth=50 --best bytes db1 "
+             "hv3\n"))
 {
-    struct tune_args a = {.sign.reason = "skein tune"};
-    const struct cli_option options[] = {SIGN_OPTIONS(a.sign),
-                                         {"approver-key", '\0', NULL, &a.approver.key},
-                                         {"approver-cert", '\0', NULL, &a.approver.certificate},
-                                         {"ticket", '\0', NULL, &a.ticket},
-                                         {"try", CLI_MANY, NULL, a.tries},
-                                         {"best", '\0', NULL, &a.best},
-                                         {"rounds", '\0', NULL, &a.rounds},
-                                         {"bandwidth", '\0', NULL, &a.bandwidth},
-                                         {"downtime", '\0', NULL, &a.downtime},
-                                         {"deadline", '\0', NULL, &a.deadline},
-                                         {"for", '\0', NULL, &a.span},
-                                         {"page", '\0', NULL, &a.page},
-                                         {"dry-run", '\0', &a.dry_run, NULL},
-                                         {0}};
-    struct cli cli = {.command = "tune", .help = help, .formats = CLI_JSON | CLI_HTML};
     struct programme p;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 2, 1 + HOSTS_MAX);
-    if (rc != CLI_GO || (rc = programme_read(&cli, &a, &p)) != 0 ||
-        (!a.dry_run && (rc = sign_check(&cli, &a.sign)) != 0))
+    a.sign.reason = "skein tune";
+    int rc;
+    if ((rc = programme_read(cli, &a, &p)) != 0 ||
+        (!a.dry_run && (rc = sign_check(cli, &a.sign)) != 0))
         return rc;
-    if (a.dry_run && cli.format != CLI_TABLE)
-        return cli_usage(&cli, "--dry-run cannot be used with -o");
+    if (a.dry_run && cli->format != CLI_TABLE)
+        return cli_usage(cli, "--dry-run cannot be used with -o");
     if (a.approver.certificate != NULL && a.approver.key == NULL)
-        return cli_usage(&cli, "--approver-cert requires --approver-key");
+        return cli_usage(cli, "--approver-cert requires --approver-key");
     if (!a.sign.yes && !a.dry_run && !isatty(STDIN_FILENO))
-        return cli_usage(&cli, "cannot ask for confirmation without a terminal; use --yes");
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     a.approver.reason = a.sign.reason;
     a.approver.lifetime = a.sign.lifetime;
-    return run(&cli, &a, &p, &err) < 0 ? cli_failed(&err) : 0;
+    return run(cli, &a, &p, err) < 0 ? cli_failed(err) : 0;
 }

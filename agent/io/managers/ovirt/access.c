@@ -91,15 +91,15 @@ static bool is_token(const char *text)
 
 int ovirt_token_read(long status, const json_t *body, char **ret, struct err *err)
 {
-    const char *token = ovirt_text(body, "access_token");
+    const char *token = text_of(body, "access_token");
     if (status == 200 && is_token(token)) {
         *ret = xstrdup(token);
         return 0;
     }
     /* The service has two error formats: error_code and error, or error and error_description. */
     bool legacy = !ovirt_is(body, "error_code", "");
-    const char *code = ovirt_text(body, legacy ? "error_code" : "error");
-    const char *text = ovirt_text(body, legacy ? "error" : "error_description");
+    const char *code = text_of(body, legacy ? "error_code" : "error");
+    const char *text = text_of(body, legacy ? "error" : "error_description");
     if (strcmp(code, "access_denied") == 0 || strcmp(code, "invalid_grant") == 0)
         return err_set(err, ERR_UNAUTHENTICATED, "the oVirt engine rejected the login (%.120s)",
                        text);
@@ -131,7 +131,7 @@ int ovirt_fault(long status, const json_t *body, struct err *err)
     const json_t *fault = json_object_get(body, "fault");
     if (fault == NULL)
         fault = body;
-    const char *text = ovirt_text(fault, ovirt_is(fault, "detail", "") ? "reason" : "detail");
+    const char *text = text_of(fault, ovirt_is(fault, "detail", "") ? "reason" : "detail");
     size_t n = strlen(text);
     if (n >= 2 && text[0] == '[' && text[n - 1] == ']') {
         text++;

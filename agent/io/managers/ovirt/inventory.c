@@ -15,13 +15,13 @@ bool ovirt_host_is_ours(const json_t *host)
 {
     return (ovirt_is(host, "status", "maintenance") ||
             ovirt_is(host, "status", "preparing_for_maintenance")) &&
-           strncmp(ovirt_text(host, "status_detail"), OVIRT_REASON_PREFIX,
+           strncmp(text_of(host, "status_detail"), OVIRT_REASON_PREFIX,
                    strlen(OVIRT_REASON_PREFIX)) == 0;
 }
 
 const char *ovirt_vm_refusal(const json_t *vm)
 {
-    if (strstr(ovirt_text(vm, "origin"), "hosted_engine") != NULL)
+    if (strstr(text_of(vm, "origin"), "hosted_engine") != NULL)
         return "the VM runs the oVirt engine; migrate it in the Administration Portal";
     if (ovirt_is(vm, "origin", "external"))
         return "oVirt lists the VM as external and does not manage it";
@@ -35,7 +35,7 @@ const char *ovirt_vm_refusal(const json_t *vm)
 
 const char *ovirt_vm_busy(const json_t *vm)
 {
-    const char *status = ovirt_text(vm, "status");
+    const char *status = text_of(vm, "status");
     if (strcmp(status, "up") == 0 || strcmp(status, "paused") == 0)
         return NULL;
     return status[0] != '\0' ? status : "unknown";
@@ -46,12 +46,12 @@ void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
     static const char *const fields[] = {"name", "status", "origin", "host", "placement_policy"};
     for (size_t i = 0; i < json_array_size(page); i++) {
         const json_t *vm = json_array_get(page, i);
-        if (!uuid_is_valid(ovirt_text(vm, "id")) || ovirt_is(vm, "host.id", ""))
+        if (!uuid_is_valid(text_of(vm, "id")) || ovirt_is(vm, "host.id", ""))
             continue;
         json_t *kept = json_object();
         for (size_t k = 0; k < ARRAY_SIZE(fields); k++)
             json_object_set(kept, fields[k], json_object_get(vm, fields[k]));
-        json_object_set_new(vms, ovirt_text(vm, "id"), kept);
+        json_object_set_new(vms, text_of(vm, "id"), kept);
     }
 }
 
@@ -61,7 +61,7 @@ static json_t *index_by_id(const json_t *array)
     for (size_t i = 0; i < json_array_size(array); i++) {
         json_t *item = json_array_get(array, i);
         if (!ovirt_is(item, "id", "") && !ovirt_is(item, "name", ""))
-            json_object_set(index, ovirt_text(item, "id"), item);
+            json_object_set(index, text_of(item, "id"), item);
     }
     return index;
 }
@@ -72,7 +72,7 @@ static json_t *index_by_id(const json_t *array)
 static void add_linked(json_t *set, const json_t *links, const json_t *known)
 {
     for (size_t i = 0; i < json_array_size(links); i++) {
-        const char *id = ovirt_text(json_array_get(links, i), "id");
+        const char *id = text_of(json_array_get(links, i), "id");
         json_object_set(set, id, json_object_get(known, id));
     }
 }
@@ -82,11 +82,11 @@ static json_t *members_of(const struct builder *b, const json_t *group, const ch
                           const char *labels_path, const json_t *known)
 {
     json_t *set = json_object();
-    const json_t *labels = ovirt_field(group, labels_path);
-    add_linked(set, ovirt_field(group, path), known);
+    const json_t *labels = json_at(group, labels_path);
+    add_linked(set, json_at(group, path), known);
     for (size_t i = 0; i < json_array_size(labels); i++) {
-        const char *id = ovirt_text(json_array_get(labels, i), "id");
-        add_linked(set, ovirt_field(json_object_get(b->labels, id), path), known);
+        const char *id = text_of(json_array_get(labels, i), "id");
+        add_linked(set, json_at(json_object_get(b->labels, id), path), known);
     }
     return set;
 }
@@ -107,7 +107,7 @@ static void add_rule(const struct builder *b, const char *name, const char *type
     }
     json_object_foreach(hosts, id, member)
     {
-        facts_add_text(&rule->hosts, &rule->n_hosts, "%s", ovirt_text(member, "name"));
+        facts_add_text(&rule->hosts, &rule->n_hosts, "%s", text_of(member, "name"));
     }
 }
 
@@ -120,14 +120,14 @@ static void tie(const struct builder *b, const json_t *group, json_t *vms)
     json_t *vm;
     json_object_foreach(vms, id, vm)
     {
-        const char *host = ovirt_text(vm, "host.id");
+        const char *host = text_of(vm, "host.id");
         const char *first = json_string_value(json_object_get(first_on_host, host));
         if (first == NULL) {
             json_object_set_new(first_on_host, host, json_string(id));
             continue;
         }
-        json_object_set_new(b->tied, id, json_string(ovirt_text(group, "name")));
-        json_object_set_new(b->tied, first, json_string(ovirt_text(group, "name")));
+        json_object_set_new(b->tied, id, json_string(text_of(group, "name")));
+        json_object_set_new(b->tied, first, json_string(text_of(group, "name")));
     }
 }
 
@@ -136,8 +136,8 @@ static void tie(const struct builder *b, const json_t *group, json_t *vms)
 static char *rule_name(const json_t *group, const char *prefix, bool must)
 {
     const char *warning = must ? "" : ", which oVirt repairs with its own migrations";
-    return xasprintf("%saffinity group %.60s (%.8s)%s", prefix, ovirt_text(group, "name"),
-                     ovirt_text(group, "id"), warning);
+    return xasprintf("%saffinity group %.60s (%.8s)%s", prefix, text_of(group, "name"),
+                     text_of(group, "id"), warning);
 }
 
 static void add_group(const struct builder *b, const json_t *group)
@@ -168,9 +168,9 @@ static void add_label(const struct builder *b, const json_t *label)
     if (!ovirt_flag(label, "has_implicit_affinity_group"))
         return;
     _cleanup_json_ json_t *vms = json_object(), *hosts = json_object();
-    _cleanup_(freep) char *name = xasprintf("affinity label %.60s", ovirt_text(label, "name"));
-    add_linked(vms, ovirt_field(label, "vms.vm"), b->in->vms);
-    add_linked(hosts, ovirt_field(label, "hosts.host"), b->hosts);
+    _cleanup_(freep) char *name = xasprintf("affinity label %.60s", text_of(label, "name"));
+    add_linked(vms, json_at(label, "vms.vm"), b->in->vms);
+    add_linked(hosts, json_at(label, "hosts.host"), b->hosts);
     add_rule(b, name, "run-on", true, vms, hosts);
 }
 
@@ -180,8 +180,8 @@ static void add_placement(const struct builder *b, const char *id, json_t *vm)
     bool pinned = ovirt_is(vm, "placement_policy.affinity", "pinned");
     _cleanup_json_ json_t *vms = json_pack("{s:O}", id, vm), *hosts = json_object();
     _cleanup_(freep) char *name = xasprintf(
-        "%s hosts of VM %.60s (%.8s)", pinned ? "pinned" : "preferred", ovirt_text(vm, "name"), id);
-    add_linked(hosts, ovirt_field(vm, "placement_policy.hosts.host"), b->hosts);
+        "%s hosts of VM %.60s (%.8s)", pinned ? "pinned" : "preferred", text_of(vm, "name"), id);
+    add_linked(hosts, json_at(vm, "placement_policy.hosts.host"), b->hosts);
     add_rule(b, name, "run-on", pinned, vms, hosts);
 }
 
@@ -200,15 +200,15 @@ static void add_clusters(const struct builder *b)
     json_t *each;
     json_object_foreach(b->hosts, id, each)
     {
-        json_object_set(object_in(hosts, ovirt_text(each, "cluster.id")), id, each);
+        json_object_set(object_in(hosts, text_of(each, "cluster.id")), id, each);
     }
     if (json_object_size(hosts) < 2)
         return;
     json_object_foreach(b->in->vms, id, each)
     {
-        const json_t *host = json_object_get(b->hosts, ovirt_text(each, "host.id"));
+        const json_t *host = json_object_get(b->hosts, text_of(each, "host.id"));
         if (host != NULL)
-            json_object_set(object_in(vms, ovirt_text(host, "cluster.id")), id, each);
+            json_object_set(object_in(vms, text_of(host, "cluster.id")), id, each);
     }
     json_object_foreach(hosts, id, each)
     {
@@ -221,26 +221,26 @@ static void add_clusters(const struct builder *b)
 
 static void add_host(const struct builder *b, const json_t *host)
 {
-    Skein__ManagerHost *entry = facts_add_host(b->facts, ovirt_text(host, "name"));
-    const char *detail = ovirt_text(host, "status_detail");
+    Skein__ManagerHost *entry = facts_add_host(b->facts, text_of(host, "name"));
+    const char *detail = text_of(host, "status_detail");
     if (ovirt_is(host, "status", "up"))
         return;
-    entry->closed = facts_text("its status in oVirt is %s%s%s", ovirt_text(host, "status"),
+    entry->closed = facts_text("its status in oVirt is %s%s%s", text_of(host, "status"),
                                detail[0] != '\0' ? ": " : "", detail);
     entry->has_ours = entry->ours = ovirt_host_is_ours(host);
 }
 
 static void add_vm(const struct builder *b, const char *id, json_t *vm)
 {
-    const json_t *host = json_object_get(b->hosts, ovirt_text(vm, "host.id"));
+    const json_t *host = json_object_get(b->hosts, text_of(vm, "host.id"));
     if (host == NULL)
         return;
-    Skein__ManagerVm *entry = facts_add_vm(b->facts, id, ovirt_text(host, "name"));
+    Skein__ManagerVm *entry = facts_add_vm(b->facts, id, text_of(host, "name"));
     Skein__VmDetail *detail = entry->vm;
     const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
     const char *group = json_string_value(json_object_get(b->tied, id));
     if (!ovirt_is(vm, "name", ""))
-        detail->name = facts_text("%s", ovirt_text(vm, "name"));
+        detail->name = facts_text("%s", text_of(vm, "name"));
     if (busy != NULL)
         entry->busy = facts_text("%s", busy);
     if (refusal != NULL)

@@ -25,7 +25,7 @@ void ovirt_migration_read_own(struct ovirt_migration *m, const struct manager_mo
         m->completed |= code == VM_MIGRATION_DONE;
         if (code == VM_MIGRATION_FAILED || code == VM_MIGRATION_TO_SERVER_FAILED) {
             m->failed = true;
-            snprintf(m->failure, sizeof m->failure, "%s", ovirt_text(event, "description"));
+            snprintf(m->failure, sizeof m->failure, "%s", text_of(event, "description"));
         }
     }
 }
@@ -92,7 +92,7 @@ void ovirt_migration_add_sizes(const json_t *vm, const json_t *statistics,
                                struct manager_progress *progress)
 {
     const json_t *values =
-        ovirt_field(ovirt_find(statistics, "name", "migration.progress"), "values.value");
+        json_at(json_find(statistics, "name", "migration.progress"), "values.value");
     if (json_array_size(values) == 0)
         return;
     uint64_t percent = ovirt_number(json_array_get(values, 0), "datum");

@@ -63,9 +63,9 @@ static int read_groups(const struct ovirt_operation *op, const json_t *hosts, js
 {
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
-        const char *cluster = ovirt_text(host, "cluster.id");
+        const char *cluster = text_of(host, "cluster.id");
         _cleanup_json_ json_t *list = NULL;
-        if (ovirt_find(hosts, "cluster.id", cluster) != host) /* the cluster was read before */
+        if (json_find(hosts, "cluster.id", cluster) != host) /* the cluster was read before */
             continue;
         int rc =
             list_children(op, "clusters", cluster, "affinitygroups", "affinity_group", &list, err);
@@ -78,11 +78,11 @@ static int read_groups(const struct ovirt_operation *op, const json_t *hosts, js
 
 static bool is_label_used(const json_t *label, const json_t *groups)
 {
-    const char *id = ovirt_text(label, "id");
+    const char *id = text_of(label, "id");
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const json_t *group = json_array_get(groups, i);
-        if (ovirt_find(ovirt_field(group, "vm_labels.affinity_label"), "id", id) != NULL ||
-            ovirt_find(ovirt_field(group, "host_labels.affinity_label"), "id", id) != NULL)
+        if (json_find(json_at(group, "vm_labels.affinity_label"), "id", id) != NULL ||
+            json_find(json_at(group, "host_labels.affinity_label"), "id", id) != NULL)
             return true;
     }
     return ovirt_flag(label, "has_implicit_affinity_group");
@@ -91,7 +91,7 @@ static bool is_label_used(const json_t *label, const json_t *groups)
 static int read_label_members(const struct ovirt_operation *op, json_t *label, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *hosts = NULL;
-    const char *id = ovirt_text(label, "id");
+    const char *id = text_of(label, "id");
     if (list_children(op, "affinitylabels", id, "vms", "vm", &vms, err) < 0 ||
         list_children(op, "affinitylabels", id, "hosts", "host", &hosts, err) < 0)
         return -(int)err->code;
@@ -160,8 +160,8 @@ static int find_vm(const struct ovirt_operation *op, const char *uuid, json_t **
 /* NULL, with err set, if the engine has no such host. */
 static const json_t *find_host(const json_t *hosts, const char *name, struct err *err)
 {
-    const json_t *host = ovirt_find(hosts, "name", name);
-    if (uuid_is_valid(ovirt_text(host, "id")))
+    const json_t *host = json_find(hosts, "name", name);
+    if (uuid_is_valid(text_of(host, "id")))
         return host;
     err_set(err, ERR_INCOMPATIBLE, "oVirt has no host %s", name);
     return NULL;
@@ -183,17 +183,17 @@ static int prepare(struct manager_driver *m, const struct manager_move *move,
     const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
     if (refusal != NULL)
         return err_set(err, ERR_INCOMPATIBLE, "%s", refusal);
-    if (!ovirt_is(to, "cluster.id", ovirt_text(from, "cluster.id")))
+    if (!ovirt_is(to, "cluster.id", text_of(from, "cluster.id")))
         return err_set(err, ERR_INCOMPATIBLE, "hosts %s and %s are in different oVirt clusters",
                        move->from, move->to);
     if (busy != NULL)
         return err_set(err, ERR_CONFLICT, "the VM's status in oVirt is %s", busy);
-    if (!ovirt_is(vm, "host.id", ovirt_text(from, "id")))
+    if (!ovirt_is(vm, "host.id", text_of(from, "id")))
         return err_set(err, ERR_CONFLICT, "oVirt does not list the VM on host %s", move->from);
     if (!ovirt_is(to, "status", "up"))
         return err_set(err, ERR_CONFLICT, "the status of host %s in oVirt is %s", move->to,
-                       ovirt_text(to, "status"));
-    snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", ovirt_text(to, "id"));
+                       text_of(to, "status"));
+    snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", text_of(to, "id"));
     return 0;
 }
 
@@ -274,7 +274,7 @@ static int abort_move(struct manager_driver *m, const struct manager_move *move,
 static int host_action(const struct ovirt_operation *op, const json_t *host, const char *name,
                        json_t *action, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/hosts/%s/%s", ovirt_text(host, "id"), name);
+    _cleanup_(freep) char *path = xasprintf("/hosts/%s/%s", text_of(host, "id"), name);
     return ovirt_post(op, path, action, NULL, err);
 }
 
@@ -304,7 +304,7 @@ static int close_host(struct manager_driver *m, const char *name, const char *re
                                         : 0;
     if (!ovirt_is(host, "status", "up"))
         return 0;
-    if (ovirt_field(host, "summary.total") == NULL || ovirt_number(host, "summary.total") > 0)
+    if (json_at(host, "summary.total") == NULL || ovirt_number(host, "summary.total") > 0)
         return MANAGER_CLOSE_DEFERRED;
     _cleanup_(freep) char *marked = facts_text(OVIRT_REASON_PREFIX "%s", reason);
     return host_action(&op, host, "deactivate", json_pack("{s:s}", "reason", marked), err);

@@ -1,0 +1,31 @@
+#include "agent/ctl/common/listing.h"
+
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+int listing_show(const struct cli *cli, const struct listing *listing)
+{
+    _cleanup_json_ json_t *response = NULL;
+    json_t *rows = NULL;
+    struct err err = {0};
+    if (cli_get(cli, listing->route, &response, &err) < 0)
+        return cli_failed(&err);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(response);
+        return 0;
+    }
+    /* A list in an unknown form must not look like an empty list. */
+    if (json_read_objects(response, listing->member, &rows, &err) < 0) {
+        err_wrap(&err, "cannot read the agent's response");
+        return cli_failed(&err);
+    }
+    if (cli->format == CLI_NAME) {
+        for (size_t i = 0; i < json_array_size(rows); i++)
+            puts(text_or(json_array_get(rows, i), listing->columns[0].path, "?"));
+        return 0;
+    }
+    table_show(stdout, listing->columns, listing->n, rows, cli->format == CLI_WIDE);
+    if (listing->footer != NULL)
+        listing->footer(response);
+    return 0;
+}
