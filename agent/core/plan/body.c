@@ -441,28 +441,47 @@ bool plan_move_restarts_in_place(const struct plan_move *m)
     return m->definition_digest != NULL && m->previous != NULL && strcmp(m->previous, m->to) == 0;
 }
 
+struct plan_class {
+    const char *name;
+    unsigned rank;
+    bool is_asked_for, goes_over_holds;
+};
+
+/* docs/reference/plan-classes.md is generated from these rows and their comments. */
+static const struct plan_class classes[] = {
+    {"recovery", 0, false, true},  /* Restart the VMs of a failed host */
+    {"safety", 0, false, true},    /* Repair rule violations */
+    {"drain", 1, false, true},     /* Empty hosts */
+    {"thermal", 2, false, false},  /* Cool hot hosts */
+    {"user", 3, true, true},       /* Migrate or start a VM at a user's request */
+    {"rollback", 3, true, false},  /* Undo a plan */
+    {"drill", 3, true, false},     /* Test that a host wakes from standby */
+    {"restore", 3, false, false},  /* Return VMs to a host after a drain */
+    {"optimise", 4, false, false}, /* Balance load or save energy */
+};
+
+/* An unknown class, which a newer leader may use, is treated like the last one. */
+static const struct plan_class *find_class(const char *name)
+{
+    size_t i = 0;
+    while (i + 1 < ARRAY_SIZE(classes) && strcmp(classes[i].name, name) != 0)
+        i++;
+    return &classes[i];
+}
+
 bool plan_class_is_asked_for(const char *class)
 {
-    return strcmp(class, "user") == 0 || strcmp(class, "rollback") == 0 ||
-           strcmp(class, "drill") == 0;
+    return find_class(class)->is_asked_for;
 }
 
 bool plan_class_goes_over_holds(const char *class)
 {
-    return strcmp(class, "safety") == 0 || strcmp(class, "drain") == 0 ||
-           strcmp(class, "user") == 0 || plan_class_is_recovery(class);
+    return find_class(class)->goes_over_holds;
 }
 
 unsigned plan_class_rank(const char *class)
 {
-    static const char *const first[] = {"safety", "drain", "thermal"};
-    unsigned rank = 0;
-    if (plan_class_is_recovery(class))
-        return rank;
-    while (rank < ARRAY_SIZE(first) && strcmp(first[rank], class) != 0)
-        rank++;
-    bool asked_for = plan_class_is_asked_for(class) || strcmp(class, "restore") == 0;
-    return rank < ARRAY_SIZE(first) || asked_for ? rank : PLAN_CLASS_RANKS - 1;
+    return find_class(class)->rank;
 }
 
 const char *plan_move_what(const struct plan_move *m)
