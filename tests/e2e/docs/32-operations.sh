@@ -1,0 +1,130 @@
+#!/usr/bin/env bash
+# The guides to logs, capacity, the migration network, HA troubleshooting, a new address, a cluster shutdown, and the backup of
+# Skein's state, on simulated hosts: their blocks run as written, and the script takes the steps between the blocks.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+SKEIN_SIM=dc1
+. "$E2E/lib/sim.sh"
+. "$E2E/lib/guide.sh"
+
+jq -n '{schema: "skein.snapshot/1", cluster: "dc1", taken_at: "2026-11-22T12:00:00Z", seed: 1,
+    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", arch: "x86_64", cpu: {cores: 16, used_cores: 1, overcommit: 4, model: "EPYC-Milan"},
+        memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
+        storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
+    vms: [["web1", "hv1"], ["db1", "hv2"], ["db2", "hv4"]] | to_entries | map({name: .value[0], host: .value[1],
+        uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running", persistent: true, autostart: true,
+        vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2, memory_used_mib: 300, dirty_mib_s: 2, wset_mib: 50,
+        storage: ["ceph"], networks: ["br0"], machine: "pc-q35-7.2"})}' >"$SIM_FOLDER/fleet.json"
+chmod 644 "$SIM_FOLDER/fleet.json"
+check "a cluster starts" sim_of_own --https --snapshot "$SIM_FOLDER/fleet.json" --policies thermal_relief
+check "and knows its VMs" wait_until 30 guests_known 3
+echo hv1 >"$WORK/eye"
+
+cluster=$SIM_FOLDER/clusters/dc1
+terminal() {
+    (cd "$SIM_FOLDER" && as_user env PATH="${SKEIN_BUILD:-$REPO/build}/bin:$PATH" SKEIN_CONFIG="$SIM_FOLDER/config" \
+        SKEIN_CONTEXT=dc1 SKEIN_SOCKET="$cluster/hosts/hv1/agent.sock" bash -ec "$1")
+}
+check "the admin has a context" terminal "unset SKEIN_CONTEXT
+    skein user renew --directory '$cluster/pki' --out admin admin
+    skein context import --directory '$cluster/pki' --tls-key '$PEOPLE/admin.key' admin"
+check "self-approval is allowed" terminal 'skein roster set --one-person yes'
+
+guide() { open_pages docs/32-operations.sh "how-to/$1.md"; }
+edit_config() { as_user sed -i "$2" "$cluster/hosts/$1/agent.conf"; } # HOST SED-SCRIPT
+ha_is() { skein ha status -o json | jq -e "$1" || { skein ha status && return 1; }; }
+healthy() { skein status -o json | jq -e '[.health[] | select(.severity != "info" and .code != "SKEIN_FROZEN")] == []'; }
+all_protected() { ha_is '[.vms[] | select(.protected and .availability == "running")] | length == 3'; }
+
+check "a VM migrates" terminal 'skein migrate --yes --wait db1 hv3'
+guide logs
+documented_events_appear() {
+    local events event
+    events=$(terminal 'skein events')
+    for event in $(sed -nE 's/^\| `([a-z]+\.[A-Za-z]+)` \|.*/\1/p' "$REPO/docs/how-to/logs.md"); do
+        has " $event " <<<"$events" || { echo "missing: $event" && return 1; }
+    done
+}
+check "logs: the events are listed" prints plan.made step "skein events"
+check "logs: each documented event appears" wait_until 20 documented_events_appear
+
+guide capacity
+check "capacity: the cluster has N+1" prints "enough spare capacity" step "--mode secure"
+check "capacity: hosts are added and removed" prints "migrate db2" step "--add-host"
+check "capacity: more VMs fit" prints "Hosts for the 5 VMs" step "skein place"
+
+guide migration-network
+use_migration_network() {
+    edit_config hv2 "s/^migration = .*/$(tail -n 1 "$(next_block)")/"
+    echo 2 >"$WORK/step"
+    sim agent stop hv2 && sim agent start hv2
+}
+link_is_known() { skein status --save - | jq -e '.hosts[] | select(.name == "hv2") | .migration_mbps == 25000'; }
+check "migration network: the agent accepts the setting" use_migration_network
+check "migration network: the planner knows the link" wait_until 30 link_is_known
+check "migration network: the path is checked" wait_until 20 step "skein doctor"
+
+check "high availability is enabled" terminal 'skein ha enable --yes'
+check "and protects the VMs" wait_until 30 all_protected
+guide troubleshoot-ha
+check "HA troubleshooting: the commands run" prints "High availability is enabled" step "skein ha status"
+
+# The guide's example address is not on this machine, so the host gets another loopback address.
+guide change-host
+old=$(sed -nE 's/^mesh = \{ listen = "([0-9.]+):.*/\1/p' "$cluster/hosts/hv3/agent.conf")
+new=${old}3
+sed -i "s/192\.0\.2\.33/$new/" "$(next_block)"
+check "new address: certificates are issued" step "skein cert issue"
+check "new address: the agent stops" sim agent stop hv3
+as_user cp -r "$SIM_FOLDER/hv3/skein" "$cluster/hosts/hv3/pki"
+edit_config hv3 "s/listen = \"$old:/listen = \"$new:/"
+check "new address: the agent starts" sim agent start hv3
+check "new address: the cluster is healthy" wait_until 30 healthy
+check "new address: the host can receive VMs" wait_until 20 step "skein doctor"
+check "new address: its certificate is valid there" terminal "unset SKEIN_SOCKET; skein status --url https://$new:7443"
+
+guide shut-down-cluster
+power_cycle() {
+    local host
+    for host in hv4 hv3 hv2 hv1; do sim power "$host" off; done
+    for host in hv1 hv2 hv3 hv4; do sim power "$host" on; done
+    sim ctl speed 60 # a simulated boot takes minutes
+}
+booted() { world | jq -e 'all(.guests[]; .running == 1)'; }
+check "shutdown: the cluster is frozen" step "skein freeze"
+check "shutdown: all hosts are switched off and on" power_cycle
+check "shutdown: the hosts boot" wait_until 60 booted
+check "shutdown: time passes normally again" sim ctl speed 1
+check "shutdown: the cluster is healthy" wait_until 60 healthy
+check "shutdown: the freeze has survived" prints "power maintenance" skein freeze --list
+check "shutdown: the freeze ends" step "skein unfreeze"
+check "shutdown: the VMs are protected" wait_until 30 all_protected
+check "shutdown: no VM has changed its host" eval 'guest_on web1 hv1 && guest_on db1 hv3 && guest_on db2 hv4'
+
+guide backup-skein
+check "backup: the cluster has some state" terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
+    skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,db2 db-apart"
+check "backup: the state is exported" step "mkdir -p skein-export"
+check "backup: with the rules and the definitions" terminal \
+    'grep db-apart skein-export/rules.json; test "$(grep -l "<domain" skein-export/vms/*.xml | wc -l)" = 3'
+lose_state_of() { sim agent stop "$1" && as_user rm -r "$cluster/hosts/$1/state" && sim agent start "$1"; }
+check "restore: one voter starts with an empty state directory" lose_state_of hv2
+check "restore: the cluster is healthy again" wait_until 60 healthy
+check "restore: and has kept its rules" eval 'EYE=hv2 wait_until 20 prints db-apart skein rule list'
+lose_all_voters() {
+    local host
+    sim agent stop hv1 hv2 hv3 hv4
+    as_user rm -r "$cluster"/hosts/hv{1,2,3}/state
+    for host in hv1 hv2 hv3 hv4; do edit_config "$host" 's/voters = \[[^]]*\]/voters = [ "hv1", "hv2", "hv4" ]/'; done
+    sim agent start hv1 hv2 hv3 hv4
+}
+check "restore: all voters are lost, and new voters start" lose_all_voters
+check "restore: the hosts report their VMs again" wait_until 60 ha_is '.enabled == false and (.vms | length) == 3'
+check "restore: the rules are lost" fails prints db-apart skein rule list
+check "restore: the users have survived" prints approver skein user list
+check "restore: settings and tags are set again" wait_until 20 step "skein config set"
+check "restore: with their values" terminal "test \$(skein config get limits.total) = 7
+    skein config get sites.ams.hosts | grep hv2; skein tag web1 | grep 'two words'; skein tag hv4 | grep a100"
+
+every_block_has_run() { diff <(echo "$1") <(cd "$REPO/docs" && grep -rF "tested: tests/e2e/docs/32-operations.sh" how-to | wc -l); }
+check "the guides have no further block" every_block_has_run 13
