@@ -6,6 +6,7 @@ import sys
 
 import api
 import commands
+import facts
 import lua
 import mdoc
 import tables
@@ -18,9 +19,10 @@ def read(path: str) -> str:
     return (ROOT / path).read_text(encoding="utf-8")
 
 
-def configuration() -> list[str]:
+def configuration(constants: facts.Constants) -> list[str]:
     manual = mdoc.sections(read("deploy/man/skein-agent.conf.5"))
-    return [mdoc.to_markdown(manual["DESCRIPTION"], level=2, item_headings=True),
+    description = mdoc.to_markdown(manual["DESCRIPTION"], level=2, item_headings=True)
+    return [description, *facts.defaults(read("agent/io/config/config.c"), description, constants),
             "## Example", mdoc.to_markdown(manual["EXAMPLES"])]
 
 
@@ -28,10 +30,17 @@ def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
     """Return the title, the source and the Markdown blocks of each page."""
     metric_files = ["agent/core/api/metrics.c", "agent/io/api_metrics.c"]
     metric_table = "planner/core/model/metrics.h"
+    constants = facts.Constants(ROOT)
     return {
         "cli": ("Command line", "the output of `skein --help` and the manual page skein(1)",
                 commands.page(skein, read("deploy/man/skein.1"))),
-        "configuration": ("Configuration", "the manual page skein-agent.conf(5)", configuration()),
+        "configuration": ("Configuration", "the manual page skein-agent.conf(5) and `agent/io/config/config.c`",
+                          configuration(constants)),
+        "limits": ("Limits", "`tests/lint/reference.d/limits.in` and the constants that it names",
+                   facts.limits(read("tests/lint/reference.d/limits.in"), constants)),
+        "roles": ("Roles", "`agent/core/orders/command_types.h`",
+                  facts.roles(read("agent/core/orders/command_types.h"))),
+        "plan-classes": ("Plan classes", "`agent/core/plan/body.c`", facts.classes(read("agent/core/plan/body.c"))),
         "api": ("REST API", "[openapi.json](../openapi.json)", api.page(read("docs/openapi.json"))),
         "metrics": ("Metrics", ", ".join(f"`{path}`" for path in metric_files) + f" and `{metric_table}`",
                     tables.metrics("\n".join(map(read, metric_files)), read(metric_table))),

@@ -1,0 +1,119 @@
+"""The tables of limits, defaults, roles and plan classes, which come from constants and tables in the C source."""
+import collections
+import pathlib
+import re
+
+from markup import table
+
+SOURCE_DIRECTORIES = ("agent", "planner", "proto", "tls")
+ROLES = {"BY_OPERATOR": ["yes", "", "yes"], "BY_APPROVER": ["", "yes", "yes"], "BY_ADMIN": ["", "", "yes"],
+         "BY_ANY_SIGNER": ["yes", "yes", "yes"]}
+# The commands that sign each type of command_types.h, if that is not "skein" followed by the type's words.
+COMMANDS = {
+    "approve": ["plan approve"], "reject": ["plan reject"], "cancel": ["plan cancel"], "pause": ["plan pause"],
+    "resume": ["plan resume"], "rollback": ["plan rollback"], "migrate": ["migrate", "start"],
+    "order": ["order add", "policy auto"], "order-remove": ["order remove", "policy manual", "drain --site --pause"],
+    "site-drain": ["drain --site"], "release": ["hold --release"], "include": ["except --end"],
+    "roll": ["roll start"], "ha-drill": ["fence drill"], "ha-acknowledge": ["ha acknowledge", "ha forget"],
+    "config-set": ["tag"], "leftover-release": ["leftovers --release"],
+}
+
+
+class Constants:
+    """The macros of the C source. A name that several files define must be given as FILE:NAME."""
+
+    def __init__(self, root: pathlib.Path) -> None:
+        self.bodies: dict[str, set[str]] = collections.defaultdict(set)
+        for path in (path for directory in SOURCE_DIRECTORIES for path in (root / directory).rglob("*.[ch]")):
+            for name, body in re.findall(r"^#define (\w+) +(.*?) *(?:/\*.*)?$", path.read_text(encoding="utf-8"), re.M):
+                self.bodies[name].add(body)
+                self.bodies[f"{path.name}:{name}"].add(body)
+
+    def body(self, name: str) -> str:
+        if len(self.bodies[name]) != 1:
+            raise SystemExit(f"reference: the source has {len(self.bodies[name])} definitions of {name}")
+        return next(iter(self.bodies[name]))
+
+    def number(self, expression: str) -> float:
+        """Evaluate an arithmetic expression of C."""
+        plain = re.sub(r"\(size_t\)|(?<=\d)[uU]\b", "", expression)
+        plain = re.sub(r"\b[A-Z]\w+", lambda name: str(int(self.number(self.body(name[0])))), plain)
+        if not re.fullmatch(r"[\d.e<*+() -]+", plain):
+            raise SystemExit(f"reference: cannot evaluate {expression}")
+        return float(eval(plain))
+
+
+def count(value: float) -> str:
+    return f"{int(value):,}" if value.is_integer() else str(value)
+
+
+def size(value: float) -> str:
+    for unit, shift in (("GiB", 30), ("MiB", 20), ("KiB", 10)):
+        if value % (1 << shift) == 0:
+            return f"{int(value) >> shift} {unit}"
+    return f"{count(value)} bytes"
+
+
+def limits(template: str, constants: Constants) -> list[str]:
+    """Fill in {NAME} as a number, {size NAME} in KiB or MiB, and {text NAME} as the length that fits a buffer."""
+    def fill(field: re.Match[str]) -> str:
+        value = constants.number(constants.body(field[2]))
+        if field[1] == "size":
+            return size(value)
+        return count(value - 1 if field[1] == "text" else value)
+
+    return [re.sub(r"\{(?:(size|text) )?([\w.:]+)\}", fill, template).rstrip("\n")]
+
+
+def check_described(key: str, default: str, description: str) -> None:
+    """The manual page states each default in prose, which must name the number that the program uses."""
+    section = re.search(rf"^### [^\n]*{re.escape(key)}.*?(?=^#|\Z)", description, re.M | re.S)
+    if section is None or default.replace(",", "") not in re.findall(r"\d+(?:\.\d+)?", section[0].replace(",", "")):
+        raise SystemExit(f"reference: skein-agent.conf.5 does not give the default {default} of {key}")
+
+
+def defaults(config: str, description: str, constants: Constants) -> list[str]:
+    rows = []
+    for kind, group, name, rest in re.findall(r'^    (STRING|INT|NUMBER)\("(\w*)", "(\w+)",\s+[\w.]+,\s+(.*?)\),$',
+                                              config, re.M | re.S):
+        key = f"`{group}.{name}`" if group else f"`{name}`"
+        if kind != "STRING":
+            default, least, most = (count(constants.number(part)) for part in rest.split(",")[:3])
+            check_described(key, default, description)
+            rows.append([key, default, f"{least} to {most}"])
+            continue
+        text = rest.split(",", 1)[1].strip()
+        if text not in ("NULL", '""'):
+            rows.append([key, f"`{text if text.startswith(chr(34)) else constants.body(text)}`", ""])
+    if len(rows) < 40:
+        raise SystemExit("reference: facts.py cannot read the table of keys in config.c")
+    return ["## Defaults and ranges", "The table omits the keys that are empty by default.",
+            table(["Key", "Default", "Range"], sorted(rows))]
+
+
+def roles(header: str) -> list[str]:
+    found = re.findall(r'X\(\w+, "([a-z-]+)", "/[^"]+",[\s\\]+(\w+),', header)
+    rows = [[f"`skein {command}`", *ROLES[signers]]
+            for kind, signers in found for command in COMMANDS.get(kind, [kind.replace("-", " ")])]
+    if len(found) < 30:
+        raise SystemExit("reference: facts.py cannot read the rows of command_types.h")
+    return ["Every [role](../concepts/users-and-certificates.md#roles), including `viewer`, can read the cluster "
+            "state.\nA command that changes the cluster needs one of the marked roles.",
+            table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows)),
+            "The following commands always need the admin role:",
+            "- `skein config set` and `skein config unset`\n"
+            "- `skein start --xml`\n"
+            "- `skein tag` for a key that an approval rule uses\n"
+            "- `skein unfreeze` for another user's freeze\n"
+            "- Changes of the roster with `skein user` and `skein roster`"]
+
+
+def classes(source: str) -> list[str]:
+    found = re.findall(r'^    \{"([a-z]+)", (\d), \w+, (true|false)\}, +/\* (.*) \*/$', source, re.M)
+    if len(found) < 5:
+        raise SystemExit("reference: facts.py cannot read the table of classes in body.c")
+    return ["Each plan has a [class](../concepts/policies.md#classes).\n"
+            "If the limit on concurrent migrations is reached, priority 1 gets the next free slot.",
+            table(["Class", "Purpose", "Priority", "Overrides `skein hold`"],
+                  [[f"`{name}`", purpose, str(int(rank) + 1), "yes" if moves_held == "true" else "no"]
+                   for name, rank, moves_held, purpose in found])]
