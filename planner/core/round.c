@@ -59,6 +59,42 @@ void round_prefer(json_t *snapshot, const struct round_ask *ask)
                                         "vms", vms, "hosts", avoided));
 }
 
+void round_prefer_in_model(struct model *m, const struct plan_request *request)
+{
+    struct model_rule rule = {.name = RULE_NAME,
+                              .type = RULE_NOT_ON,
+                              .weight = (milli)RULE_WEIGHT * 1000,
+                              .level = QUANTITY_UNKNOWN,
+                              .vms = arena_array(&m->arena, (size_t)m->n_vms, sizeof(int)),
+                              .hosts = arena_array(&m->arena, (size_t)m->n_hosts, sizeof(int)),
+                              .minimum = QUANTITY_UNKNOWN,
+                              .maximum = QUANTITY_UNKNOWN};
+    m->limits.n_plus = MAX(m->limits.n_plus, request->n_plus);
+    for (int h = 0; h < m->n_hosts; h++)
+        if (m->hosts[h].state != HOST_DRAINING &&
+            plan_request_names(request->waiting, m->hosts[h].name))
+            rule.hosts[rule.n_hosts++] = h;
+    for (int v = 0; v < m->n_vms; v++)
+        if (m->vms[v].host != MODEL_NONE &&
+            plan_request_names(request->hosts, m->hosts[m->vms[v].host].name))
+            rule.vms[rule.n_vms++] = v;
+    if (rule.n_hosts == 0 || rule.n_vms == 0)
+        return;
+    struct model_rule *rules = arena_array(&m->arena, (size_t)m->n_rules + 1, sizeof *rules);
+    for (int i = 0; i < m->n_rules; i++)
+        rules[i] = m->rules[i];
+    rules[m->n_rules++] = rule;
+    m->rules = rules;
+}
+
+int round_running_vms(const struct model *m, int host)
+{
+    int n = 0;
+    for (int i = 0; i < m->hosts[host].n_vms; i++)
+        n += vm_takes_resources(&m->vms[m->hosts[host].vms[i]]);
+    return n;
+}
+
 static int parse(const json_t *snapshot, struct model **ret, struct err *err)
 {
     _cleanup_(freep) char *dump = NULL;

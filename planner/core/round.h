@@ -9,7 +9,8 @@
 
 #include <jansson.h>
 
-#include "proto/base/err.h"
+#include "planner/core/model/model.h"
+#include "planner/core/plan_request.h"
 
 struct round_ask {
     const json_t *waiting; /* names of the hosts whose turn is still to come */
@@ -20,6 +21,11 @@ struct round_ask {
 /* For the drain of the hosts that are draining in it: a should rule that keeps their VMs off those
  * that wait, and the limit n_plus. */
 void round_prefer(json_t *snapshot, const struct round_ask *ask);
+
+/* The same for the drain of the request's hosts, which are draining in the model. */
+void round_prefer_in_model(struct model *m, const struct plan_request *request);
+
+int round_running_vms(const struct model *m, int host);
 
 /* The hosts that are next: all of one failure domain, without which all VMs have a place, n_plus
  * holds and most voters are there. A new reference:

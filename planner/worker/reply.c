@@ -74,14 +74,16 @@ static bool value_is_plain(const json_t *v, int depth)
 }
 
 /* The worker's own refusal. Its code is believed only among those that a policy run can have. */
-static int reported_error(const json_t *e, struct err *err)
+static int reported_error(const json_t *e, enum worker_task task, struct err *err)
 {
     const char *code = json_string_value(json_object_get(e, "code"));
     const char *message = json_string_value(json_object_get(e, "message"));
     if (code == NULL || message == NULL || message[0] == '\0')
         return err_set(err, ERR_POLICY, "the policy worker reported an error without a message");
     enum err_code c = err_from_name(code);
-    if (c != ERR_INVALID && c != ERR_LIMIT && c != ERR_NO_MEMORY && c != ERR_INTERNAL)
+    bool names_unknown = task == WORKER_REQUEST && c == ERR_NOT_FOUND;
+    if (!names_unknown && c != ERR_INVALID && c != ERR_LIMIT && c != ERR_NO_MEMORY &&
+        c != ERR_INTERNAL)
         c = ERR_POLICY;
     return err_set(err, c, "%s", message);
 }
@@ -144,6 +146,8 @@ static int check_body(const struct worker_result *r, enum worker_task task, stru
                    ? 0
                    : err_set(err, ERR_POLICY,
                              "the policy worker's response contains no policy description");
+    if (task == WORKER_REQUEST && r->body == NULL && r->notes != NULL)
+        return 0;
     if (r->body == NULL)
         return err_set(err, ERR_POLICY, "the policy worker's response contains no plan");
     _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
@@ -167,7 +171,7 @@ int reply_parse(const char *text, size_t len, enum worker_task task, struct work
         return err_set(err, ERR_POLICY, "the policy worker's response is malformed");
     json_t *failure = json_object_get(doc, "error");
     if (failure != NULL)
-        return reported_error(failure, err);
+        return reported_error(failure, task, err);
     _cleanup_(worker_result_done) struct worker_result r = {0};
     if (take_fields(doc, &r, err) < 0 || check_body(&r, task, err) < 0)
         return -(int)err->code;

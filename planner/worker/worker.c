@@ -188,7 +188,8 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     snprintf(w->name, sizeof w->name, "%s", display_name(req->policy_name));
     w->limits = req->limits;
     worker_limits_default(&w->limits);
-    bool scales = req->task == WORKER_PLAN || req->task == WORKER_PLACE;
+    bool scales =
+        req->task == WORKER_PLAN || req->task == WORKER_PLACE || req->task == WORKER_REQUEST;
     worker_limits_scale(&w->limits, scales ? req->snapshot_len : 0);
     if (req->task == WORKER_PLACE) /* all active policies share this time */
         w->limits.lua_ms *= 8;

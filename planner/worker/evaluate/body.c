@@ -162,7 +162,7 @@ static bool is_urgent(const struct evaluation *e)
     return false;
 }
 
-int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
+void evaluation_complete(struct evaluation *e)
 {
     add_refusals(e);
     if (e->triggered && e->unguarded[0] != '\0')
@@ -171,6 +171,11 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
         refuse_allowance(e);
     repair_texts(e->result);
     explain_nothing(e);
+}
+
+int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
+{
+    evaluation_complete(e);
     struct plan_origin origin = {.policy_name = e->policy.name,
                                  .policy_digest = e->policy.digest,
                                  .tzdata = tzdata_version_used(),

@@ -96,7 +96,9 @@ int evaluation_add_rules(struct evaluation *e, struct hooks *hooks, struct err *
 int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *clock, uint64_t seed,
                        struct sandbox_coverage *coverage, struct sandbox **ret, struct err *err);
 
-/* The plan's body, from a finished evaluation; a new reference. */
+/* Adds the policy's refusals and explanations to the result of a finished evaluation. */
+void evaluation_complete(struct evaluation *e);
+/* The same, and returns the plan's body; a new reference. */
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err);
 
 /* What people should know of its snapshot and its scores: [text]; a new reference. */

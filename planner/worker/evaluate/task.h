@@ -26,6 +26,7 @@ enum worker_task {
     WORKER_TEST,     /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
     WORKER_VALIDATE, /* does the policy still allow these moves? See validate.h */
     WORKER_PLACE,    /* choose hosts for VMs; see placement.h */
+    WORKER_REQUEST,  /* any planning request (plan/planning.h); WORKER_PLAN is the kind "policy" */
 };
 
 struct fork_server;
@@ -52,7 +53,7 @@ struct worker_request {
     const char *test;                      /* WORKER_TEST: Lua source */
     size_t test_len;
     const char *test_name;
-    const char *moves; /* WORKER_VALIDATE, WORKER_PLACE: JSON */
+    const char *moves; /* WORKER_VALIDATE, WORKER_PLACE, WORKER_REQUEST: JSON */
     struct worker_limits limits;
 };
 

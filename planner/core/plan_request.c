@@ -1,0 +1,181 @@
+#include "planner/core/plan_request.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "proto/base/util.h"
+
+#define NUMBER_MAX 1000000
+
+static const struct kind {
+    const char *name, *members, *required;
+} kinds[] = {
+
+#define X(name, text, members, required) {text, members, required},
+    PLAN_KINDS(X)
+#undef X
+};
+
+enum member_type { FLAG, NUMBER, TEXT, OBJECT, NAMES, RECORDS };
+
+#define MEMBER(name, type, ...)                                                                    \
+    {                                                                                              \
+#name, type, offsetof(struct plan_request, name),                                          \
+        {                                                                                          \
+            __VA_ARGS__                                                                            \
+        }                                                                                          \
+    }
+
+static const struct member {
+    const char *name;
+    enum member_type type;
+    size_t offset;
+    const char *keys[2]; /* RECORDS: each record has strings under these keys */
+} members[] = {
+    MEMBER(preview, FLAG, NULL),      MEMBER(hosts, NAMES, NULL),
+    MEMBER(vms, NAMES, NULL),         MEMBER(moves, RECORDS, "vm", "to"),
+    MEMBER(order, OBJECT, NULL),      MEMBER(concurrency, NUMBER, NULL),
+    MEMBER(fallback, TEXT, NULL),     MEMBER(fallbacks, RECORDS, "uuid", "fallback"),
+    MEMBER(shut_off, FLAG, NULL),     MEMBER(waiting, NAMES, NULL),
+    MEMBER(parallel, NUMBER, NULL),   MEMBER(n_plus, NUMBER, NULL),
+    MEMBER(parameters, OBJECT, NULL), MEMBER(copy_storage, FLAG, NULL),
+    MEMBER(class, TEXT, NULL),        MEMBER(reason, TEXT, NULL),
+};
+
+static bool has_word(const char *words, const char *word)
+{
+    while (*words != '\0') {
+        size_t len = strcspn(words, " ");
+        if (len == strlen(word) && strncmp(words, word, len) == 0)
+            return true;
+        words += len + strspn(words + len, " ");
+    }
+    return false;
+}
+
+/* NULL if a request of this kind has no such member. */
+static const struct member *find_member(const struct kind *kind, const char *name)
+{
+    if (strcmp(name, "preview") != 0 && !has_word(kind->members, name))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++)
+        if (strcmp(members[i].name, name) == 0)
+            return &members[i];
+    return NULL;
+}
+
+static bool is_item(const struct member *member, const json_t *item)
+{
+    if (member->type == NAMES)
+        return json_is_string(item);
+    return json_is_string(json_object_get(item, member->keys[0])) &&
+           json_is_string(json_object_get(item, member->keys[1]));
+}
+
+static bool is_list(const struct member *member, const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (!is_item(member, json_array_get(list, i)))
+            return false;
+    return json_is_array(list);
+}
+
+static int read_member(const struct member *m, const json_t *value, void *field, struct err *err)
+{
+    switch (m->type) {
+    case FLAG:
+        if (!json_is_boolean(value))
+            return err_set(err, ERR_INVALID, "\"%s\" must be true or false", m->name);
+        *(bool *)field = json_is_true(value);
+        return 0;
+    case NUMBER:
+        if (!json_is_integer(value) || json_integer_value(value) < 0 ||
+            json_integer_value(value) > NUMBER_MAX)
+            return err_set(err, ERR_INVALID, "\"%s\" must be a whole number from 0 to %d", m->name,
+                           NUMBER_MAX);
+        *(int64_t *)field = json_integer_value(value);
+        return 0;
+    case TEXT:
+        if (!json_is_string(value))
+            return err_set(err, ERR_INVALID, "\"%s\" must be a string", m->name);
+        *(const char **)field = json_string_value(value);
+        return 0;
+    case OBJECT:
+        if (!json_is_object(value))
+            return err_set(err, ERR_INVALID, "\"%s\" must be an object", m->name);
+        break;
+    case NAMES:
+        if (!is_list(m, value))
+            return err_set(err, ERR_INVALID, "\"%s\" must be a list of strings", m->name);
+        break;
+    case RECORDS:
+        if (!is_list(m, value))
+            return err_set(err, ERR_INVALID,
+                           "\"%s\" must be a list of objects with the strings \"%s\" and \"%s\"",
+                           m->name, m->keys[0], m->keys[1]);
+        break;
+    }
+    *(const json_t **)field = value;
+    return 0;
+}
+
+static int read_kind(const json_t *doc, enum plan_kind *ret, struct err *err)
+{
+    const char *name = json_string_value(json_object_get(doc, "kind"));
+    _cleanup_(buf_done) struct buf all = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        if (name != NULL && strcmp(kinds[i].name, name) == 0) {
+            *ret = (enum plan_kind)i;
+            return 0;
+        }
+        buf_addf(&all, "%s%s", i > 0 ? ", " : "", kinds[i].name);
+    }
+    return err_set(err, ERR_INVALID, "\"kind\" must be one of %s", all.data);
+}
+
+static int read_request(const json_t *doc, struct plan_request *request, struct err *err)
+{
+    const char *name;
+    json_t *value;
+    if (read_kind(doc, &request->kind, err) < 0)
+        return -(int)err->code;
+    const struct kind *kind = &kinds[request->kind];
+    json_object_foreach((json_t *)(uintptr_t)doc, name, value)
+    {
+        if (strcmp(name, "kind") == 0)
+            continue;
+        const struct member *member = find_member(kind, name);
+        if (member == NULL)
+            return err_set(err, ERR_INVALID, "the kind \"%s\" has no member \"%.64s\"", kind->name,
+                           name);
+        if (read_member(member, value, (char *)request + member->offset, err) < 0)
+            return -(int)err->code;
+    }
+    if (kind->required != NULL && json_object_get(doc, kind->required) == NULL)
+        return err_set(err, ERR_INVALID, "\"%s\" is missing", kind->required);
+    return 0;
+}
+
+int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err)
+{
+    struct plan_request request = {0};
+    if (read_request(doc, &request, err) < 0)
+        return err_wrap(err, "planning request");
+    *ret = request;
+    return 0;
+}
+
+bool plan_request_uses_drain_policy(const struct plan_request *request)
+{
+    return request->kind == PLAN_KIND_DRAIN || request->kind == PLAN_KIND_ROLL;
+}
+
+bool plan_request_names(const json_t *names, const char *name)
+{
+    for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {
+        const char *listed = json_string_value(json_array_get(names, i));
+        if (listed != NULL && strcmp(listed, name) == 0)
+            return true;
+    }
+    return false;
+}

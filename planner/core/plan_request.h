@@ -1,0 +1,82 @@
+/* plan_request.h - a request for a plan. Pure.
+ *
+ * A request travels as a JSON object, from a client to the leader and from the leader to the
+ * worker. planner/worker/plan/planning.h answers it. A preview is the same request as the real
+ * plan, plus the changes that the user has not signed yet, and its answer is not stored. */
+#ifndef SKEIN_PLANNER_CORE_PLAN_REQUEST_H
+#define SKEIN_PLANNER_CORE_PLAN_REQUEST_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/base/err.h"
+
+/* The seed of every request that can be previewed. With a random seed, a preview and its plan would
+ * choose differently between equally good hosts. */
+#define PLAN_REQUEST_SEED 1
+
+/* X(name, text, the members that the kind may have, the member that it must have) */
+#define PLAN_KINDS(X)                                                                              \
+    /* The plan of a policy. */                                                                    \
+    X(POLICY, "policy", "", NULL)                                                                  \
+    /* The plan of the drain policy if the hosts were draining. */                                 \
+    X(DRAIN, "drain", "hosts concurrency fallback fallbacks shut_off waiting n_plus", "hosts")     \
+    /* Migrations to named hosts: a user's request, a restore or a rollback. */                    \
+    X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
+    /* A wake test of one host. */                                                                 \
+    X(DRILL, "drill", "hosts class reason", "hosts")                                               \
+    /* The next wave of a site drain. A preview has all remaining waves. */                        \
+    X(WAVE, "wave", "order shut_off class reason", "order")                                        \
+    /* The next hosts of a rolling update. A preview has all remaining waves. */                   \
+    X(ROLL, "roll", "waiting parallel n_plus", "waiting")                                          \
+    /* The VMs that could not restart if their host failed. */                                     \
+    X(RESTART, "restart", "hosts vms", NULL)
+
+enum plan_kind {
+
+#define X(name, text, members, required) PLAN_KIND_##name,
+    PLAN_KINDS(X)
+#undef X
+};
+
+/* Each field is the JSON member of the same name, and is NULL, 0 or false if that is absent.
+ * Everything is borrowed from the JSON object. */
+struct plan_request {
+    enum plan_kind kind;
+    bool preview; /* the answer is only shown, so it has an outcome instead of a plan */
+
+    /* The subjects. */
+    const json_t *hosts; /* [NAME] */
+    const json_t *vms;   /* [UUID]: only these VMs restart */
+    const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
+    const json_t *order; /* of a site drain, as site_waves.h describes it */
+
+    /* The options of a drain. */
+    int64_t concurrency;
+    const char *fallback;
+    const json_t *fallbacks; /* [{"uuid", "fallback"}] */
+    bool shut_off;           /* also choose hosts for the VMs that are shut off */
+
+    /* The terms of a rolling update. */
+    const json_t *waiting; /* [NAME] of the hosts that have not had their turn */
+    int64_t parallel;      /* the largest number of hosts in a wave */
+    int64_t n_plus;        /* this many further hosts may fail meanwhile */
+
+    /* The options of migrations. */
+    const json_t *parameters; /* model/migration.h; includes the deadline */
+    bool copy_storage;        /* local disks may be copied, whatever the parameters say */
+
+    const char *class, *reason; /* for the plan's body */
+};
+
+/* Checks the members and their types. The names are checked later, against the snapshot. */
+int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err);
+
+/* Does the drain policy take part in the answer? */
+bool plan_request_uses_drain_policy(const struct plan_request *request);
+
+/* Does this list of strings contain the name? Both may be NULL. */
+bool plan_request_names(const json_t *names, const char *name);
+
+#endif

@@ -1,0 +1,64 @@
+/* What the worker answers to each task. */
+#include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/evaluate/placement.h"
+#include "planner/worker/evaluate/testing.h"
+#include "planner/worker/evaluate/trial.h"
+#include "planner/worker/evaluate/validate.h"
+#include "planner/worker/plan/planning.h"
+#include "proto/canon.h"
+
+static json_t *error_answer(const struct err *err)
+{
+    _cleanup_(freep) char *text = sandbox_clean_text(err->msg, strlen(err->msg));
+    return json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err->code), "message", text);
+}
+
+static int answer_request(const struct worker_request *req, struct sandbox_clock *clock,
+                          json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_(model_freep) struct model *model = NULL;
+    struct plan_request request = {.kind = PLAN_KIND_POLICY};
+    if (req->task == WORKER_REQUEST &&
+        (canon_parse(req->moves, strlen(req->moves), "planning request", &doc, err) < 0 ||
+         plan_request_read(doc, &request, err) < 0))
+        return -(int)err->code;
+    if (model_parse(req->snapshot, req->snapshot_len, &model, err) < 0)
+        return -(int)err->code;
+    return planning_run(&(struct planning){&request, req, model, clock}, ret, err);
+}
+
+static json_t *answer_task(const struct worker_request *req, struct sandbox_clock *clock)
+{
+    struct err err = {0};
+    json_t *answer = NULL;
+    switch (req->task) {
+    case WORKER_PLAN:
+    case WORKER_REQUEST:
+        return answer_request(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_CHECK:
+        return policy_trial(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_VALIDATE:
+        return policy_validate(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_PLACE:
+        return placement_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    case WORKER_TEST:
+        return testing_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
+    }
+    return NULL;
+}
+
+char *worker_answer(const struct worker_request *req, struct sandbox_clock *clock, size_t *ret_len)
+{
+    _cleanup_json_ json_t *answer = answer_task(req, clock);
+    struct err err = {0};
+    char *text = NULL;
+    if (answer == NULL)
+        err_set(&err, ERR_INTERNAL, "the policy worker could not write its response");
+    else if (canon_dump(answer, &text, ret_len, &err) == 0)
+        return text;
+    _cleanup_json_ json_t *failure = error_answer(&err);
+    int rc = canon_dump(failure, &text, ret_len, &err);
+    REQUIRE(rc == 0);
+    return text;
+}

@@ -1,0 +1,193 @@
+/* drain.c - the plan of the drain policy for hosts that are not draining yet. */
+#include "planner/core/round.h"
+#include "planner/worker/plan/planning_priv.h"
+
+/* ---- the assumed changes ---- */
+
+/* NULL if the VM has no fallback of its own. */
+static const char *own_fallback(const struct plan_request *request, const struct model_vm *vm)
+{
+    for (size_t i = 0; i < json_array_size(request->fallbacks); i++) {
+        const json_t *item = json_array_get(request->fallbacks, i);
+        if (strcmp(json_string_value(json_object_get(item, "uuid")), vm->id) == 0)
+            return json_string_value(json_object_get(item, "fallback"));
+    }
+    return NULL;
+}
+
+/* Makes the changes that the signed command makes to a snapshot (agent/core/fleet/snapshot.c). */
+static int assume_draining(struct model *m, const struct plan_request *request, struct err *err)
+{
+    for (size_t i = 0; i < json_array_size(request->hosts); i++) {
+        int index;
+        if (planning_find_host(m, json_array_get(request->hosts, i), &index, err) < 0)
+            return -(int)err->code;
+        struct model_host *host = &m->hosts[index];
+        if (host->state != HOST_OFFLINE && host->state != HOST_STANDBY &&
+            host->state != HOST_QUARANTINE)
+            host->state = HOST_DRAINING;
+        host->drain_fallback = request->fallback;
+        for (int k = 0; k < host->n_vms; k++)
+            m->vms[host->vms[k]].drain_fallback = own_fallback(request, &m->vms[host->vms[k]]);
+    }
+    if (request->concurrency > 0)
+        m->limits.total = MIN(m->limits.total, request->concurrency);
+    if (request->waiting != NULL)
+        round_prefer_in_model(m, request);
+    return 0;
+}
+
+int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err)
+{
+    ret->model = planning_copy(p->model);
+    if (assume_draining(ret->model, p->request, err) < 0)
+        return -(int)err->code;
+    /* A rolling update evaluates the policy many times, and each time has the policy's limit. */
+    if (p->clock != NULL)
+        p->clock->used_ns = 0;
+    ret->e = (struct evaluation){.req = p->task, .clock = p->clock, .model = ret->model};
+    if (evaluation_run(&ret->e, err) < 0)
+        return -(int)err->code;
+    evaluation_complete(&ret->e);
+    return 0;
+}
+
+void drain_done(struct drain *d)
+{
+    if (d->e.req != NULL)
+        evaluation_done(&d->e);
+    model_free(d->model);
+}
+
+/* ---- the outcome ---- */
+
+/* A refusal of all hosts explains more than a refusal of one host. NULL if there is none. */
+static const struct planner_refusal *refusal_of(const struct planner_result *r, int vm)
+{
+    const struct planner_refusal *found = NULL;
+    for (int i = 0; i < r->n_refusals; i++) {
+        const struct planner_refusal *x = &r->refusals[i];
+        if (x->vm == vm && (found == NULL || (found->host != MODEL_NONE && x->host == MODEL_NONE)))
+            found = x;
+    }
+    return found;
+}
+
+static const struct planner_action *action_of(const struct planner_result *r, int vm)
+{
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].vm == vm)
+            return &r->actions[i];
+    return NULL;
+}
+
+/* A drain does not stop a VM for an obstacle that can pass. */
+static const char *fallback_taken(const struct plan_request *request, const struct model_vm *vm,
+                                  bool is_stopped)
+{
+    const char *ordered = own_fallback(request, vm);
+    if (ordered == NULL)
+        ordered = request->fallback;
+    if (ordered != NULL && (is_stopped || strcmp(ordered, "skip") == 0))
+        return ordered;
+    return "wait";
+}
+
+static json_t *blocked_vm(const struct plan_request *request, const struct drain *d, int v)
+{
+    const struct planner_result *r = d->e.result;
+    const struct planner_refusal *why = refusal_of(r, v);
+    const struct model_vm *vm = &d->model->vms[v];
+    const char *code = fit_code_name(FIT_POLICY), *relax = NULL;
+    const char *message = "the drain policy does not select this VM";
+    if (why != NULL) {
+        code = why->code;
+        message = why->why.message;
+        if (why->why.relax[0] != '\0')
+            relax = why->why.relax;
+    } else if (r->n_actions == 0) {
+        message = r->reason;
+    }
+    return json_pack("{s:s, s:s?, s:s, s:o, s:s, s:s?, s:o}", "vm", vm_label(vm), "uuid", vm->uuid,
+                     "host", d->model->hosts[vm->host].name, "code", planning_text(code), "message",
+                     message, "relax", relax, "fallback",
+                     planning_text(fallback_taken(request, vm, action_of(r, v) != NULL)));
+}
+
+json_t *drain_blocked(const struct plan_request *request, const struct drain *d)
+{
+    const struct model *m = d->model;
+    json_t *list = json_array();
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        if (vm->host == MODEL_NONE || vm->in_flight || !vm_takes_resources(vm) ||
+            !plan_request_names(request->hosts, m->hosts[vm->host].name))
+            continue;
+        const struct planner_action *action = action_of(d->e.result, v);
+        if (action == NULL || action->type != PLAN_MIGRATE)
+            json_array_append_new(list, blocked_vm(request, d, v));
+    }
+    return list;
+}
+
+static const char *host_name(const struct model *m, int host)
+{
+    return host != MODEL_NONE ? m->hosts[host].name : NULL;
+}
+
+/* The VMs that are already migrating from or to these hosts. */
+static json_t *moving_json(const struct model *m, const json_t *hosts)
+{
+    json_t *list = json_array();
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
+        if (!vm->in_flight)
+            continue;
+        const char *from = host_name(m, vm->host), *to = host_name(m, vm->in_flight_to);
+        bool arrives = plan_request_names(hosts, to);
+        if (arrives || plan_request_names(hosts, from))
+            json_array_append_new(list, json_pack("{s:s, s:s?, s:s?, s:b}", "vm", vm_label(vm),
+                                                  "from", from, "to", to, "arrives", arrives));
+    }
+    return list;
+}
+
+static json_t *hosts_json(const struct model *m, const json_t *hosts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        int h = model_find_host(m, json_string_value(json_array_get(hosts, i)));
+        json_array_append_new(list, json_pack("{s:s, s:i}", "host", m->hosts[h].name, "vms",
+                                              round_running_vms(m, h)));
+    }
+    return list;
+}
+
+json_t *drain_wakes(const struct drain *d)
+{
+    const struct model *m = d->model;
+    const struct planner_result *r = d->e.result;
+    json_t *list = json_array();
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_WAKE)
+            json_array_append_new(list, json_string(m->hosts[r->actions[i].to].name));
+    return list;
+}
+
+int planning_drain(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_(drain_done) struct drain d = {0};
+    if (drain_evaluate(p, &d, err) < 0)
+        return -(int)err->code;
+    const struct model *m = d.model;
+    const struct planner_result *r = d.e.result;
+    const json_t *hosts = p->request->hosts;
+    json_t *shut_off = planning_shut_off(m, hosts);
+    if (p->request->shut_off)
+        planning_place_shut_off(m, NULL, &d.e, shut_off);
+    *ret = planning_outcome(json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "policy", d.e.policy.name, "hosts",
+        hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_moves_json(m, r),
+        "wakes", drain_wakes(&d), "blocked", drain_blocked(p->request, &d), "shut_off", shut_off,
+        "ms", (json_int_t)r->makespan_ms));
+    return 0;
+}

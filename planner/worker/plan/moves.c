@@ -1,0 +1,248 @@
+/* moves.c - plans whose subjects and destinations are named: a user's request, a restore, a
+ * rollback and a wake test. */
+#include <stdio.h>
+
+#include "planner/worker/plan/planning_priv.h"
+
+struct named_moves {
+    const struct planning *p;
+    struct model *model; /* a copy */
+    struct planner_move *moves;
+    int n;
+    struct migration_choice how;
+};
+
+static void named_moves_done(struct named_moves *x)
+{
+    model_free(x->model);
+    free(x->moves);
+}
+
+static bool has_class(const struct planning *p, const char *class)
+{
+    return strcmp(planning_class(p), class) == 0;
+}
+
+static int find_move(const struct model *m, const json_t *move, struct planner_move *ret,
+                     struct err *err)
+{
+    const char *vm = json_string_value(json_object_get(move, "vm"));
+    const char *to = json_string_value(json_object_get(move, "to"));
+    *ret = (struct planner_move){model_find_vm(m, vm), model_find_host(m, to)};
+    if (ret->vm < 0)
+        return err_set(err, ERR_NOT_FOUND, "unknown VM %s", vm);
+    if (ret->to == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "unknown host %s", to);
+    return 0;
+}
+
+/* A user's move must name a known VM and host. A restore or a rollback skips the VMs that are gone
+ * or have returned already. */
+static int find_moves(struct named_moves *x, struct err *err)
+{
+    const json_t *list = x->p->request->moves;
+    bool is_strict = has_class(x->p, "user");
+    x->moves = xcalloc(json_array_size(list) + 1, sizeof *x->moves);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        struct planner_move *move = &x->moves[x->n];
+        struct err ignored;
+        int rc = find_move(x->model, json_array_get(list, i), move, is_strict ? err : &ignored);
+        if (rc < 0 && is_strict)
+            return rc;
+        if (rc == 0 && (is_strict || x->model->vms[move->vm].host != move->to))
+            x->n++;
+    }
+    if (x->n == 0)
+        return err_set(err, ERR_NOT_FOUND,
+                       "there is nothing to migrate: every requested VM is either unknown or "
+                       "already on its destination");
+    return 0;
+}
+
+/* A plan of actions that need no search, with one step for each action. */
+static int fixed_plan(const struct planning *p, const struct model *m,
+                      struct planner_action *actions, int n, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
+    const struct planner_result result = {.actions = actions,
+                                          .n_actions = n,
+                                          .n_steps = n,
+                                          .stopped_by = "",
+                                          .before = none,
+                                          .after = none};
+    return planning_plan(p, m, &result, ret, err);
+}
+
+/* ---- moving a disk ---- */
+
+static bool has_pool(const struct model_host *h, const char *name)
+{
+    for (int i = 0; i < h->n_storage; i++)
+        if (strcmp(h->storage[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Why the disk cannot move, or NULL; to be freed. Only the host knows the disk's size, so the host
+ * checks the free space. */
+static char *disk_obstacle(const struct named_moves *x)
+{
+    const struct model_vm *vm = &x->model->vms[x->moves[0].vm];
+    const struct model_host *host = &x->model->hosts[x->moves[0].to];
+    if (vm->host != x->moves[0].to || vm->in_flight)
+        return xasprintf("VM %s is not on %s, or is being migrated", vm_label(vm), host->name);
+    if (vm->state != VM_RUNNING)
+        return xasprintf(
+            "VM %s is %s, and only the disk of a running VM can move to another pool; %s",
+            vm_label(vm), vm->state == VM_PAUSED ? "paused" : "not running",
+            vm->state == VM_PAUSED ? "resume the VM first (virsh resume)" : "start the VM first");
+    if (!has_pool(host, x->how.pool))
+        return xasprintf("host %s has no active pool %s", host->name, x->how.pool);
+    return NULL;
+}
+
+static int move_disk(const struct named_moves *x, json_t **ret, struct err *err)
+{
+    const struct planner_move at = x->moves[0];
+    _cleanup_(freep) char *obstacle = disk_obstacle(x);
+    if (obstacle != NULL) {
+        *ret = planning_nothing(obstacle);
+        return 0;
+    }
+    struct planner_action copy = {
+        .type = PLAN_COPY_STORAGE, .vm = at.vm, .from = at.to, .to = at.to, .how = x->how};
+    snprintf(copy.reason, sizeof copy.reason, "disk %s goes to pool %s", x->how.disks, x->how.pool);
+    return fixed_plan(x->p, x->model, &copy, 1, ret, err);
+}
+
+/* ---- migrations ---- */
+
+static json_t *refusal_json(const char *code, const struct fit_refusal *why)
+{
+    return json_pack("{s:s, s:o, s:o}", "code", code, "message", planning_text(why->message),
+                     "relax", planning_text(why->relax));
+}
+
+/* Takes refused. */
+static json_t *refused_answer(const char *why, json_t *refused)
+{
+    json_t *answer = planning_nothing(why);
+    json_object_set_new(json_object_get(answer, "notes"), "refused", refused);
+    return answer;
+}
+
+/* Only the definition of a shut-off VM moves, so no search is needed. */
+static int move_offline(const struct named_moves *x, json_t **ret, struct err *err)
+{
+    const struct planner_move at = x->moves[0];
+    const struct model_vm *vm = &x->model->vms[at.vm];
+    struct fit_refusal why = {0};
+    _cleanup_(freep) char *obstacle = NULL;
+    if (vm->state != VM_STOPPED) {
+        obstacle = xasprintf("VM %s is not shut off; an offline migration moves only the "
+                             "definition of a VM that is shut off",
+                             vm_label(vm));
+        *ret = planning_nothing(obstacle);
+        return 0;
+    }
+    if (fit_offline(x->model, at.vm, at.to, &why) != FIT_OK) {
+        const char *code = fit_code_name(why.code);
+        obstacle = fit_sentence(code, &why);
+        *ret = refused_answer(obstacle, json_pack("[o]", refusal_json(code, &why)));
+        return 0;
+    }
+    struct planner_action move = {
+        .type = PLAN_MIGRATE, .vm = at.vm, .from = vm->host, .to = at.to, .how = x->how};
+    snprintf(move.reason, sizeof move.reason, "requested by a user");
+    return fixed_plan(x->p, x->model, &move, 1, ret, err);
+}
+
+static json_t *explain_nothing(const struct planner_result *r)
+{
+    if (r->n_refusals == 0)
+        return planning_nothing(r->reason);
+    json_t *refused = json_array();
+    for (int i = 0; i < r->n_refusals; i++)
+        json_array_append_new(refused, refusal_json(r->refusals[i].code, &r->refusals[i].why));
+    _cleanup_(freep) char *why = fit_sentence(r->refusals[0].code, &r->refusals[0].why);
+    return refused_answer(why, refused);
+}
+
+static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
+{
+    const struct planning *p = x->p;
+    _cleanup_(planner_result_freep) struct planner_result *result = NULL;
+    bool is_restore = has_class(p, "restore");
+    /* A VM with a local disk has left with a copy, so it returns with one. */
+    bool copies_back = is_restore || has_class(p, "rollback");
+    const struct planner_problem problem = {
+        .model = x->model,
+        .mode = PLANNER_MOVES,
+        .how = p->request->parameters != NULL ? &x->how : NULL,
+        .copy_storage =
+            x->how.storage != MIGRATE_STORAGE_NONE || p->request->copy_storage || copies_back,
+        .job_class = is_restore ? "restore" : NULL,
+        .deadline_ms = (msec)x->how.deadline_s * 1000,
+        .now = planning_now(p),
+        /* A restore leaves held VMs out, because the checker would refuse the whole plan. */
+        .override_holds = !is_restore,
+        .moves = x->moves,
+        .n_moves = x->n,
+        .n_plus = QUANTITY_UNKNOWN,
+        .seed = planning_seed(p),
+    };
+    int rc = planner_run(&problem, &result, err);
+    if (rc < 0)
+        return rc;
+    if (result->n_actions > 0)
+        return planning_plan(p, x->model, result, ret, err);
+    *ret = explain_nothing(result);
+    return 0;
+}
+
+int planning_moves(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_(named_moves_done) struct named_moves x = {.p = p, .model = planning_copy(p->model)};
+    const json_t *parameters = p->request->parameters;
+    if ((parameters != NULL && migration_read(parameters, "parameters", &x.how, err) < 0) ||
+        find_moves(&x, err) < 0)
+        return -(int)err->code;
+    if (x.how.mode == MIGRATE_STORAGE)
+        return move_disk(&x, ret, err);
+    /* A user has named these destinations, so they may be in any site. */
+    for (int i = 0; i < x.n; i++)
+        x.model->vms[x.moves[i].vm].reach = REACH_ANY_SITE;
+    struct model_vm *first = &x.model->vms[x.moves[0].vm];
+    if (x.how.accepted != 0) /* only a request for one VM has parameters */
+        fit_accept_losses(first, x.how.accepted);
+    /* A VM that moved while it was shut off, and is still shut off, returns in the same way. */
+    if (has_class(p, "rollback") && x.n == 1 && first->state == VM_STOPPED)
+        x.how = (struct migration_choice){.mode = MIGRATE_OFFLINE};
+    if (x.how.mode == MIGRATE_OFFLINE)
+        return move_offline(&x, ret, err);
+    return move_live(&x, ret, err);
+}
+
+/* ---- the wake test ---- */
+
+/* The host enters standby and wakes. A host that is in standby already only wakes. */
+int planning_drill(const struct planning *p, json_t **ret, struct err *err)
+{
+    if (json_array_size(p->request->hosts) != 1)
+        return err_set(err, ERR_INVALID, "a wake test is for exactly one host");
+    int host;
+    if (planning_find_host(p->model, json_array_get(p->request->hosts, 0), &host, err) < 0)
+        return -(int)err->code;
+    const struct model_host *h = &p->model->hosts[host];
+    struct planner_action actions[2] = {
+        {.type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host},
+        {.type = PLAN_WAKE, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host}};
+    snprintf(actions[0].reason, sizeof actions[0].reason, "does it sleep?");
+    snprintf(actions[1].reason, sizeof actions[1].reason, "does it wake?");
+    if (h->wake_seconds != QUANTITY_UNKNOWN)
+        actions[1].estimate.ms = h->wake_seconds * 1000;
+    if (h->state == HOST_STANDBY)
+        return fixed_plan(p, p->model, &actions[1], 1, ret, err);
+    actions[1].step = 1;
+    return fixed_plan(p, p->model, actions, 2, ret, err);
+}

@@ -1,0 +1,119 @@
+#include "planner/core/plan/applied.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/worker/plan/planning_priv.h"
+
+int planning_run(const struct planning *p, json_t **ret, struct err *err)
+{
+    static planning_kind *const kinds[] = {
+        [PLAN_KIND_POLICY] = planning_policy,   [PLAN_KIND_DRAIN] = planning_drain,
+        [PLAN_KIND_MOVES] = planning_moves,     [PLAN_KIND_DRILL] = planning_drill,
+        [PLAN_KIND_WAVE] = planning_wave,       [PLAN_KIND_ROLL] = planning_roll,
+        [PLAN_KIND_RESTART] = planning_restart,
+    };
+    return kinds[p->request->kind](p, ret, err);
+}
+
+msec planning_now(const struct planning *p)
+{
+    return p->task->has_at ? p->task->at : p->model->taken_at;
+}
+
+uint64_t planning_seed(const struct planning *p)
+{
+    return p->task->has_seed ? p->task->seed : p->model->seed;
+}
+
+const char *planning_class(const struct planning *p)
+{
+    return p->request->class != NULL ? p->request->class : "user";
+}
+
+struct model *planning_copy(const struct model *m)
+{
+    _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
+    for (int v = 0; v < m->n_vms; v++)
+        at[v] = m->vms[v].host;
+    return applied_new(m, at);
+}
+
+int planning_find_host(const struct model *m, const json_t *name, int *ret, struct err *err)
+{
+    int host = model_find_host(m, json_string_value(name));
+    if (host == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+                       json_string_value(name));
+    *ret = host;
+    return 0;
+}
+
+json_t *planning_text(const char *text)
+{
+    _cleanup_(freep) char *copy = xstrdup(text);
+    sandbox_repair_text(copy);
+    return json_string(copy);
+}
+
+json_t *planning_moves_json(const struct model *m, const struct planner_result *r)
+{
+    json_t *list = json_array();
+    for (int i = 0; i < r->n_actions; i++) {
+        const struct planner_action *a = &r->actions[i];
+        if (a->type != PLAN_MIGRATE)
+            continue;
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s?, s:s, s:s, s:I, s:I, s:I, s:i}", "vm",
+                                        vm_label(&m->vms[a->vm]), "uuid", m->vms[a->vm].uuid,
+                                        "from", m->hosts[a->from].name, "to", m->hosts[a->to].name,
+                                        "ms", (json_int_t)a->estimate.ms, "downtime_ms",
+                                        (json_int_t)a->estimate.downtime_ms, "mib",
+                                        (json_int_t)a->estimate.mib, "step", a->step + 1));
+    }
+    return list;
+}
+
+/* The names of rules, and of VMs within sentences, may contain any character. */
+static void repair_strings(json_t *value)
+{
+    const char *key;
+    json_t *member;
+    if (json_is_string(value)) {
+        _cleanup_json_ json_t *repaired = planning_text(json_string_value(value));
+        json_string_set(value, json_string_value(repaired));
+    }
+    for (size_t i = 0; i < json_array_size(value); i++)
+        repair_strings(json_array_get(value, i));
+    json_object_foreach(value, key, member)
+    {
+        if (strcmp(key, "vm") != 0)
+            repair_strings(member);
+    }
+}
+
+json_t *planning_outcome(json_t *outcome)
+{
+    repair_strings(outcome);
+    return json_pack("{s:o}", "notes", outcome);
+}
+
+json_t *planning_nothing(const char *why)
+{
+    return planning_outcome(json_pack("{s:o}", "nothing", planning_text(why)));
+}
+
+int planning_plan(const struct planning *p, const struct model *m, const struct planner_result *r,
+                  json_t **ret, struct err *err)
+{
+    const struct plan_origin origin = {
+        .class = planning_class(p), .reason = p->request->reason, .seed = planning_seed(p)};
+    json_t *body = NULL;
+    if (p->request->preview) {
+        *ret = planning_outcome(json_pack("{s:o}", "moves", planning_moves_json(m, r)));
+        return 0;
+    }
+    int rc = plan_body_new(m, r, &origin, &body, err);
+    if (rc < 0)
+        return rc;
+    repair_strings(body);
+    *ret = json_pack("{s:o, s:{}}", "body", body, "notes");
+    return 0;
+}

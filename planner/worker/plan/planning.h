@@ -1,0 +1,24 @@
+/* planning.h - the one function that answers a planning request (planner/core/plan_request.h). */
+#ifndef SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
+#define SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
+
+#include "planner/core/model/model.h"
+#include "planner/core/plan_request.h"
+#include "planner/worker/evaluate/task.h"
+
+struct planning {
+    const struct plan_request *request;
+    /* The policy, the seed, the time and the limits. Its snapshot is not read. */
+    const struct worker_request *task;
+    const struct model *model;   /* is not changed */
+    struct sandbox_clock *clock; /* NULL outside a worker process */
+};
+
+/* *ret is a new reference to an object with the members of struct worker_result. "body" is the plan
+ * if there is one to store. For every kind but "policy", "notes" is the outcome, which
+ * planning_priv.h describes.
+ *
+ * Outside a worker process, only a shipped policy may run, on a snapshot without guards. */
+int planning_run(const struct planning *p, json_t **ret, struct err *err);
+
+#endif

@@ -1,0 +1,76 @@
+/* planning_priv.h - the kinds of planning requests, and the code that they share. */
+#ifndef SKEIN_PLANNER_WORKER_PLAN_PLANNING_PRIV_H
+#define SKEIN_PLANNER_WORKER_PLAN_PLANNING_PRIV_H
+
+#include "planner/worker/evaluate/evaluate.h"
+#include "planner/worker/plan/planning.h"
+#include "proto/canon.h"
+
+/* Each kind returns the answer of planning_run(). The comments describe the outcomes. A kind that
+ * makes a plan has the outcome {"nothing": REASON} if it finds none. */
+typedef int planning_kind(const struct planning *p, json_t **ret, struct err *err);
+
+planning_kind planning_policy;
+/* Without a plan, the outcome can also have "refused": [{"code", "message", "relax"}]. */
+planning_kind planning_moves;
+planning_kind planning_drill;
+/* {"policy", "ms", "hosts": [{"host", "vms"}], "moving": [{"vm", "from", "to", "arrives"}],
+ *  "moves": as planning_moves_json(), "wakes": [HOST], "shut_off": as planning_shut_off(),
+ *  "blocked": [{"vm", "uuid", "host", "code", "message", "relax", "fallback"}]} */
+planning_kind planning_drain;
+/* {"hosts": [HOST], "moves", "ms", "blocked": [{"host", "vm", "code", "message"}]}, where "moves"
+ * is a number, and "blocked" explains the hosts that were passed over.
+ * A preview: {"waves": [{"hosts", "moves", "ms"}], "vms", "moves", "ms", "blocked"}. */
+planning_kind planning_roll;
+/* A preview: the forecast of agent/ctl/orders/site_drain.h, without its totals. */
+planning_kind planning_wave;
+/* {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid", "reason"}]} */
+planning_kind planning_restart;
+
+/* ---- planning.c ---- */
+
+msec planning_now(const struct planning *p);
+uint64_t planning_seed(const struct planning *p);
+const char *planning_class(const struct planning *p);
+/* A copy of the model whose hosts and VMs may be changed. Free it with model_free(). */
+struct model *planning_copy(const struct model *m);
+int planning_find_host(const struct model *m, const json_t *name, int *ret, struct err *err);
+
+/* These functions return new references. */
+
+/* A string without the characters that the worker's parent refuses. */
+json_t *planning_text(const char *text);
+/* The migrations: [{"vm", "uuid", "from", "to", "ms", "downtime_ms", "mib", "step"}]. */
+json_t *planning_moves_json(const struct model *m, const struct planner_result *r);
+/* An answer without a plan. Takes outcome. */
+json_t *planning_outcome(json_t *outcome);
+json_t *planning_nothing(const char *why);
+/* An answer with the plan of a request that has no policy. A preview gets {"moves"} instead. */
+int planning_plan(const struct planning *p, const struct model *m, const struct planner_result *r,
+                  json_t **ret, struct err *err);
+
+/* ---- drain.c ---- */
+
+struct drain {
+    struct model *model; /* with the assumed changes */
+    struct evaluation e;
+};
+
+/* Evaluates the drain policy as if the hosts of p's request were draining. *ret begins as zeros,
+ * and needs drain_done() in any case. */
+int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err);
+void drain_done(struct drain *d);
+/* The VMs that stay on the request's hosts, as in the outcome of planning_drain(). */
+json_t *drain_blocked(const struct plan_request *request, const struct drain *d);
+json_t *drain_wakes(const struct drain *d); /* [NAME] of the hosts that the plan wakes */
+
+/* ---- shut_off.c ---- */
+
+/* The shut-off VMs of the hosts: [{"vm", "uuid", "host", "autostart"}]. */
+json_t *planning_shut_off(const struct model *m, const json_t *hosts);
+/* Adds to each VM of that list either "to", its new host, or "message", why no host can take it.
+ * destinations: [NAME], or NULL for all hosts. e: the policy whose filter applies, or NULL. */
+void planning_place_shut_off(const struct model *m, const json_t *destinations,
+                             struct evaluation *e, json_t *list);
+
+#endif

@@ -1,0 +1,40 @@
+/* policy.c - the plan of a policy. */
+#include "planner/worker/plan/planning_priv.h"
+
+/* The pairs that the task asks about, or NULL. */
+static int explain_pairs(struct evaluation *e, json_t **ret, struct err *err)
+{
+    const struct worker_request *req = e->req;
+    int host = MODEL_NONE;
+    if (req->explain_vm == NULL)
+        return 0;
+    int vm = model_find_vm(e->model, req->explain_vm);
+    if (vm == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "the snapshot has no VM \"%s\"", req->explain_vm);
+    if (req->explain_host != NULL &&
+        (host = model_find_host(e->model, req->explain_host)) == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "the snapshot has no host \"%s\"", req->explain_host);
+    *ret = evaluation_pairs(e, vm, host);
+    return 0;
+}
+
+int planning_policy(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_(evaluation_done) struct evaluation e = {
+        .req = p->task, .clock = p->clock, .model = (struct model *)(uintptr_t)p->model};
+    _cleanup_json_ json_t *body = NULL, *pairs = NULL;
+    if (evaluation_run(&e, err) < 0 || evaluation_body(&e, &body, err) < 0 ||
+        explain_pairs(&e, &pairs, err) < 0)
+        return -(int)err->code;
+    json_t *answer = json_pack("{s:O, s:o, s:o, s:O, s:o}", "body", body, "health",
+                               policy_health(&e.policy), "warnings", evaluation_warnings(&e),
+                               "notes", api_notes(e.api), "manifest", policy_manifest(&e.policy));
+    /* The leader keeps the health, so the console can show the values in effect. */
+    json_object_set(json_object_get(answer, "health"), "params",
+                    json_object_get(json_object_get(answer, "manifest"), "params"));
+    if (pairs != NULL)
+        json_object_set(answer, "pairs", pairs);
+    json_object_set(answer, "log", e.policy.log);
+    *ret = answer;
+    return 0;
+}

@@ -1,0 +1,271 @@
+/* roll.c - the next hosts of a rolling update, and the forecast of all its waves.
+ *
+ * The hosts of a wave share a failure domain. Without them, the drain policy must find a host for
+ * every VM, n_plus must hold, and the voters must keep their quorum. VMs prefer hosts that have had
+ * their turn (round.h), so only the VMs of the first hosts move twice. The hosts with the fewest
+ * VMs therefore go first. */
+#include "planner/core/constraints/lower.h"
+#include "planner/core/plan/applied.h"
+#include "planner/core/round.h"
+#include "planner/worker/plan/planning_priv.h"
+
+struct wave {
+    json_t *hosts;   /* [NAME] */
+    json_t *blocked; /* why other hosts were passed over */
+    json_t *moves;   /* as planning_moves_json() */
+    json_t *woken;   /* [NAME] */
+    int64_t ms;
+};
+
+static void wave_done(struct wave *w)
+{
+    json_decref(w->hosts);
+    json_decref(w->blocked);
+    json_decref(w->moves);
+    json_decref(w->woken);
+    *w = (struct wave){0};
+}
+
+/* ---- one attempt ---- */
+
+static void block_host(json_t *blocked, const char *host, const char *code, const char *message)
+{
+    json_array_append_new(blocked, json_pack("{s:o, s:n, s:s, s:s}", "host", planning_text(host),
+                                             "vm", "code", code, "message", message));
+}
+
+/* One or two voters have no quorum without one of them, so the cluster waits for that voter. */
+static bool voters_remain(const struct model *m, const json_t *hosts)
+{
+    int all = 0, gone = 0, there = 0;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (h->voter != TRI_YES)
+            continue;
+        all++;
+        if (plan_request_names(hosts, h->name))
+            gone++;
+        else if (h->state != HOST_OFFLINE && h->state != HOST_STANDBY)
+            there++;
+    }
+    return gone == 0 || there > all / 2 || (all <= 2 && there == all - 1);
+}
+
+static json_t *obstacles_of(const struct plan_request *request, const struct drain *d)
+{
+    const struct planner_result *r = d->e.result;
+    const char *first = json_string_value(json_array_get(request->hosts, 0));
+    _cleanup_json_ json_t *vms = drain_blocked(request, d);
+    json_t *blocked = json_array();
+    if (r->n_plus_kept < MIN(r->n_plus, d->model->limits.n_plus)) {
+        _cleanup_(freep) char *why = xasprintf(
+            "without this host, the remaining hosts could not tolerate the failure of %lld more",
+            (long long)d->model->limits.n_plus);
+        block_host(blocked, first, "N_PLUS", why);
+    }
+    json_array_extend(blocked, vms);
+    if (!voters_remain(d->model, request->hosts))
+        block_host(blocked, first, "VOTERS",
+                   "without this host, the remaining voters would have no quorum");
+    return blocked;
+}
+
+/* Plans the drain of these hosts together, as the leader will. */
+static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, struct err *err)
+{
+    const struct plan_request request = {.kind = PLAN_KIND_DRAIN,
+                                         .hosts = hosts,
+                                         .waiting = p->request->waiting,
+                                         .n_plus = p->request->n_plus};
+    _cleanup_(drain_done) struct drain d = {0};
+    struct planning attempt = *p;
+    attempt.request = &request;
+    if (drain_evaluate(&attempt, &d, err) < 0)
+        return -(int)err->code;
+    *ret = (struct wave){.hosts = json_incref(hosts),
+                         .blocked = obstacles_of(&request, &d),
+                         .moves = planning_moves_json(d.model, d.e.result),
+                         .woken = drain_wakes(&d),
+                         .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
+    return 0;
+}
+
+/* ---- a wave ---- */
+
+static int by_vms(const void *a, const void *b, void *model)
+{
+    int p = *(const int *)a, q = *(const int *)b;
+    int more = round_running_vms(model, p) - round_running_vms(model, q);
+    return more != 0 ? more : p - q;
+}
+
+/* Lists the waiting hosts that are available, and blocks the others. Returns their number. */
+static size_t line_up(const struct model *m, const json_t *waiting, json_t *blocked, int *ret)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(waiting); i++) {
+        const char *name = json_string_value(json_array_get(waiting, i));
+        int h = model_find_host(m, name);
+        enum host_state state = h != MODEL_NONE ? m->hosts[h].state : HOST_UNKNOWN;
+        if (state == HOST_UP || state == HOST_CORDONED) {
+            ret[n++] = h;
+            continue;
+        }
+        _cleanup_(freep) char *why = xasprintf("it is %s", host_state_name(state));
+        block_host(blocked, name, "HOST_STATE", why);
+    }
+    qsort_r(ret, n, sizeof *ret, by_vms, (void *)(uintptr_t)m);
+    return n;
+}
+
+/* The wave has no hosts if none can be drained. It needs wave_done() in any case. */
+static int next_wave(const struct planning *p, struct wave *wave, struct err *err)
+{
+    const struct model *m = p->model;
+    const json_t *waiting = p->request->waiting;
+    _cleanup_(freep) int *line = xcalloc(json_array_size(waiting) + 1, sizeof *line);
+    const struct model_host *first = NULL;
+    size_t most = (size_t)MAX(p->request->parallel, 1);
+    *wave = (struct wave){.hosts = json_array(), .blocked = json_array()};
+    size_t n = line_up(m, waiting, wave->blocked, line);
+    for (size_t i = 0; i < n && json_array_size(wave->hosts) < most; i++) {
+        const struct model_host *h = &m->hosts[line[i]];
+        if (first != NULL && first->failure_domain != h->failure_domain) /* interned */
+            continue;
+        _cleanup_json_ json_t *hosts = json_copy(wave->hosts);
+        _cleanup_(wave_done) struct wave tried = {0};
+        json_array_append_new(hosts, json_string(h->name));
+        if (first != NULL && !voters_remain(m, hosts))
+            continue;
+        if (try_hosts(p, hosts, &tried, err) < 0)
+            return -(int)err->code;
+        if (json_array_size(tried.blocked) > 0 && first != NULL)
+            break; /* the wave is as large as the capacity allows */
+        if (json_array_size(tried.blocked) > 0) {
+            json_array_extend(wave->blocked, tried.blocked);
+            continue;
+        }
+        json_array_extend(tried.blocked, wave->blocked);
+        wave_done(wave);
+        *wave = tried;
+        tried = (struct wave){0};
+        if (first == NULL)
+            first = h;
+    }
+    return 0;
+}
+
+static json_t *wave_json(const struct wave *w)
+{
+    return json_pack("{s:O, s:I, s:I}", "hosts", w->hosts, "moves",
+                     (json_int_t)json_array_size(w->moves), "ms", (json_int_t)w->ms);
+}
+
+/* ---- all waves ---- */
+
+static void shift_load(int64_t *from, int64_t *to, int64_t load)
+{
+    if (*from != QUANTITY_UNKNOWN)
+        *from = MAX(*from - known_or_zero(load), 0);
+    if (*to != QUANTITY_UNKNOWN)
+        *to = sat_add(*to, known_or_zero(load));
+}
+
+static int index_of_vm(const struct model *m, const json_t *move)
+{
+    const char *uuid = json_string_value(json_object_get(move, "uuid"));
+    return model_find_vm(m, uuid != NULL ? uuid : json_string_value(json_object_get(move, "vm")));
+}
+
+/* The model as the hosts will report it after the wave. It borrows only from `original`. */
+static struct model *after_wave(const struct model *original, const struct model *before,
+                                const struct wave *wave, msec now)
+{
+    _cleanup_(freep) int *at = xcalloc((size_t)before->n_vms + 1, sizeof *at);
+    for (int v = 0; v < before->n_vms; v++)
+        at[v] = before->vms[v].host;
+    for (size_t i = 0; i < json_array_size(wave->moves); i++) {
+        const json_t *move = json_array_get(wave->moves, i);
+        at[index_of_vm(before, move)] =
+            model_find_host(before, json_string_value(json_object_get(move, "to")));
+    }
+    struct model *m = applied_new(original, at);
+    for (int h = 0; h < m->n_hosts; h++) {
+        m->hosts[h].state = before->hosts[h].state;
+        if (plan_request_names(wave->woken, m->hosts[h].name))
+            m->hosts[h].state = HOST_UP;
+    }
+    for (int v = 0; v < m->n_vms; v++) {
+        struct model_vm *vm = &m->vms[v];
+        vm->last_move = before->vms[v].last_move;
+        vm->previous_host = before->vms[v].previous_host;
+        if (at[v] != before->vms[v].host) {
+            vm->last_move = now;
+            vm->previous_host = m->hosts[before->vms[v].host].name;
+        }
+        if (at[v] == original->vms[v].host)
+            continue;
+        struct model_host *from = &m->hosts[original->vms[v].host], *to = &m->hosts[at[v]];
+        shift_load(&from->used_cores, &to->used_cores, vm->cpu_used_cores);
+        shift_load(&from->used_mib, &to->used_mib, vm->memory_used_mib);
+    }
+    return m;
+}
+
+static void remove_names(json_t *list, const json_t *names)
+{
+    for (size_t i = json_array_size(list); i-- > 0;)
+        if (plan_request_names(names, json_string_value(json_array_get(list, i))))
+            json_array_remove(list, i);
+}
+
+static int count_vms(const struct model *m, const json_t *hosts)
+{
+    int n = 0;
+    for (int h = 0; h < m->n_hosts; h++)
+        if (plan_request_names(hosts, m->hosts[h].name))
+            n += round_running_vms(m, h);
+    return n;
+}
+
+static int forecast(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *waves = json_array(), *waiting = json_deep_copy(p->request->waiting);
+    _cleanup_(model_freep) struct model *current = NULL;
+    _cleanup_(wave_done) struct wave wave = {0};
+    struct plan_request request = *p->request;
+    struct planning rest = *p;
+    json_int_t moves = 0, ms = 0;
+    request.waiting = waiting;
+    rest.request = &request;
+    for (;;) {
+        if (next_wave(&rest, &wave, err) < 0)
+            return -(int)err->code;
+        if (json_array_size(wave.hosts) == 0)
+            break;
+        json_array_append_new(waves, wave_json(&wave));
+        moves += (json_int_t)json_array_size(wave.moves);
+        ms += wave.ms;
+        struct model *next = after_wave(p->model, rest.model, &wave, planning_now(p));
+        model_free(current);
+        rest.model = current = next;
+        remove_names(waiting, wave.hosts);
+        wave_done(&wave);
+    }
+    *ret = planning_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O}", "waves", waves, "vms",
+                                      count_vms(p->model, p->request->waiting), "moves", moves,
+                                      "ms", ms, "blocked", wave.blocked));
+    return 0;
+}
+
+int planning_roll(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_(wave_done) struct wave wave = {0};
+    if (p->request->preview)
+        return forecast(p, ret, err);
+    if (next_wave(p, &wave, err) < 0)
+        return -(int)err->code;
+    json_t *outcome = wave_json(&wave);
+    json_object_set(outcome, "blocked", wave.blocked);
+    *ret = planning_outcome(outcome);
+    return 0;
+}

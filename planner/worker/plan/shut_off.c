@@ -1,0 +1,93 @@
+/* shut_off.c - hosts for the VMs that are shut off. Such a VM takes no capacity, so no search is
+ * needed. */
+#include "planner/worker/plan/planning_priv.h"
+
+json_t *planning_shut_off(const struct model *m, const json_t *hosts)
+{
+    json_t *list = json_array();
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
+        if (vm_takes_resources(vm) || vm->host == MODEL_NONE ||
+            !plan_request_names(hosts, m->hosts[vm->host].name))
+            continue;
+        json_array_append_new(list,
+                              json_pack("{s:s, s:o, s:s, s:b}", "vm", vm_label(vm), "uuid",
+                                        planning_text(vm->id), "host", m->hosts[vm->host].name,
+                                        "autostart", vm->autostart == TRI_YES));
+    }
+    return list;
+}
+
+/* The other rule types concern only VMs that run. */
+static bool rules_allow(const struct model *m, int vm, int host, struct fit_refusal *why)
+{
+    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
+        bool member = false, named = false;
+        if (!r->must || (r->type != RULE_RUN_ON && r->type != RULE_NOT_ON))
+            continue;
+        for (int i = 0; i < r->n_vms; i++)
+            member = member || r->vms[i] == vm;
+        for (int i = 0; i < r->n_hosts; i++)
+            named = named || r->hosts[i] == host;
+        if (member && named == (r->type == RULE_NOT_ON)) {
+            fit_refuse(why, FIT_RULE, "placement rule %s forbids the VM on %s", r->name,
+                       m->hosts[host].name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A filter may fail on a VM that has no measurements. Such a failure is no objection. */
+static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
+{
+    struct planner_verdict verdict = {0};
+    if (e == NULL || !e->policy.has[HOOK_FILTER])
+        return true;
+    hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_FILTER, &verdict);
+    if (!verdict.reject || strcmp(verdict.code, fit_code_name(FIT_POLICY_ERROR)) == 0)
+        return true;
+    fit_refuse(why, FIT_POLICY, "%s", verdict.message);
+    return false;
+}
+
+/* [host] the memory that is not allocated to VMs; to be freed. */
+static int64_t *free_memory(const struct model *m)
+{
+    int64_t *mib = xcalloc((size_t)m->n_hosts + 1, sizeof *mib);
+    for (int h = 0; h < m->n_hosts; h++)
+        mib[h] = MAX(host_memory_for_vms_mib(&m->hosts[h]), 0);
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++)
+        if (vm->host != MODEL_NONE && vm_takes_resources(vm))
+            mib[vm->host] -= MAX(vm->memory_mib, 0);
+    return mib;
+}
+
+/* The host with the most free memory is the likeliest to be able to start the VM later. */
+void planning_place_shut_off(const struct model *m, const json_t *destinations,
+                             struct evaluation *e, json_t *list)
+{
+    _cleanup_(freep) int64_t *mib = free_memory(m);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *o = json_array_get(list, i);
+        struct fit_refusal why = {0};
+        int vm = model_find_vm(m, json_string_value(json_object_get(o, "uuid")));
+        int best = MODEL_NONE;
+        for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
+            if (m->hosts[h].state != HOST_UP || (best != MODEL_NONE && mib[h] <= mib[best]) ||
+                (destinations != NULL && !plan_request_names(destinations, m->hosts[h].name)))
+                continue;
+            if (fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
+                policy_allows(e, vm, h, &why))
+                best = h;
+        }
+        if (best != MODEL_NONE) {
+            json_object_set_new(o, "to", json_string(m->hosts[best].name));
+            mib[best] -= MAX(m->vms[vm].memory_mib, 0);
+        } else if (why.code != FIT_OK) {
+            _cleanup_(freep) char *text = fit_sentence(fit_code_name(why.code), &why);
+            json_object_set_new(o, "message", planning_text(text));
+        } else {
+            json_object_set_new(o, "message", json_string("there is no other host"));
+        }
+    }
+}

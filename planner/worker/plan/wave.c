@@ -1,0 +1,238 @@
+/* wave.c - the next wave of a site drain, and the forecast of all its waves. */
+#include "planner/core/model/site_map.h"
+#include "planner/core/model/sites.h"
+#include "planner/core/site_waves.h"
+#include "planner/worker/plan/planning_priv.h"
+#include "proto/base/shell.h"
+#include "proto/base/tidy.h"
+
+/* The leader verifies a wave and plans the next one within this time. */
+#define BETWEEN_WAVES_MS 1500
+
+static const char *order_text(const json_t *order, const char *key)
+{
+    const char *text = json_string_value(json_object_get(order, key));
+    return text != NULL ? text : "";
+}
+
+static json_t *number_or_null(int64_t value)
+{
+    return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
+}
+
+static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
+{
+    return json_pack("{s:o, s:o, s:o}", "mib", number_or_null(mib), "ms", number_or_null(ms),
+                     "downtime_ms", number_or_null(downtime_ms));
+}
+
+/* Advances *now to the end of the wave. */
+static json_t *wave_json(const struct model *m, const struct planner_result *wave, msec *now)
+{
+    json_t *moves = json_array();
+    json_t *o = json_pack("{s:o, s:o}", "starts_at", canon_time((uint64_t)*now), "moves", moves);
+    for (int i = 0; i < wave->n_actions; i++) {
+        const struct planner_action *a = &wave->actions[i];
+        json_array_append_new(
+            moves, json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(&m->vms[a->vm]), "from",
+                             m->hosts[a->from].name, "to", m->hosts[a->to].name, "predicted",
+                             figures(a->estimate.mib, a->estimate.ms, a->estimate.downtime_ms)));
+    }
+    *now = sat_add(*now, sat_add(wave->makespan_ms, BETWEEN_WAVES_MS));
+    return o;
+}
+
+/* Between sites, a mapping is the usual remedy for a missing network or pool. */
+static char *remedy_of(const struct fit_refusal *why, const json_t *order)
+{
+    char *remedy = text_label(why->relax, sizeof why->relax);
+    if (why->code != FIT_NETWORK && why->code != FIT_DISK_NO_POOL)
+        return remedy;
+    const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
+    char *longer = xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
+                             SHELL("skein config set links.%s.%s.%ss OLD=NEW",
+                                   order_text(order, "site"), order_text(order, "to_site"), kind));
+    free(remedy);
+    return longer;
+}
+
+static json_t *blocked_json(const struct model *m, const struct site_waves *waves,
+                            const json_t *order)
+{
+    json_t *list = json_array();
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct fit_refusal *why = site_waves_obstacle(waves, v);
+        if (why == NULL)
+            continue;
+        bool is_temporary = refusal_get(why->code)->lasts == PASSES &&
+                            why->code != FIT_VM_NOT_RUNNING && why->code != FIT_GROUP_STAYS &&
+                            why->code != FIT_DEADLINE;
+        _cleanup_(freep) char *message = text_label(why->message, sizeof why->message);
+        _cleanup_(freep) char *remedy = remedy_of(why, order);
+        json_array_append_new(
+            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "vm", vm_label(&m->vms[v]), "host",
+                            m->hosts[m->vms[v].host].name, "code", fit_code_name(why->code),
+                            "message", message, "remedy", remedy, "temporary", is_temporary));
+    }
+    return list;
+}
+
+/* The model's string for a site of the order, or NULL if no host is in that site. */
+static const char *find_site(const struct model *m, const json_t *order, const char *key)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->site != NULL && strcmp(h->site, order_text(order, key)) == 0)
+            return h->site;
+    return NULL;
+}
+
+static json_t *link_json(const struct model_link *link)
+{
+    return link == NULL ? json_null()
+                        : json_pack("{s:o, s:s?}", "mbps", number_or_null(link->mbps), "windows",
+                                    link->windows);
+}
+
+static bool has_string(const struct model_strings *list, const char *text)
+{
+    for (int i = 0; i < list->n; i++)
+        if (strcmp(list->items[i], text) == 0)
+            return true;
+    return false;
+}
+
+/* The persistent definition can name further networks. */
+static bool uses_network(const struct model_vm *vm, const char *name)
+{
+    for (int i = 0; i < vm->n_needs; i++)
+        if (strcmp(vm->needs[i].kind, "network") == 0 &&
+            strcmp(vm->needs[i].offer + strlen("network:"), name) == 0)
+            return true;
+    return has_string(&vm->networks, name);
+}
+
+static const char *pool_in_directory(const struct model_host *h, const char *directory)
+{
+    const struct site_map_host host = {h->name, h->offers.items, (size_t)h->offers.n};
+    for (int i = 0; i < h->n_storage; i++) {
+        const char *found = site_map_directory_of(&host, h->storage[i].name);
+        if (found != NULL && strcmp(found, directory) == 0)
+            return h->storage[i].name;
+    }
+    return NULL;
+}
+
+/* The number of the site's VMs that use a name, including the VMs that cannot move. The snapshot
+ * does not show which VMs have disks in a directory without a pool. */
+static int64_t count_users(const struct model *m, const char *site, enum site_map_kind kind,
+                           const char *name)
+{
+    int64_t n = 0;
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        if (vm->host == MODEL_NONE || m->hosts[vm->host].site != site)
+            continue;
+        const char *used = kind == SITE_MAP_POOLS && name[0] == '/'
+                               ? pool_in_directory(&m->hosts[vm->host], name)
+                               : name;
+        if (used == NULL)
+            return QUANTITY_UNKNOWN;
+        n += kind == SITE_MAP_NETWORKS ? uses_network(vm, used) : has_string(&vm->storage, used);
+    }
+    return n;
+}
+
+static json_t *mappings_json(const struct model *m, const struct model_link *link, const char *site)
+{
+    json_t *list = json_array();
+    if (link == NULL)
+        return list;
+
+    const struct {
+        enum site_map_kind kind;
+        const char *name, *rules;
+    } settings[] = {{SITE_MAP_NETWORKS, "network", link->networks},
+                    {SITE_MAP_POOLS, "pool", link->pools},
+                    {SITE_MAP_REPLICATED, "replicated", link->replicated}};
+
+    char a[SITE_MAP_NAME_SIZE], b[SITE_MAP_NAME_SIZE];
+    const char *from = link->a == site ? a : b, *to = link->a == site ? b : a;
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        for (const char *at = settings[i].rules; site_map_next(&at, a, b);)
+            json_array_append_new(
+                list,
+                json_pack("{s:s, s:s, s:s, s:o}", "kind", settings[i].name, "from", from, "to", to,
+                          "vms", number_or_null(count_users(m, site, settings[i].kind, from))));
+    return list;
+}
+
+/* The shut-off VMs that get a host in the new site are no longer blocked. */
+static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
+{
+    json_t *list = planning_shut_off(m, json_object_get(order, "hosts"));
+    json_t *blocked = json_object_get(forecast, "blocked");
+    for (int v = 0; v < m->n_vms; v++)
+        m->vms[v].reach = REACH_ANY_SITE;
+    planning_place_shut_off(m, json_object_get(order, "to_hosts"), NULL, list);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *vm = json_array_get(list, i);
+        for (size_t k = json_array_size(blocked); json_object_get(vm, "to") != NULL && k-- > 0;) {
+            const json_t *other = json_array_get(blocked, k);
+            if (json_equal(json_object_get(other, "vm"), json_object_get(vm, "vm")) &&
+                json_equal(json_object_get(other, "host"), json_object_get(vm, "host")))
+                json_array_remove(blocked, k);
+        }
+    }
+    json_object_set_new(forecast, "shut_off", list);
+}
+
+static int forecast(const struct planning *p, struct model *m, struct site_waves *waves,
+                    json_t **ret, struct err *err)
+{
+    const json_t *order = p->request->order;
+    const char *site = find_site(m, order, "site"), *to_site = find_site(m, order, "to_site");
+    _cleanup_json_ json_t *list = json_array();
+    msec start = planning_now(p), end = start;
+    if (site == NULL || to_site == NULL)
+        return err_set(err, ERR_NOT_FOUND, "no host is in site \"%.64s\"; try: skein status",
+                       order_text(order, site == NULL ? "site" : "to_site"));
+    for (msec now = start; now != QUANTITY_UNKNOWN;) {
+        _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
+        msec retry_at;
+        if (site_waves_next(waves, now, &wave, &retry_at, err) < 0)
+            return -(int)err->code;
+        if (wave == NULL) {
+            now = retry_at;
+            continue;
+        }
+        json_array_append_new(list, wave_json(m, wave, &now));
+        end = now;
+    }
+    const struct model_link *link = site_link(m, site, to_site);
+    json_t *doc = json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:o}", "kind", "forecast",
+                            "site", site, "to_site", to_site, "at", canon_time((uint64_t)start),
+                            "ends_at", canon_time((uint64_t)end), "link", link_json(link),
+                            "mappings", mappings_json(m, link, site), "waves", list, "blocked",
+                            blocked_json(m, waves, order));
+    if (p->request->shut_off)
+        add_shut_off(m, order, doc);
+    *ret = planning_outcome(doc);
+    return 0;
+}
+
+int planning_wave(const struct planning *p, json_t **ret, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = planning_copy(p->model);
+    _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, p->request->order);
+    _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
+    msec retry_at;
+    if (p->request->preview)
+        return forecast(p, m, waves, ret, err);
+    if (site_waves_next(waves, planning_now(p), &wave, &retry_at, err) < 0)
+        return -(int)err->code;
+    if (wave != NULL)
+        return planning_plan(p, m, wave, ret, err);
+    _cleanup_(freep) char *why = site_waves_explain(waves, planning_now(p), retry_at);
+    *ret = planning_nothing(why);
+    return 0;
+}
