@@ -109,9 +109,11 @@ static char *worker_wants(struct world *w, const struct evaluation *e, size_t *r
                           const char **ret_nothing)
 {
     if (e->policy == NULL) {
-        int vm = vm_index(e->uuid);
-        struct test_move move = {0, vm, host_names[w->vm_at[vm]], e->to};
-        if (strcmp(move.from, e->to) != 0)
+        const json_t *asked = json_array_get(json_object_get(e->request, "moves"), 0);
+        const char *to = json_string_value(json_object_get(asked, "to"));
+        int vm = vm_index(json_string_value(json_object_get(asked, "vm")));
+        struct test_move move = {0, vm, host_names[w->vm_at[vm]], to};
+        if (strcmp(move.from, to) != 0)
             return test_body("", "user", e->seed, e->snapshot_digest, &move, 1, ret_len);
         *ret_nothing = "the VM is there already";
         return NULL;

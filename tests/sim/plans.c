@@ -80,10 +80,10 @@ static void finish(const struct evaluation *e, const char *class, json_t *steps,
                    struct evaluated *ret)
 {
     json_t *policy = e->policy != NULL ? json_pack("{s:s}", "name", e->policy) : json_null();
-    json_t *body =
-        json_pack("{s:o, s:s, s:s, s:s, s:I, s:o}", "policy", policy, "class", class, "reason",
-                  e->reason != NULL ? e->reason : "simulated", "snapshot_digest",
-                  e->snapshot_digest, "seed", (json_int_t)e->seed, "steps", steps);
+    json_t *body = json_pack(
+        "{s:o, s:s, s:s, s:s, s:I, s:o}", "policy", policy, "class", class, "reason",
+        e->policy == NULL ? text_of(e->request, "reason") : "simulated", "snapshot_digest",
+        e->snapshot_digest, "seed", (json_int_t)e->seed, "steps", steps);
     struct err err;
     REQUIRE(body != NULL && canon_dump(body, &ret->body, &ret->body_len, &err) == 0);
     json_decref(body);
@@ -236,15 +236,17 @@ static void make_return(struct sim *s, const struct evaluation *e, struct pictur
                         struct evaluated *ret)
 {
     json_t *steps = json_array();
-    for (size_t k = 0; k < e->n_moves; k++)
+    const json_t *moves = json_object_get(e->request, "moves");
+    for (size_t k = 0; k < json_array_size(moves); k++)
         for (size_t i = 0, n = p->n_guests; i < n && json_array_size(steps) < MOVES_MAX; i++) {
             struct api_client *g = &p->guests[i];
-            int to = sim_host_index(s, e->moves[k].to);
-            if (strcmp(g->uuid, e->moves[k].uuid) == 0 && !g->taken && to >= 0 && p->up[to] &&
-                strcmp(g->host, e->moves[k].to) != 0 && fits(s, p, g, to))
+            const json_t *move = json_array_get(moves, k);
+            int to = sim_host_index(s, text_of(move, "to"));
+            if (strcmp(g->uuid, text_of(move, "vm")) == 0 && !g->taken && to >= 0 && p->up[to] &&
+                strcmp(g->host, text_of(move, "to")) != 0 && fits(s, p, g, to))
                 add_step(p, g, s->hosts[to].name, steps);
         }
-    make_steps(e, e->class, steps, ret);
+    make_steps(e, text_of(e->request, "class"), steps, ret);
 }
 
 static json_t *copy_doc(const struct api_client *g)
@@ -258,15 +260,18 @@ static json_t *copy_doc(const struct api_client *g)
 static void make_move(struct sim *s, const struct evaluation *e, const struct picture *p,
                       struct evaluated *ret)
 {
+    const json_t *move = json_array_get(json_object_get(e->request, "moves"), 0);
     for (size_t i = 0; i < p->n_guests; i++) {
         const struct api_client *g = &p->guests[i];
-        int to = sim_host_index(s, e->to);
-        if (strcmp(g->uuid, e->uuid) != 0)
+        if (strcmp(g->uuid, text_of(move, "vm")) != 0)
             continue;
-        bool stays = strcmp(g->host, e->to) == 0, disk = e->parameters != NULL;
+        int to = sim_host_index(s, text_of(move, "to"));
+        bool stays = strcmp(g->host, text_of(move, "to")) == 0;
+        bool disk = json_object_get(e->request, "parameters") != NULL;
         if (to < 0 || stays != disk || !p->up[to] || (!disk && !fits(s, p, g, to)))
             break;
-        json_t *actions = json_pack("[o]", disk ? copy_doc(g) : action_doc(g, e->to, 0, 0));
+        json_t *actions =
+            json_pack("[o]", disk ? copy_doc(g) : action_doc(g, text_of(move, "to"), 0, 0));
         finish(e, "user", json_pack("[{s:o}]", "actions", actions), ret);
         return;
     }
@@ -277,7 +282,8 @@ static void make_plan(struct sim *s, const struct evaluation *e, struct evaluate
 {
     struct picture p;
     read_picture(s, e, &p);
-    if (e->policy == NULL && e->n_moves > 0)
+    if (e->policy == NULL && json_array_size(json_object_get(e->request, "moves")) > 0 &&
+        strcmp(text_of(e->request, "class"), "user") != 0)
         make_return(s, e, &p, ret);
     else if (e->policy != NULL && strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0)
         make_drain(s, e, &p, ret);

@@ -76,10 +76,8 @@ void evaluation_free(struct evaluation *e)
     snapshot_release(e->snapshot, e->snapshot_holders);
     free(e->policy);
     free(e->source);
-    free(e->moves);
-    free(e->parameters);
+    json_decref(e->request);
     free(e->validate);
-    free(e->reason);
     free(e);
 }
 

@@ -174,29 +174,19 @@ struct effect {
     struct evaluation *evaluation; /* EVALUATE; owned */
 };
 
-struct evaluation_move {
-    char uuid[UUID_SIZE], to[HV_NAME_MAX];
-};
-
 /* What the worker process is asked. */
 struct evaluation {
     char *snapshot; /* canonical JSON */
     size_t snapshot_len;
     unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
-    char *policy; /* name of the policy; NULL for explicit moves */
+    char *policy; /* name of the policy; NULL for a request that involves none */
     char *source; /* its text; owned */
     size_t source_len;
-    bool shadow;                   /* nothing is done with the answer: it can wait */
-    char uuid[UUID_SIZE];          /* one explicit move: this VM ... */
-    char to[HV_NAME_MAX];          /* ... to this host */
-    bool drill;                    /* no move: the host `to` is to sleep, and to wake */
-    struct evaluation_move *moves; /* several, as far as they are possible; owned */
-    size_t n_moves;
+    bool shadow;       /* nothing is done with the answer: it can wait */
+    json_t *request;   /* planner/core/plan_request.h; owned. NULL asks for the policy's plan */
     char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
-    char *parameters;  /* one explicit move: how, as JSON; NULL: as is best; owned */
-    const char *class; /* of explicit moves: "user", "restore", "rollback" */
-    char *reason;      /* explicit moves: who asked */
+    const char *class; /* "placement" if `validate` describes a placement instead */
     msec at;           /* wall */
     uint64_t seed;
 };
@@ -282,9 +272,11 @@ enum event_kind {
 struct evaluated {
     char *body; /* canonical plan body, or NULL */
     size_t body_len;
-    char *nothing;  /* why there is no plan */
-    char *refusals; /* of evaluation.validate: JSON [{"action", "code", "message"}] */
-    char *health;   /* JSON of the policy's health, or NULL */
+    char *nothing;       /* why there is no plan */
+    char *refusals;      /* of evaluation.validate: JSON [{"action", "code", "message"}] */
+    char *outcome;       /* of evaluation.request: JSON (planner/worker/plan/planning_priv.h) */
+    bool answers_drains; /* the policy empties hosts that are draining */
+    char *health;        /* JSON of the policy's health, or NULL */
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;
     msec hold;

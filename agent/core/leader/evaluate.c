@@ -5,6 +5,7 @@
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/core/model/model.h"
+#include "planner/core/plan_request.h"
 
 #define SNAPSHOT_DOMAIN "skein.snapshot/1"
 #define SEED_RANGE 1000000000 /* a seed is a number that JSON and Lua hold exactly */
@@ -103,17 +104,26 @@ void leader_drop_back_off(json_t *snapshot)
     }
 }
 
+/* What a snapshot is taken for. */
+struct purpose {
+    const char *policy;                 /* or NULL */
+    const struct plan_request *request; /* NULL: the policy's own plan, or its validation */
+    bool drains;                        /* the policy is the drain policy */
+    bool asked;                         /* a user has named the VM */
+};
+
 static int freeze(const struct leader *d, struct step *s, const struct view *view,
-                  const struct state *state, const char *policy, bool asked, struct evaluation *e,
+                  const struct state *state, const struct purpose *purpose, struct evaluation *e,
                   struct err *err)
 {
-    bool drains = policy != NULL && strcmp(policy, ADMIN_DRAIN_POLICY) == 0;
+    const char *policy = purpose->policy;
+    bool drains = purpose->drains;
     bool reads_vms = drains && !roll_is_over(state_roll(state)); /* in leader_roll_prefer() */
     _cleanup_json_ json_t *doc = reads_vms ? snapshot_begin(view, state, s, e->seed)
                                            : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
-    if (asked)
+    if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
         snapshot_put_alerts(doc, state, policy, &s->now);
@@ -134,21 +144,78 @@ static bool is_drain(const struct evaluator *e)
     return strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
+/* NULL if the snapshot cannot be written. */
+static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
+                                         const struct view *view, const struct state *state,
+                                         const struct purpose *purpose, struct err *err)
+{
+    const struct plan_request *request = purpose->request;
+    struct evaluation *e = xcalloc(1, sizeof *e);
+    e->seed = step_random(s) % SEED_RANGE;
+    if (purpose->drains || (request != NULL && request->kind == PLAN_KIND_WAVE))
+        e->seed = PLAN_REQUEST_SEED;
+    e->at = moment_world(&s->now);
+    e->class = "user";
+    if (freeze(d, s, view, state, purpose, e, err) == 0)
+        return e;
+    evaluation_free(e);
+    return NULL;
+}
+
 struct evaluation *leader_question_make(const struct leader *d, struct question *q, struct step *s,
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked)
 {
-    struct evaluation *question = xcalloc(1, sizeof *question);
+    const struct purpose purpose = {
+        .policy = policy, .drains = strcmp(policy, ADMIN_DRAIN_POLICY) == 0, .asked = asked};
     struct err err;
-    question->seed = step_random(s) % SEED_RANGE;
-    question->at = moment_world(&s->now);
-    question->class = "user";
-    if (freeze(d, s, view, state, policy, asked, question, &err) == 0)
-        return question;
-    leader_outcome(q, s, err.msg);
-    q->failures++;
-    evaluation_free(question);
-    return NULL;
+    struct evaluation *question = new_evaluation(d, s, view, state, &purpose, &err);
+    if (question == NULL) {
+        leader_outcome(q, s, err.msg);
+        q->failures++;
+    }
+    return question;
+}
+
+static void put_policy(const struct leader *d, const struct evaluator *e, const struct state *state,
+                       struct evaluation *question)
+{
+    size_t len;
+    char digest[HASH_HEX_SIZE];
+    const char *source = leader_source(d, e, state, &len, digest);
+    question->policy = xstrdup(e->policy);
+    question->source = source != NULL ? xmemdup(source, len) : NULL;
+    question->source_len = source != NULL ? len : 0;
+    question->shadow = e->in_shadow;
+}
+
+static bool is_asked_by_name(const struct plan_request *request)
+{
+    return request->kind == PLAN_KIND_MOVES &&
+           (request->class == NULL || strcmp(request->class, "restore") != 0);
+}
+
+int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *doc, struct evaluation **ret,
+                              struct err *err)
+{
+    struct plan_request request;
+    if (plan_request_read(doc, &request, err) < 0)
+        return -(int)err->code;
+    const struct evaluator *drainer = leader_drain_evaluator(d);
+    bool drains = plan_request_uses_drain_policy(&request);
+    const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
+                                    .request = &request,
+                                    .drains = drains,
+                                    .asked = is_asked_by_name(&request)};
+    struct evaluation *e = new_evaluation(d, s, view, state, &purpose, err);
+    if (e == NULL)
+        return -(int)err->code;
+    if (drains)
+        put_policy(d, drainer, state, e);
+    e->request = json_incref(doc);
+    *ret = e;
+    return 0;
 }
 
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question)
@@ -200,13 +267,7 @@ static void ask(const struct leader *d, struct evaluator *e, struct step *s,
         *shared = &e->q;
     if (question == NULL)
         return;
-    size_t len;
-    char digest[HASH_HEX_SIZE];
-    const char *source = leader_source(d, e, state, &len, digest);
-    question->policy = xstrdup(e->policy);
-    question->source = source != NULL ? xmemdup(source, len) : NULL;
-    question->source_len = source != NULL ? len : 0;
-    question->shadow = e->in_shadow;
+    put_policy(d, e, state, question);
     leader_question_ask(&e->q, s, question);
 }
 
@@ -326,13 +387,7 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
         return;
     take_version(d, s, e, state);
     struct evaluation *question = copy_question(&active->q, s);
-    size_t len;
-    char digest[HASH_HEX_SIZE];
-    const char *source = leader_source(d, e, state, &len, digest);
-    question->policy = xstrdup(e->policy);
-    question->source = xmemdup(source, len);
-    question->source_len = len;
-    question->shadow = true;
+    put_policy(d, e, state, question);
     leader_question_ask(&e->q, s, question);
 }
 

@@ -90,6 +90,12 @@ const char *leader_roll_news(const struct leader *d, const struct step *s,
 /* Why the site drain with this digest got no wave at the last attempt, or NULL. */
 const char *leader_site_drain_obstacle(const struct leader *d, const char *digest);
 
+/* The work for the worker that answers a planning request (planner/core/plan_request.h) on the
+ * current snapshot. Plans and previews both come from this function. request is borrowed. */
+int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *request, struct evaluation **ret,
+                              struct err *err);
+
 /* Why nothing is happening, in one line; "" while something is. */
 const char *leader_idle_reason(const struct leader *d);
 /* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.

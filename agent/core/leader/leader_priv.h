@@ -305,6 +305,8 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
 /* A version that fails before it ever answered makes way for the one before it. */
 void leader_policy_failed(struct step *s, struct evaluator *e, const struct state *state,
                           const char *why);
+/* The policy that answers drains; never NULL. */
+const struct evaluator *leader_drain_evaluator(const struct leader *d);
 struct evaluator *leader_shadow_of(struct leader *d, const char *policy); /* or NULL */
 /* A shadow's answer, or its active version's, came: counts, compares, records. */
 void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *shadow);
@@ -315,7 +317,7 @@ void leader_evaluators_reset(struct leader *d, struct step *s);
 void leader_evaluate_now(struct leader *d); /* policies are asked at the next tick */
 void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state);
-/* With a seed, and a snapshot frozen now: for that policy, or NULL; asked: a person
+/* With a seed, and a snapshot frozen now: for that policy; asked: a person
  * named the VM. NULL: q says why not. */
 struct evaluation *leader_question_make(const struct leader *d, struct question *q, struct step *s,
                                         const struct view *view, const struct state *state,

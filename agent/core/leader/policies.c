@@ -57,6 +57,11 @@ static bool is_drain(const char *policy)
     return strcmp(policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
+const struct evaluator *leader_drain_evaluator(const struct leader *d)
+{
+    return find(d, ADMIN_DRAIN_POLICY, false);
+}
+
 void leader_evaluators_new(struct leader *d)
 {
     for (size_t i = 0; i < d->conf->n_policies; i++)

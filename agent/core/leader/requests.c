@@ -102,68 +102,86 @@ static const Skein__HostAdmin *next_return(const struct leader *d, const struct 
 
 /* ---- asking ---- */
 
-static void add_move(struct evaluation *q, const char *uuid, const char *to)
+/* The functions that build a planning request return a new reference. */
+
+/* Takes moves and reason. */
+static json_t *moves_request(const char *class, json_t *moves, json_t *reason)
 {
-    q->moves = xrealloc(q->moves, q->n_moves + 1, sizeof *q->moves);
-    struct evaluation_move *m = &q->moves[q->n_moves++];
-    snprintf(m->uuid, sizeof m->uuid, "%s", uuid);
-    snprintf(m->to, sizeof m->to, "%s", to);
+    return json_pack("{s:s, s:s, s:o, s:o*}", "kind", "moves", "class", class, "moves", moves,
+                     "reason", reason);
 }
 
-/* Who left this host for its drain comes home. */
-static void ask_return(struct requests *r, struct evaluation *q, const Skein__HostAdmin *home)
+static void add_move(json_t *moves, const char *uuid, const char *to)
 {
+    json_array_append_new(moves, json_pack("{s:s, s:s}", "vm", uuid, "to", to));
+}
+
+/* The VMs that left this host for its drain return. */
+static json_t *return_request(const Skein__HostAdmin *home)
+{
+    json_t *moves = json_array();
     for (size_t i = 0; i < home->n_departures && i < PLAN_MOVES_MAX; i++)
-        add_move(q, home->departures[i]->uuid, home->host);
-    q->class = "restore";
-    q->reason = xasprintf("%s was restored by %s, so the drained VMs migrate back", home->host,
-                          home->vote->person);
-    snprintf(r->home, sizeof r->home, "%s", home->host);
-    snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
-    r->nonce[0] = '\0';
+        add_move(moves, home->departures[i]->uuid, home->host);
+    return moves_request("restore", moves,
+                         json_sprintf("%s was restored by %s, so the drained VMs migrate back",
+                                      home->host, home->vote->person));
 }
 
-/* Each VM to where the plan's first move of it took it from. */
-static void ask_rollback(struct evaluation *q, const struct state *state,
-                         const Skein__RequestRecord *request)
+/* "requested by PERSON: REASON" */
+static json_t *reason_of(const char *prefix, const Skein__Vote *vote)
+{
+    const char *why = vote->reason != NULL ? vote->reason : "";
+    return json_sprintf("%srequested by %s%s%s", prefix, vote->person, why[0] != '\0' ? ": " : "",
+                        why);
+}
+
+/* Each VM returns to the source of its first migration in the plan. */
+static json_t *rollback_request(const struct state *state, const Skein__RequestRecord *request)
 {
     const struct plan *p = state_plan(state, request->rolls_back);
+    _cleanup_json_ json_t *seen = json_object();
+    json_t *moves = json_array();
     for (size_t i = 0; p != NULL && i < p->body->n_moves; i++) {
-        bool again = false;
-        for (size_t k = 0; k < q->n_moves; k++)
-            again = again || strcmp(q->moves[k].uuid, p->body->moves[i].uuid) == 0;
-        if (!again && plan_item_state(&p->items[i]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-            p->body->moves[i].type == PLAN_MIGRATE)
-            add_move(q, p->body->moves[i].uuid, p->body->moves[i].from);
+        const struct plan_move *m = &p->body->moves[i];
+        if (m->type != PLAN_MIGRATE || json_object_get(seen, m->uuid) != NULL ||
+            plan_item_state(&p->items[i]) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+            continue;
+        json_object_set_new(seen, m->uuid, json_true());
+        add_move(moves, m->uuid, m->from);
     }
-    q->class = "rollback";
-    q->reason = xasprintf("rollback of plan %s, requested by %s%s%s", request->rolls_back,
-                          request->vote->person, request->vote->reason[0] != '\0' ? ": " : "",
-                          request->vote->reason);
+    _cleanup_(freep) char *prefix = xasprintf("rollback of plan %s, ", request->rolls_back);
+    return moves_request("rollback", moves, reason_of(prefix, request->vote));
 }
 
-static void ask_request(struct requests *r, struct evaluation *q, const struct state *state,
-                        const Skein__RequestRecord *request)
+static json_t *users_request(const struct state *state, const Skein__RequestRecord *request)
 {
-    const char *why = request->vote->reason;
-    snprintf(r->nonce, sizeof r->nonce, "%s", request->nonce);
-    r->home[0] = '\0';
-    if (request->rolls_back != NULL) {
-        ask_rollback(q, state, request);
-        return;
-    }
-    snprintf(q->uuid, sizeof q->uuid, "%s", request->uuid);
-    snprintf(q->to, sizeof q->to, "%s", request->to);
-    q->drill = request->drill;
+    if (request->rolls_back != NULL)
+        return rollback_request(state, request);
     if (request->drill)
-        q->class = "drill";
-    if (request->parameters != NULL)
-        q->parameters = xstrdup(request->parameters);
-    q->reason = xasprintf("requested by %s%s%s", request->vote->person,
-                          why != NULL && why[0] != '\0' ? ": " : "", why != NULL ? why : "");
+        return json_pack("{s:s, s:s, s:[s], s:o*}", "kind", "drill", "class", "drill", "hosts",
+                         request->to, "reason", reason_of("", request->vote));
+    json_t *moves = json_array();
+    add_move(moves, request->uuid, request->to);
+    json_t *doc = moves_request("user", moves, reason_of("", request->vote));
+    if (request->parameters != NULL && !start_request_is(request->parameters))
+        json_object_set_new(doc, "parameters", json_loads(request->parameters, 0, NULL));
+    return doc;
 }
 
-/* The class "drain" makes the evaluator read the parameters as the order of a site drain. */
+/* Takes request. NULL if there is no snapshot; the outcome of the question then says why. */
+static struct evaluation *evaluation_for(struct leader *d, struct step *s, const struct view *view,
+                                         const struct state *state, json_t *request)
+{
+    struct evaluation *e = NULL;
+    struct err err;
+    if (leader_request_evaluation(d, s, view, state, request, &e, &err) < 0) {
+        leader_outcome(&d->requests.q, s, err.msg);
+        d->requests.q.failures++;
+    }
+    json_decref(request);
+    return e;
+}
+
 static void ask_wave(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state)
 {
@@ -172,13 +190,14 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
     if (drain == NULL)
         return;
     r->wave_at = s->now.mono + WAVE_RETRY_MS;
-    struct evaluation *q = leader_question_make(d, &r->q, s, view, state, NULL, false);
+    json_t *reason =
+        json_sprintf(SITE_DRAIN_REASON, json_string_value(json_object_get(drain, "site")),
+                     json_string_value(json_object_get(drain, "to_site")));
+    json_t *request = json_pack("{s:s, s:s, s:O, s:o}", "kind", "wave", "class", "drain", "order",
+                                drain, "reason", reason);
+    struct evaluation *q = evaluation_for(d, s, view, state, request);
     if (q == NULL)
         return;
-    q->class = "drain";
-    q->parameters = json_dumps(drain, JSON_COMPACT);
-    q->reason = xasprintf(SITE_DRAIN_REASON, json_string_value(json_object_get(drain, "site")),
-                          json_string_value(json_object_get(drain, "to_site")));
     r->nonce[0] = r->home[0] = '\0';
     snprintf(r->wave_person, sizeof r->wave_person, "%s",
              json_string_value(json_object_get(drain, "person")));
@@ -223,16 +242,17 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     r->q.next = s->now.mono + LEADER_RESEND_MS;
     if (home != NULL)
         d->return_at = s->now.mono + LEADER_HOME_MS;
-    struct evaluation *q = leader_question_make(d, &r->q, s, view, state, NULL, request != NULL);
+    struct evaluation *q = evaluation_for(
+        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home));
     if (q == NULL) {
         if (request != NULL)
             leader_close_request(d, s, request->nonce, r->q.outcome);
         return;
     }
-    if (request != NULL)
-        ask_request(r, q, state, request);
-    else
-        ask_return(r, q, home);
+    snprintf(r->nonce, sizeof r->nonce, "%s", request != NULL ? request->nonce : "");
+    snprintf(r->home, sizeof r->home, "%s", home != NULL ? home->host : "");
+    if (home != NULL)
+        snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
     if (request != NULL && start_request_is(request->parameters))
         plan_start(d, s, view, state, request, q);
     else

@@ -80,7 +80,10 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
-    const struct plan_origin origin = {.class = e->class, .reason = e->reason, .seed = e->seed};
+    const struct plan_origin origin = {.class = "user",
+                                       .reason =
+                                           json_string_value(json_object_get(e->request, "reason")),
+                                       .seed = e->seed};
     _cleanup_json_ json_t *body = NULL;
     int rc = plan_body_new(m, &result, &origin, &body, err);
     if (rc < 0)

@@ -1,7 +1,6 @@
-/* evaluate.h - carries out EFFECT_EVALUATE: policies in worker processes, watched by the loop; a
- * move that a person asked for by name is planned here, without Lua.
- * Two processes at a time at most: policies that optimise and versions in shadow run one after the
- * other, and beside them all others, which so never wait for an optimiser. */
+/* evaluate.h - carries out EFFECT_EVALUATE in worker processes, which the loop watches. Policies
+ * that optimise and versions in shadow run one after the other, and beside them all other work,
+ * which therefore never waits for an optimiser. */
 #ifndef SKEIN_AGENT_IO_EFFECTS_EVALUATE_H
 #define SKEIN_AGENT_IO_EFFECTS_EVALUATE_H
 

@@ -185,11 +185,8 @@ static void offline_goes_what_is_shut_off(void **state)
                 "cordoned") "],\"vms\":[{\"name\":\"db1\",\"host\":\"hv1\",\"state\":\"%s\"}]}",
             cases[i].is);
         e->snapshot_len = strlen(e->snapshot);
-        e->class = "user";
-        e->reason = xstrdup("asked for");
-        e->parameters = xstrdup("{\"mode\":\"offline\"}");
-        snprintf(e->uuid, sizeof e->uuid, "db1");
-        snprintf(e->to, sizeof e->to, "%s", cases[i].to);
+        e->request = json_pack("{s:s, s:[{s:s, s:s}], s:{s:s}}", "kind", "moves", "moves", "vm",
+                               "db1", "to", cases[i].to, "parameters", "mode", "offline");
         evaluator_run(f.ev, 'a', e);
         end(&f);
         if (strstr(f.said, cases[i].said) == NULL)
