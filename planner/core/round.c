@@ -33,18 +33,18 @@ static json_t *member(json_t *o, const char *key, json_t *(*make)(void))
     return json_object_get(o, key);
 }
 
-void round_prefer(json_t *snapshot, const struct round_ask *ask)
+void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus)
 {
     _cleanup_json_ json_t *draining = json_array(), *avoided = json_array(), *vms = json_array();
     json_t *one, *limits = member(snapshot, "limits", json_object);
     size_t i;
-    if (ask->n_plus > json_integer_value(json_object_get(limits, "n_plus")))
-        json_object_set_new(limits, "n_plus", json_integer(ask->n_plus));
+    if (n_plus > json_integer_value(json_object_get(limits, "n_plus")))
+        json_object_set_new(limits, "n_plus", json_integer(n_plus));
     json_array_foreach(json_object_get(snapshot, "hosts"), i, one)
     {
         if (strcmp(text(one, "state"), "draining") == 0)
             json_array_append(draining, json_object_get(one, "name"));
-        else if (has(ask->waiting, text(one, "name")))
+        else if (has(waiting, text(one, "name")))
             json_array_append(avoided, json_object_get(one, "name"));
     }
     json_array_foreach(json_object_get(snapshot, "vms"), i, one)
@@ -180,7 +180,7 @@ static int try_hosts(const json_t *snapshot, const struct round_ask *ask, json_t
         if (has(hosts, text(one, "name")))
             json_object_set_new(one, "state", json_string("draining"));
     }
-    round_prefer(doc, ask);
+    round_prefer(doc, ask->waiting, ask->n_plus);
     if ((rc = parse(doc, &m, err)) < 0)
         return rc;
     json_array_foreach(hosts, i, one) sources[i] = model_find_host(m, json_string_value(one));

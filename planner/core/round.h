@@ -20,7 +20,7 @@ struct round_ask {
 
 /* For the drain of the hosts that are draining in it: a should rule that keeps their VMs off those
  * that wait, and the limit n_plus. */
-void round_prefer(json_t *snapshot, const struct round_ask *ask);
+void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus);
 
 /* The same for the drain of the request's hosts, which are draining in the model. */
 void round_prefer_in_model(struct model *m, const struct plan_request *request);

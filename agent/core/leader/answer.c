@@ -464,7 +464,8 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
 {
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
-    if (leader_validation_heard(d, s, state, token, err, answer) || token == 0 ||
+    if (leader_validation_heard(d, s, state, token, err, answer) ||
+        leader_roll_heard(d, s, view, state, token, err, answer) || token == 0 ||
         q->token != token || !d->leads)
         return;
     d->explain_at = 0;

@@ -83,6 +83,8 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
+/* The members that a rolling update adds to the request for a drain; a new reference, or NULL. */
+json_t *leader_roll_terms(const struct state *state);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */
 const char *leader_roll_news(const struct leader *d, const struct step *s,
                              const struct state *state, const char *host);

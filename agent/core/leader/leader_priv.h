@@ -185,6 +185,8 @@ struct leader_roll {
     char id[ROLL_ID_SIZE];
     struct roll_watch *hosts; /* as the roll has them; owned */
     msec look_at, wave_at;    /* mono: not before */
+    uint64_t token;           /* of the request for the next hosts; 0: none is awaited */
+    msec asked;               /* mono */
     msec stuck_since;         /* mono: no host can be next; 0: not so */
     char waits[400];          /* why none is */
 };
@@ -489,6 +491,10 @@ void leader_told_clear(struct leader *d);
 
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
+/* True if the evaluation with this token was the request for the next hosts. */
+bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, uint64_t token, const struct err *err,
+                       const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
 void leader_roll_prefer(const struct state *state, json_t *snapshot);

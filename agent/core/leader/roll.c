@@ -248,14 +248,20 @@ static json_t *waiting_names(const Skein__Roll *roll)
     return names;
 }
 
-void leader_roll_prefer(const struct state *state, json_t *snapshot)
+json_t *leader_roll_terms(const struct state *state)
 {
     const Skein__Roll *roll = state_roll(state);
     if (roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) == 0)
-        return;
-    _cleanup_json_ json_t *waiting = waiting_names(roll);
-    round_prefer(snapshot, &(struct round_ask){.waiting = waiting,
-                                               .n_plus = state_roll_terms(state)->n_plus});
+        return NULL;
+    return json_pack("{s:o, s:I}", "waiting", waiting_names(roll), "n_plus",
+                     (json_int_t)state_roll_terms(state)->n_plus);
+}
+
+void leader_roll_prefer(const struct state *state, json_t *snapshot)
+{
+    _cleanup_json_ json_t *terms = leader_roll_terms(state);
+    if (terms != NULL)
+        round_prefer(snapshot, json_object_get(terms, "waiting"), state_roll_terms(state)->n_plus);
 }
 
 /* The first of what is in the way is told; in the end it stops the roll. */
@@ -279,28 +285,61 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
         stop(v, roll_host(v->roll, host), false, "cannot be emptied", why);
 }
 
-static void begin_wave(const struct rolling *v)
+/* Asks the worker which hosts are next. */
+static void ask_for_wave(const struct rolling *v)
 {
-    _cleanup_json_ json_t *snapshot = snapshot_make(v->view, v->state, v->s, 0),
-                          *waiting = waiting_names(v->roll), *wave = NULL;
-    const struct round_ask question = {waiting, v->terms->parallel, v->terms->n_plus};
-    Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
-    char *names[ROLL_HOSTS_MAX];
-    struct err err = {0};
-    json_object_del(snapshot, "history");
-    round_wave(snapshot, &question, &wave, &err);
-    const json_t *hosts = json_object_get(wave, "hosts");
-    if (json_array_size(hosts) == 0) {
-        be_stuck(v, json_array_get(json_object_get(wave, "blocked"), 0), err.msg);
+    struct leader_roll *r = &v->d->roll;
+    struct evaluation *e;
+    struct err err;
+    if (r->token != 0 && v->s->now.mono - r->asked < LEADER_EVALUATION_MS)
+        return;
+    _cleanup_json_ json_t *request = json_pack(
+        "{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting_names(v->roll), "parallel",
+        (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
+    if (leader_request_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
+        be_stuck(v, NULL, err.msg);
         return;
     }
-    for (; step.n_hosts < json_array_size(hosts); step.n_hosts++)
-        names[step.n_hosts] =
-            (char *)(uintptr_t)json_string_value(json_array_get(hosts, step.n_hosts));
+    r->asked = v->s->now.mono;
+    r->token = effect_evaluate(v->s, OWNER_LEADER, e);
+}
+
+static void begin_wave(const struct rolling *v, const json_t *wave, const char *failure)
+{
+    const json_t *hosts = json_object_get(wave, "hosts");
+    Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
+    char *names[ROLL_HOSTS_MAX];
+    /* The worker is not trusted, so only waiting hosts are taken from its answer. */
+    for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
+        if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
+            plan_request_names(hosts, v->roll->hosts[i]->host))
+            names[step.n_hosts++] = v->roll->hosts[i]->host;
+    if (step.n_hosts == 0) {
+        be_stuck(v, json_array_get(json_object_get(wave, "blocked"), 0), failure);
+        return;
+    }
     step.hosts = names;
     step.has_stage = 1;
     step.stage = ROLL_STAGE(DRAINS);
     propose(v, &step, "");
+}
+
+bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view,
+                       const struct state *state, uint64_t token, const struct err *err,
+                       const struct evaluated *answer)
+{
+    struct rolling v = {d, s, view, state, state_roll(state), state_roll_terms(state), {0}};
+    if (token == 0 || token != d->roll.token)
+        return false;
+    d->roll.token = 0;
+    if (!d->leads || roll_is_over(v.roll) || strcmp(d->roll.id, v.roll->id) != 0 ||
+        state_roll_goes(state, s->now.wall, &v.held) < 0)
+        return true;
+    _cleanup_json_ json_t *wave =
+        answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
+    begin_wave(&v, wave, err->msg);
+    d->roll.look_at = s->now.mono + LOOK_MS; /* the voters apply the step meanwhile */
+    return true;
 }
 
 /* A host that was done and is gone again is as bad as one that did not come back. */
@@ -353,10 +392,11 @@ void leader_roll(struct leader *d, struct step *s, const struct view *view,
     d->roll.look_at = s->now.mono + LOOK_MS;
     if (!ready || v.held.code != ERR_OK) {
         d->roll.stuck_since = 0;
+        d->roll.token = 0; /* the answer would be outdated */
         snprintf(d->roll.waits, sizeof d->roll.waits, "%.300s",
                  v.held.code == ERR_UNAVAILABLE ? v.held.msg : "");
     } else if (s->now.mono >= d->roll.wave_at && leader_time_known(d, s)) {
-        begin_wave(&v);
+        ask_for_wave(&v);
     }
 }
 
