@@ -75,15 +75,19 @@ void round_prefer_in_model(struct model *m, const struct plan_request *request)
             plan_request_names(request->waiting, m->hosts[h].name))
             rule.hosts[rule.n_hosts++] = h;
     for (int v = 0; v < m->n_vms; v++)
-        if (m->vms[v].host != MODEL_NONE &&
-            plan_request_names(request->hosts, m->hosts[m->vms[v].host].name))
+        if (m->vms[v].host != MODEL_NONE && m->hosts[m->vms[v].host].state == HOST_DRAINING)
             rule.vms[rule.n_vms++] = v;
     if (rule.n_hosts == 0 || rule.n_vms == 0)
         return;
     struct model_rule *rules = arena_array(&m->arena, (size_t)m->n_rules + 1, sizeof *rules);
-    for (int i = 0; i < m->n_rules; i++)
+    int at = m->n_rules; /* the snapshot of a running update has the rule already */
+    for (int i = 0; i < m->n_rules; i++) {
         rules[i] = m->rules[i];
-    rules[m->n_rules++] = rule;
+        if (strcmp(rules[i].name, RULE_NAME) == 0)
+            at = i;
+    }
+    rules[at] = rule;
+    m->n_rules = MAX(m->n_rules, at + 1);
     m->rules = rules;
 }
 

@@ -22,7 +22,7 @@ struct round_ask {
  * that wait, and the limit n_plus. */
 void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus);
 
-/* The same for the drain of the request's hosts, which are draining in the model. */
+/* The same for a model, with the request's waiting hosts and n_plus. */
 void round_prefer_in_model(struct model *m, const struct plan_request *request);
 
 int round_running_vms(const struct model *m, int host);
