@@ -318,6 +318,8 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         hypervisor_answered(node, s, event->result);
         break;
     case EVENT_EVALUATED:
+        if (api_preview_heard(node->api, &context, event->token, &event->err, event->evaluated))
+            break;
         if (token_owner(event->token) == OWNER_API)
             api_evaluated(node->api, &context, event->token, &event->err, event->evaluated);
         else

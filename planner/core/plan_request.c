@@ -170,6 +170,12 @@ bool plan_request_uses_drain_policy(const struct plan_request *request)
     return request->kind == PLAN_KIND_DRAIN || request->kind == PLAN_KIND_ROLL;
 }
 
+bool plan_request_is_long(const struct plan_request *request)
+{
+    return request->kind == PLAN_KIND_ROLL || request->kind == PLAN_KIND_WAVE ||
+           request->kind == PLAN_KIND_RESTART;
+}
+
 bool plan_request_names(const json_t *names, const char *name)
 {
     for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {

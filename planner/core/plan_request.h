@@ -16,6 +16,8 @@
  * choose differently between equally good hosts. */
 #define PLAN_REQUEST_SEED 1
 
+#define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_long() */
+
 /* X(name, text, the members that the kind may have, the member that it must have) */
 #define PLAN_KINDS(X)                                                                              \
     /* The plan of a policy. */                                                                    \
@@ -75,6 +77,9 @@ int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *e
 
 /* Does the drain policy take part in the answer? */
 bool plan_request_uses_drain_policy(const struct plan_request *request);
+
+/* Can a preview of this request take minutes? It then consists of many searches. */
+bool plan_request_is_long(const struct plan_request *request);
 
 /* Does this list of strings contain the name? Both may be NULL. */
 bool plan_request_names(const json_t *names, const char *name);

@@ -41,6 +41,7 @@ void api_free(struct api *api)
         call_done(&api->calls[i]);
     api_parts_done(&api->parts);
     api_placements_free(api->placements);
+    api_previews_free(api->previews);
     free(api->calls);
     free(api);
 }
@@ -244,6 +245,7 @@ static const struct route {
     {"GET", "/v1/plans/*", PLANNER, api_show_plan, NULL},
     {"GET", "/v1/plans/*/report", PLANNER, api_show_plan_report, NULL},
     {"POST", "/v1/placements", PLANNER, NULL, api_placement},
+    {"POST", "/v1/previews", PLANNER, NULL, api_preview},
     {"GET", "/v1/reservations", PLANNER, api_show_reservations, NULL},
     {"POST", "/v1/reservations/release", PLANNER, NULL, api_release},
     {"GET", "/v1/fence", PLANNER, api_show_fence, NULL},
@@ -563,7 +565,8 @@ void api_reply(struct api *api, struct api_context *c, const char *from, const S
 /* A placement may be repeated: at worst, an unused reservation remains until it expires. */
 static bool is_repeatable(const Skein__ApiCall *call)
 {
-    return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0;
+    return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0 ||
+           strcmp(call->path, "/v1/previews") == 0;
 }
 
 static void expire(struct api_context *c, const struct call *call)
@@ -623,12 +626,13 @@ static void advance(struct api *api, struct api_context *c, struct call *at)
 
 bool api_waits(const struct api *api)
 {
-    return api->n > 0 || api_placements_wait(api);
+    return api->n > 0 || api_placements_wait(api) || api->previews != NULL;
 }
 
 void api_tick(struct api *api, struct api_context *c)
 {
     api_placements_tick(api, c);
+    api_previews_tick(api, c);
     /* From the end: what takes a place that became free was looked at or is new. */
     for (size_t i = api->n; i > 0; i--)
         if (i <= api->n)

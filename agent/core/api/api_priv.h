@@ -65,6 +65,7 @@ struct api {
     struct call *calls;
     size_t n, cap;
     struct api_placements *placements; /* NULL until the first request */
+    struct api_previews *previews;     /* NULL while there is none */
     struct hush guesses;               /* of tokens */
 };
 
@@ -165,6 +166,13 @@ void api_placement(struct api *api, struct api_context *c, const struct caller *
 void api_placements_tick(struct api *api, struct api_context *c);
 bool api_placements_wait(const struct api *api);
 void api_placements_free(struct api_placements *p);
+
+/* ---- api/previews.c ---- */
+
+void api_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                 const struct api_request *r);
+void api_previews_tick(struct api *api, struct api_context *c);
+void api_previews_free(struct api_previews *all);
 
 /* ---- api/reservations.c ---- */
 

@@ -37,11 +37,9 @@ void drain_fallbacks_done(struct drain_fallbacks *f);
 /* The VM's own in such a list; NULL: it has none. */
 const char *drain_fallback_of(const json_t *vms, const char *uuid);
 
-/* Computed here from the agent's snapshot, by capacity and rules alone (the policy may narrow it):
- * {"hosts": [{"host", "vms"}], "moving": [{vm, from, to, arrives}], "moves": [{vm, from, to, ms,
- * downtime_ms, mib, step}], "blocked":
- * [{vm, host, code, message, relax, fallback}], "shut_off": as in drain_shut_off.h, "ms"}. With
- * include_shut_off, the shut-off VMs have destinations. Names are not escaped. */
+/* What the drain policy would plan: the outcome of planning_drain()
+ * (planner/worker/plan/planning_priv.h). With include_shut_off, the shut-off VMs have destinations.
+ * Names are not escaped. */
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,
                   const struct drain_fallbacks *fallbacks, bool include_shut_off, json_t **ret,
                   struct err *err);

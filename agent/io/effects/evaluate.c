@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/settings.h"
+#include "planner/core/plan_request.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
@@ -24,7 +25,14 @@ struct pending {
 
 /* One run at a time in each lane. An optimiser's run takes up to half a minute on a
  * large fleet: what protects machines, and what people wait for, must not stand behind it. */
-enum { URGENT, PATIENT, PLACEMENT /* only while URGENT is busy */, LANES };
+enum {
+    URGENT,
+    PATIENT,
+    PLACEMENT, /* only while URGENT is busy */
+    PREVIEW,   /* any user may ask for a preview, so previews delay no real plan */
+    FORECAST,  /* a preview that can take minutes */
+    LANES
+};
 
 struct lane {
     struct evaluator *ev;
@@ -126,6 +134,15 @@ static void learn_class(struct evaluator *ev, const struct evaluation *e, const 
     v->urgent = class != NULL && strcmp(class, "optimise") != 0;
 }
 
+static struct lane *lane_of_request(struct evaluator *ev, const json_t *doc)
+{
+    struct plan_request request;
+    struct err ignored; /* the worker reports a malformed request */
+    if (plan_request_read(doc, &request, &ignored) < 0 || !request.preview)
+        return &ev->lanes[URGENT];
+    return &ev->lanes[plan_request_is_long(&request) ? FORECAST : PREVIEW];
+}
+
 /* A version not seen yet is asked for its class first, which takes some milliseconds. */
 static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bool *ret_introduced)
 {
@@ -133,7 +150,9 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
     *ret_introduced = true;
     if (e->validate != NULL && strcmp(e->class, "placement") == 0 && ev->lanes[URGENT].n > 0)
         return &ev->lanes[PLACEMENT];
-    if (e->request != NULL || e->validate != NULL)
+    if (e->request != NULL)
+        return lane_of_request(ev, e->request);
+    if (e->validate != NULL)
         return &ev->lanes[URGENT];
     if (e->shadow || e->source == NULL)
         return &ev->lanes[PATIENT];
@@ -315,6 +334,8 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         request.task = WORKER_REQUEST;
         request.moves = planning_request = json_dumps(e->request, JSON_COMPACT);
     }
+    if (l == &l->ev->lanes[FORECAST])
+        request.limits.run_ms = PLAN_REQUEST_LONG_MS;
     if ((rc = worker_start(&request, &l->worker, err)) < 0)
         return rc;
     uv_poll_init(l->ev->conf.loop, &l->poll, worker_fd(l->worker));
@@ -333,7 +354,8 @@ static void begin_next(struct lane *l)
         if (start_worker(l, &l->queue[0], &err) < 0)
             answer(l, &err, NULL);
     }
-    uint64_t idle = l == &l->ev->lanes[PATIENT] ? PATIENT_STEM_IDLE_MS : STEM_IDLE_MS;
+    bool is_urgent = l == &l->ev->lanes[URGENT] || l == &l->ev->lanes[PLACEMENT];
+    uint64_t idle = is_urgent ? STEM_IDLE_MS : PATIENT_STEM_IDLE_MS;
     if (l->worker == NULL && !l->ev->closing && fork_server_pid(l->stem) != 0)
         uv_timer_start(&l->timer, on_timer, idle, 0);
 }
@@ -344,12 +366,11 @@ int evaluator_open(const struct evaluator_conf *conf, struct evaluator **ret, st
 {
     struct evaluator *ev = xcalloc(1, sizeof *ev);
     ev->conf = *conf;
-    if (uv_timer_init(conf->loop, &ev->lanes[URGENT].timer) != 0 ||
-        uv_timer_init(conf->loop, &ev->lanes[PATIENT].timer) != 0 ||
-        uv_timer_init(conf->loop, &ev->lanes[PLACEMENT].timer) != 0) {
-        free(ev);
-        return err_set(err, ERR_INTERNAL, "cannot create the timer for policy evaluations");
-    }
+    for (size_t i = 0; i < LANES; i++)
+        if (uv_timer_init(conf->loop, &ev->lanes[i].timer) != 0) {
+            free(ev);
+            return err_set(err, ERR_INTERNAL, "cannot create the timer for policy evaluations");
+        }
     for (size_t i = 0; i < LANES; i++) {
         struct lane *l = &ev->lanes[i];
         l->timer.data = l;

@@ -47,6 +47,11 @@ struct server {
 static inline void on_call(void *arg, uint64_t token, const Skein__ApiCall *call)
 {
     static const char none[] = "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"not canned\"}}";
+    static const struct canned no_previews = {
+        .status = 404,
+        .body =
+            (char
+                 *)"{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no /v1/previews\"}}"};
     struct server *server = arg;
     const struct canned *found = NULL;
     pthread_mutex_lock(&lock);
@@ -56,7 +61,10 @@ static inline void on_call(void *arg, uint64_t token, const Skein__ApiCall *call
     for (size_t i = 0; i < n_answers && found == NULL; i++)
         if (strcmp(answers[i].method, call->method) == 0 && strcmp(answers[i].path, target) == 0)
             found = &answers[i];
-    if (call->has_body) {
+    /* Unless a preview is canned, this agent is one of version 0.3.0. */
+    if (found == NULL && strcmp(call->path, "/v1/previews") == 0)
+        found = &no_previews;
+    else if (call->has_body) {
         free(posted);
         posted = xasprintf("%.*s", (int)call->body.len, (const char *)call->body.data);
     }

@@ -2,6 +2,7 @@
 #include "tests/unit/agent/ctl/canned_agent.h"
 
 #include "agent/ctl/common/duration.h"
+#include "planner/worker/worker.h"
 #include "proto/token.h"
 
 #define UUID_WEB "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01"
@@ -420,8 +421,9 @@ static void test_common_mistakes_are_explained(void **unused _unused_)
     assert_string_equal(complained, "");
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    worker_main_if_asked(argc, argv);
     const struct CMUnitTest tests[] = {
         TEST(test_cordon_and_restore),
         TEST(test_maintenance_wants_an_empty_host),

@@ -1,0 +1,205 @@
+/* api/previews.c - POST /v1/previews: the leader's worker answers a planning request
+ * (planner/core/plan_request.h), and nothing is stored.
+ *
+ * A forecast can take longer than an API call may. The caller then gets {"pending": true} and
+ * repeats the request, which picks up the same preview. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/site_refusals.h"
+#include "agent/core/leader/placement.h"
+#include "planner/core/plan_request.h"
+#include "proto/canon.h"
+
+#define QUEUE_MAX 64
+#define REQUEST_MAX (512u << 10) /* bytes; enough for the UUIDs of 13,000 VMs */
+#define PENDING_MARGIN_MS 3000   /* a caller is told to ask again this long before its deadline */
+#define RETURN_MS 10000          /* a preview is kept this long for its caller's next request */
+/* A new leader gets this long to receive the VMs of all hosts. */
+#define REPORTS_WAIT_MS 6000
+
+struct preview {
+    json_t *request; /* as the caller sent it */
+    bool is_forecast;
+    struct caller caller;
+    bool has_caller;
+    msec since;      /* mono: the first call arrived */
+    msec kept_until; /* mono; applies while there is no caller */
+    uint64_t token;  /* of the worker's run; 0: it has not begun, or it has ended */
+    bool has_ended;
+    json_t *outcome; /* or NULL, and `failure` says why */
+    struct err failure;
+};
+
+struct api_previews {
+    struct preview items[QUEUE_MAX]; /* the oldest first */
+    size_t n;
+};
+
+static void drop(struct api_previews *all, size_t i)
+{
+    json_decref(all->items[i].request);
+    json_decref(all->items[i].outcome);
+    memmove(&all->items[i], &all->items[i + 1], (--all->n - i) * sizeof *all->items);
+}
+
+/* The caller's request with the members that the leader adds to the real request. */
+static json_t *complete(const struct api_context *c, const json_t *asked)
+{
+    json_t *request = json_deep_copy(asked), *order = json_object_get(request, "order");
+    const char *site = json_string_value(json_object_get(order, "site"));
+    const char *to_site = json_string_value(json_object_get(order, "to_site"));
+    json_object_set_new(request, "preview", json_true());
+    if (site != NULL && to_site != NULL)
+        json_object_set_new(order, "refusals",
+                            site_refusals(api_settings(c), c->view, site, to_site));
+    _cleanup_json_ json_t *roll = leader_roll_terms(c->state);
+    if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
+        json_object_update(request, roll);
+    return request;
+}
+
+/* One forecast and one other preview run at a time, so a drain never waits for a forecast. */
+static bool may_begin(const struct api_previews *all, const struct preview *p,
+                      const struct api_context *c)
+{
+    struct err ignored;
+    if (p->token != 0 || p->has_ended)
+        return false;
+    for (const struct preview *other = all->items; other < all->items + all->n; other++)
+        if (other->is_forecast == p->is_forecast &&
+            (other->token != 0 || (other < p && !other->has_ended)))
+            return false;
+    return c->step->now.mono - p->since >= REPORTS_WAIT_MS ||
+           leader_placement_ready(c->duty, c->step, c->view, c->state, &ignored) == 0;
+}
+
+static void begin(struct preview *p, struct api_context *c)
+{
+    _cleanup_json_ json_t *request = complete(c, p->request);
+    struct evaluation *e;
+    if (leader_request_evaluation(c->duty, c->step, c->view, c->state, request, &e, &p->failure) <
+        0)
+        p->has_ended = true;
+    else
+        p->token = effect_evaluate(c->step, OWNER_API, e);
+}
+
+/* Returns true if the preview is not needed any more. */
+static bool tend(struct api_previews *all, struct preview *p, struct api_context *c)
+{
+    msec now = c->step->now.mono;
+    if (!p->has_caller) /* a run in the worker keeps its place until it ends */
+        return now >= p->kept_until && p->token == 0;
+    if (!api_leads(c) && !p->has_ended && p->token == 0) {
+        err_set(&p->failure, ERR_UNAVAILABLE, "the leader changed during the preview; try again");
+        p->has_ended = true;
+    }
+    if (may_begin(all, p, c))
+        begin(p, c);
+    if (p->has_ended && p->outcome != NULL) {
+        api_answer(c, &p->caller, 200, TAKE_PTR(p->outcome));
+    } else if (p->has_ended) {
+        api_answer_err(c, &p->caller, &p->failure);
+    } else if (now >= p->caller.deadline - PENDING_MARGIN_MS) {
+        api_answer(c, &p->caller, 200, json_pack("{s:b}", "pending", 1));
+        p->has_caller = false;
+        p->kept_until = now + RETURN_MS;
+    }
+    return p->has_ended;
+}
+
+void api_previews_tick(struct api *api, struct api_context *c)
+{
+    struct api_previews *all = api->previews;
+    for (size_t i = 0; all != NULL && i < all->n;) {
+        if (tend(all, &all->items[i], c))
+            drop(all, i);
+        else
+            i++;
+    }
+    if (all != NULL && all->n == 0)
+        free(TAKE_PTR(api->previews));
+}
+
+bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
+                       const struct err *failure, const struct evaluated *evaluated)
+{
+    struct api_previews *all = api->previews;
+    for (size_t i = 0; all != NULL && i < all->n; i++) {
+        struct preview *p = &all->items[i];
+        if (token == 0 || p->token != token)
+            continue;
+        p->token = 0;
+        p->has_ended = true;
+        p->failure = *failure;
+        if (failure->code == ERR_OK && evaluated != NULL && evaluated->outcome != NULL)
+            p->outcome = json_loads(evaluated->outcome, 0, NULL);
+        if (failure->code == ERR_OK && p->outcome == NULL)
+            err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
+        api_previews_tick(api, c);
+        return true;
+    }
+    return false;
+}
+
+static int read_request(const struct api_request *r, json_t **ret, bool *ret_is_forecast,
+                        struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct plan_request request;
+    if (r->body_len == 0 || r->body_len > REQUEST_MAX)
+        return err_set(err, ERR_INVALID,
+                       "the planning request must be a JSON object of at most %u KiB",
+                       REQUEST_MAX >> 10);
+    if (canon_parse((const char *)r->body, r->body_len, "planning request", &doc, err) < 0 ||
+        plan_request_read(doc, &request, err) < 0)
+        return -(int)err->code;
+    if (request.kind == PLAN_KIND_POLICY)
+        return err_set(err, ERR_INVALID,
+                       "the plan of a policy has no preview; try: skein policy eval");
+    *ret_is_forecast = plan_request_is_long(&request);
+    *ret = TAKE_PTR(doc);
+    return 0;
+}
+
+static int enqueue(struct api *api, const struct api_context *c, const struct caller *caller,
+                   const struct api_request *r, struct err *err)
+{
+    _cleanup_json_ json_t *request = NULL;
+    bool is_forecast = false;
+    if (read_request(r, &request, &is_forecast, err) < 0)
+        return -(int)err->code;
+    if (api->previews == NULL)
+        api->previews = xcalloc(1, sizeof *api->previews);
+    struct api_previews *all = api->previews;
+    struct preview *p = all->items;
+    while (p < all->items + all->n && (p->has_caller || !json_equal(p->request, request)))
+        p++;
+    if (p == all->items + QUEUE_MAX)
+        return err_set(err, ERR_LIMIT, "%d previews are already waiting; try again", QUEUE_MAX);
+    if (p == all->items + all->n) {
+        *p = (struct preview){
+            .request = TAKE_PTR(request), .is_forecast = is_forecast, .since = c->step->now.mono};
+        all->n++;
+    }
+    p->caller = *caller;
+    p->has_caller = true;
+    return 0;
+}
+
+void api_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                 const struct api_request *r)
+{
+    struct err err = {0};
+    int rc = api_leads(c) ? enqueue(api, c, caller, r, &err)
+                          : api_hand_on(api, c, caller, r, false, &err);
+    if (rc < 0)
+        api_answer_err(c, caller, &err);
+    api_previews_tick(api, c);
+}
+
+void api_previews_free(struct api_previews *all)
+{
+    while (all != NULL && all->n > 0)
+        drop(all, all->n - 1);
+    free(all);
+}

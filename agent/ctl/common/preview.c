@@ -1,0 +1,92 @@
+#include "agent/ctl/common/preview.h"
+
+#include <unistd.h>
+
+#include "agent/ctl/show/text.h"
+#include "planner/core/model/shipped.h"
+#include "planner/core/model/sites.h"
+#include "planner/core/plan_request.h"
+#include "planner/worker/worker.h"
+#include "proto/canon.h"
+
+#define OLD_DRAIN_POLICY "maintenance_drain" /* an old leader knows no other */
+
+/* An old leader returns the refusals of a site drain together with the snapshot. */
+static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size_t *ret_len,
+                          struct err *err)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    const char *site = text_or(order, "site", ""), *to_site = text_or(order, "to_site", "");
+    _cleanup_(freep) char *path = site_is_name(site) && site_is_name(to_site)
+                                      ? xasprintf("/v1/snapshot?site=%s&to_site=%s", site, to_site)
+                                      : xstrdup("/v1/snapshot");
+    if (cli_call(cli, path, NULL, &snapshot, err) < 0)
+        return -(int)err->code;
+    json_object_set(order, "refusals", json_object_get(snapshot, "site_refusals"));
+    json_object_del(snapshot, "site_refusals");
+    return canon_dump(snapshot, ret, ret_len, err);
+}
+
+/* The active version, or the shipped one if the cluster stores none. The text is borrowed. */
+static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
+                               struct worker_request *task)
+{
+    struct err ignored;
+    cli_call(cli, "/v1/policies/" OLD_DRAIN_POLICY, NULL, ret_record, &ignored);
+    const char *source = text_at(*ret_record, "active.source");
+    task->policy_name = OLD_DRAIN_POLICY ".lua";
+    task->policy = source;
+    if (source != NULL)
+        task->policy_len = strlen(source);
+    else
+        task->policy = shipped_policy(OLD_DRAIN_POLICY, &task->policy_len);
+}
+
+static int plan_locally(const struct cli *cli, json_t *doc, json_t **ret, struct err *err)
+{
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    _cleanup_(freep) char *snapshot = NULL, *text = NULL;
+    _cleanup_json_ json_t *record = NULL;
+    struct plan_request request;
+    struct worker_request task = {.task = WORKER_REQUEST,
+                                  .policy = "",
+                                  .policy_name = "planner",
+                                  .has_seed = true,
+                                  .seed = PLAN_REQUEST_SEED,
+                                  .power = true,
+                                  .limits.run_ms = PLAN_REQUEST_LONG_MS};
+    json_object_set_new(doc, "preview", json_true());
+    if (plan_request_read(doc, &request, err) < 0 ||
+        fetch_snapshot(cli, json_object_get(doc, "order"), &snapshot, &task.snapshot_len, err) < 0)
+        return -(int)err->code;
+    if (plan_request_uses_drain_policy(&request))
+        fetch_drain_policy(cli, &record, &task);
+    task.snapshot = snapshot;
+    task.moves = text = json_dumps(doc, JSON_COMPACT);
+    if (worker_run(&task, &result, err) < 0)
+        return -(int)err->code;
+    *ret = json_incref(result.notes);
+    return 0;
+}
+
+int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = request;
+    if (doc == NULL)
+        return err_set(err, ERR_INVALID, "a name is not valid UTF-8 text");
+    _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT);
+    for (bool is_first = true;; is_first = false) {
+        _cleanup_json_ json_t *answer = NULL;
+        int rc = cli_call(cli, "/v1/previews", body, &answer, err);
+        if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/previews") != NULL)
+            return plan_locally(cli, doc, ret, err);
+        if (rc < 0)
+            return rc;
+        if (!json_is_true(json_object_get(answer, "pending"))) {
+            *ret = TAKE_PTR(answer);
+            return 0;
+        }
+        if (is_first && isatty(STDERR_FILENO))
+            fputs("the leader is still planning; press Ctrl-C to stop waiting\n", stderr);
+    }
+}
