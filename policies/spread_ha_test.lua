@@ -119,3 +119,12 @@ test("a hot, overloaded or pressured host takes no replica", function()
         expect.move("vm2"):to("h3")
     end
 end)
+
+test("a replica does not move to a busy, hot or contended host", function()
+    replicas{ hosts = { h3 = { cpu = { used_cores = 15 } } } }:run()
+    expect.rejected("vm2", "h3", "CPU_LIMIT")
+    replicas{ hosts = { h3 = { temperature = { cpu_celsius = 89 } } } }:run()
+    expect.rejected("vm2", "h3", "NO_HEADROOM")
+    replicas{ hosts = { h3 = { pressure = { memory = 30 } } } }:run()
+    expect.rejected("vm2", "h3", "PRESSURE")
+end)
