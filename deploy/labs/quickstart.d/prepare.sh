@@ -50,7 +50,7 @@ install_packages() {
 }
 
 configure_and_build() {
-    cmake -S . -B "$1" -DCMAKE_BUILD_TYPE=RelWithDebInfo &&
+    CMAKE_GENERATOR=Ninja cmake -S . -B "$1" -DCMAKE_BUILD_TYPE=RelWithDebInfo &&
         cmake --build "$1" -j "$(nproc)" --target skein skein-agent skein-sim skein-libvirt skein-curl
 }
 
