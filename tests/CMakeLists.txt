@@ -10,6 +10,7 @@ foreach(library skein_planner_core skein_planner_check skein_planner_trace skein
 endforeach()
 set(lint_tidy ${CMAKE_BINARY_DIR})
 set(lint_interfaces ${CMAKE_BINARY_DIR})
+set(lint_flows ${CMAKE_BINARY_DIR})
 set(lint_help $<TARGET_FILE:skein>)
 set(lint_reference $<TARGET_FILE:skein>)
 file(GLOB scripts CONFIGURE_DEPENDS lint/*.sh)
@@ -22,10 +23,7 @@ foreach(script ${scripts})
     set_tests_properties(lint.${name} PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
 endforeach()
 set_tests_properties(lint.style PROPERTIES COST 25) # begun early: a long one
-set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow")
-
-# Long tests take turns: each has a label turn-1, turn-2 ..., and tests/run chooses one by the commit's hash.
-set(SKEIN_TURNS 8)
+set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow" COST 600 TIMEOUT 3600)
 
 foreach(room sim lua fuzz e2e bench)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)

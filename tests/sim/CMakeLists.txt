@@ -15,20 +15,16 @@ add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FI
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
 set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 3600
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
-# The mutants are divided among the turns.
+# One test for each mutant. tests/schedule.txt says when the mutants run.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)
     file(GLOB patches CONFIGURE_DEPENDS mutants/*.patch)
-    set(mine 0)
     foreach(patch ${patches})
-        math(EXPR mine "${mine} % ${SKEIN_TURNS} + 1")
-        list(APPEND mutants_${mine} ${patch})
-    endforeach()
-    foreach(turn RANGE 1 ${SKEIN_TURNS})
-        add_test(NAME sim.mutants-${turn}
-            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants/run ${CMAKE_BINARY_DIR} ${mutants_${turn}})
-        # The longest on one core: begun first, nothing waits for it at the end.
-        set_tests_properties(sim.mutants-${turn} PROPERTIES
-            LABELS "sim;slow;turn-${turn}" TIMEOUT 3600 COST 1000)
+        get_filename_component(name ${patch} NAME_WE)
+        add_test(NAME sim.mutants-${name}
+            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants/run ${CMAKE_BINARY_DIR} ${patch})
+        file(STRINGS ${patch} covered REGEX "^[+][+][+] b/")
+        list(TRANSFORM covered REPLACE "^[+][+][+] b/" "covers:")
+        set_tests_properties(sim.mutants-${name} PROPERTIES LABELS "sim;slow;${covered}" TIMEOUT 3600)
     endforeach()
     add_test(NAME sim.other-libraft COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/other-libraft ${CMAKE_BINARY_DIR})
     set_tests_properties(sim.other-libraft PROPERTIES LABELS "sim;slow" TIMEOUT 900)

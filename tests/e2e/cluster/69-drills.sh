@@ -1,17 +1,12 @@
 #!/usr/bin/env bash
-# The drills of docs/how-to/failure-drills.md go as that page says: one of them, by the commit; all at night. SKEIN_DRILLS names others.
+# The drills of docs/how-to/failure-drills.md go as that page says. SKEIN_DRILLS selects some of them.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 
 export SKEIN_LAB=${SKEIN_LAB:-e2e-$$}
 at_exit lab down
 drills=(timeout host-dies certificate)
-if [ -n "${SKEIN_DRILLS-}" ]; then
-    read -ra drills <<<"$SKEIN_DRILLS"
-elif [ "${SKEIN_TEST_FORM-}" != nightly ]; then
-    commit=$(git -C "$REPO" rev-parse HEAD 2>/dev/null) || commit=0
-    drills=("${drills[16#${commit:0:4} % ${#drills[@]}]}")
-fi
+[ -z "${SKEIN_DRILLS-}" ] || read -ra drills <<<"$SKEIN_DRILLS"
 
 # Six questions, and words below each.
 answered() { awk '/^### / { asked++; open = 1; next } open && NF { answers++; open = 0 } END { exit !(asked == 6 && answers == 6) }' "$1"; }

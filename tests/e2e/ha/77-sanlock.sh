@@ -2,7 +2,7 @@
 # A sanlock lease as proof, without any fence device: real sanlock, wdmd and libvirt's sanlock driver, with a simulated watchdog
 # device. Nightly only, because a lease takes more than a minute to expire.
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/witness.sh"

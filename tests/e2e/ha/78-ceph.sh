@@ -2,7 +2,7 @@
 # Restarts on a real Ceph cluster with one in-memory OSD: nothing starts without proof, the old client is blocklisted, and
 # skein doctor finds a Ceph user that may not blocklist. Nightly only.
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/witness.sh"

@@ -2,7 +2,7 @@
 # One emulated Debian 12 host with enforcing SELinux, Skein's policy module and firewalld: the setup, the labels, QEMU's access to its
 # certificates, and the doctor. Two witnesses provide the quorum. Nightly only.
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP runs only in the nightly form" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 BUILD=${SKEIN_BUILD:-$REPO/build}
 STATE=$WORK

@@ -4,10 +4,9 @@
 # `skein setup` adds a host to that cluster, which it has not made.
 set -eu
 . "$(dirname "$0")/../lib/released.sh"
-# The commit hash selects one release. The nightly run upgrades from all of them.
+# The nightly form upgrades from every release, and the other forms from the last one.
 versions=("${!RELEASES[@]}")
-hash=$(git -C "$(dirname "$0")" rev-parse --short=7 HEAD 2>/dev/null || echo 0)
-[ "${SKEIN_TEST_FORM-}" = nightly ] || versions=("${versions[0x$hash / 4 % ${#versions[@]}]}")
+[ "${SKEIN_TEST_FORM-}" = nightly ] || versions=("$LAST_RELEASE")
 for_releases "$0" "${versions[@]}"
 released
 . "$(dirname "$0")/../lib/lib.sh"
@@ -78,8 +77,14 @@ check "the cluster says so" wait_until 40 shown
 upgraded() { sh_on "$1" 'rm ./*.deb' && give "$1" && apt_install "$1"; }
 version=$(dpkg -f "$PACKAGES"/bookworm/skein_*.deb Version)
 answers() { on "$1" skein status -o json | jq -e --arg v "$version" '.version == $v and .planner != null'; }
+# A development build has the version number of the last release, so the test compares the programs.
+runs_new_agent() {
+    dpkg-deb --fsys-tarfile "$PACKAGES"/bookworm/skein-agent_*.deb | tar -xO ./usr/sbin/skein-agent |
+        sh_on "$1" 'cmp - "/proc/$(systemctl show --value -p MainPID skein-agent)/exe"'
+}
 for host in $HOSTS; do
     check "$host is upgraded" upgraded "$host"
+    check "it runs the new program" wait_until 10 runs_new_agent "$host"
     check "its new agent is part of the cluster" wait_until 20 answers "$host"
 done
 same() { remembered | diff "$WORK/before" -; }

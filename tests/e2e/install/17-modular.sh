@@ -3,7 +3,7 @@
 # survey, setup, migrations, daemon restarts, certificate renewal, a reboot and the undo need no manual repair. Nightly only.
 # shellcheck disable=SC2016 # the machines' variables
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # rpmbuild compiles the RPM packages from the spec, and rpmlint reports nothing. 17-modular.sh installs and uses RPMs. Nightly only.
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 
 check "the tools are installed" "$REPO/deploy/install-packages" --profile rpm

@@ -12,8 +12,10 @@
 #   within SECONDS CMD...       the same for what is promised: not a second longer
 #   at_exit CMD...          done when the test ends, however it ends; last come, first done
 #   note TEXT               a line of diagnostics
+#   skip_test REASON        end the script with status 77, unless a check has failed
 #
 # The plan ("1..N") comes last; the exit status is 1 when a check failed or the script broke off.
+# A test script (NN-name.sh) that ends without any check fails.
 set -euo pipefail
 export SKEIN_CONFIG=/dev/null # never the user's own client configuration
 
@@ -21,11 +23,16 @@ E2E=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 REPO=$(cd "$E2E/../.." && pwd)
 lab() { "$REPO/deploy/lab" "$@"; }
 
-_checks=0 _failed=0 _cleanups=()
+_checks=0 _failed=0 _cleanups=() _skip_reason=""
 WORK=$(mktemp -d)
 at_exit() { _cleanups=("$(printf '%q ' "$@")" "${_cleanups[@]}"); }
 
 note() { printf '# %s\n' "$@"; }
+
+skip_test() {
+    _skip_reason=$1
+    exit 0
+}
 
 # Sets `status` to that of the command, which runs in a subshell and under `set -e`, also inside functions: that is
 # lost in `if`, `!`, `&&` and `||`, so never run a check's command in one of those.
@@ -125,6 +132,8 @@ _finish() {
     fi
     echo "1..$_checks"
     ((_failed == 0)) || exit 1
+    [ -z "$_skip_reason" ] || { echo "$_skip_reason" && exit 77; }
+    ((_checks > 0)) || [[ ${0##*/} != [0-9]* ]] || { echo "Bail out! the script ran no check" && exit 1; }
     exit 0
 }
 trap _finish EXIT

@@ -5,7 +5,9 @@
 #                                    If SKEIN_RELEASE is already set, select that version and return.
 #   released    Set `old` to a directory with the selected version's Debian packages, and its programs in bin.
 #               Exit with 77 if this clone lacks the commit. SKEIN_RELEASED names an existing directory to use instead.
-declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df)
+declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df
+    [0.3.0]=779055b622e71433b680d55ac19cc713f37641f6)
+LAST_RELEASE=0.3.0
 
 for_releases() {
     local script=$1 version
@@ -28,7 +30,7 @@ released_build() { # REPO WORK
     git -C "$1" archive "$RELEASED" | tar -x -C "$2/skein" &&
         mv "$2/skein/deploy/debian" "$2/skein/debian" &&
         (cd "$2/skein" && DEB_BUILD_OPTIONS="noopt nostrip" DEB_CFLAGS_STRIP=-g \
-            dpkg-buildpackage -b -us -uc "-j$(nproc)") || return 1
+            "$1/tests/lib/background" 5 dpkg-buildpackage -b -us -uc "-j$(nproc)") || return 1
     for package in "$2"/*.deb; do dpkg -x "$package" "$2/root"; done
     mv "$2"/*.deb "$2/made" && mv "$2"/root/usr/{bin,sbin}/* "$2/made/bin"
 }
@@ -42,7 +44,7 @@ released() {
     old=$cache/packages-$RELEASED
     [ ! -e "$old" ] || return 0
     git -C "$repo" cat-file -e "$RELEASED^{commit}" 2>/dev/null ||
-        { echo "skipped: this clone has no commit $RELEASED (git fetch --unshallow)" && exit 77; }
+        { echo "this clone has no commit $RELEASED (git fetch --unshallow)" && exit 77; }
     mkdir -p "$cache" && [ -O "$cache" ] && [ ! -L "$cache" ] || { echo "$cache is not ours" >&2 && exit 1; }
     (
         flock 9 # two tests may want it at once
@@ -53,5 +55,5 @@ released() {
         released_build "$repo" "$work" >"$work/log" 2>&1 || { tail -n 20 "$work/log" && exit 1; }
         chmod -R a+rX "$work/made"
         mv "$work/made" "$old"
-    ) 9<"$cache" || exit 1
+    ) 9>"$old.lock" || exit 1
 }

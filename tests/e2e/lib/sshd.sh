@@ -6,7 +6,8 @@ SSHD_FOLDER=$SIM_FOLDER/ssh
 # The machine's own, or else Debian's, unpacked (also with SSHD_UNPACKED set): installing it would open the machine to its network.
 sshd_root() {
     [ ! -x /usr/sbin/sshd ] || [ -n "${SSHD_UNPACKED-}" ] || return 0
-    (cd "$SSHD_FOLDER" && apt-get download openssh-server && dpkg-deb -x openssh-server_*.deb root) >&2
+    "$E2E/prepare" browser >&2
+    dpkg-deb -x "${SKEIN_BUILD:-$REPO/build}"/sshd/openssh-server_*.deb "$SSHD_FOLDER/root" >&2
     echo "$SSHD_FOLDER/root"
 }
 

@@ -5,7 +5,7 @@
 # usage: 16-roll.sh [--packages DIR]   where the packages are (default: made of what is built)
 # shellcheck disable=SC2016,SC2034 # variables of the machines, and in eval
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 

@@ -10,6 +10,7 @@ set -eu
 . "$(dirname "$0")/../lib/sim.sh"
 
 hosts=5 guests=15
+[ "${SKEIN_TEST_FORM-}" = nightly ] || RANDOM=1
 [ "${SKEIN_TEST_FORM-}" != nightly ] || hosts=10 guests=120
 jq -n --argjson hosts $hosts --argjson guests $guests '{schema: "skein.snapshot/1", cluster: "roll", taken_at: "2026-11-22T01:30:00Z",
     hosts: [range(0; $hosts) | {name: "hv\(.)", state: "up", cpu: {cores: 32, overcommit: 2, model: "EPYC-Milan", usable_models: ["EPYC-Milan"]},

@@ -8,8 +8,7 @@ set -eu
 
 truncate -s 8M "$WORK/lun" "$WORK/lun2"
 if ! loop=$(losetup --find --show "$WORK/lun" 2>/dev/null); then
-    note "no loop device can be had here: nothing is tested"
-    exit 0
+    skip_test "no loop device is available"
 fi
 at_exit losetup -d "$loop"
 second=$(losetup --find --show "$WORK/lun2")

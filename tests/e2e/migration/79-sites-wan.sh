@@ -4,7 +4,7 @@
 # the link is cut and the leader is killed. Nightly only.
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; eval expands its argument
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "1..0 # SKIP at night only" && exit 0; }
+[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh

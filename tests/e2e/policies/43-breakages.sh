@@ -132,7 +132,8 @@ alert_fires() {
     promtool test rules "$WORK/rules.test.yml"
 }
 
-RANDOM=${SKEIN_SEED:=$(($(date +%s) % 32768))}
+[ "${SKEIN_TEST_FORM-}" != nightly ] || : "${SKEIN_SEED:=$RANDOM}"
+RANDOM=${SKEIN_SEED:=1}
 note "SKEIN_SEED=$SKEIN_SEED"
 mapfile -t chosen < <(printf '%s\n' "${!EXPECTED[@]}" | sort)
 for ((i = ${#chosen[@]} - 1; i > 0; i--)); do

@@ -23,8 +23,8 @@ before=$(pids)
 addresses=()
 for host in "${others[@]}"; do addresses+=("$(address "$host")"); done
 seconds=15
-[ "${SKEIN_TEST_FORM-}" != nightly ] || seconds=300
-as_user "$BUILD/tests/insider" "$HOSTS/$bad/pki/skein" "$bad" "$(address "$bad")" $seconds "${SEED:-$RANDOM}" "${addresses[@]}" >"$WORK/insider" 2>&1 &
+[ "${SKEIN_TEST_FORM-}" != nightly ] || seconds=300 SEED=${SEED:-$RANDOM}
+as_user "$BUILD/tests/insider" "$HOSTS/$bad/pki/skein" "$bad" "$(address "$bad")" $seconds "${SEED:-1}" "${addresses[@]}" >"$WORK/insider" 2>&1 &
 insider=$!
 most=0
 while kill -0 $insider 2>/dev/null; do

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Decide which long tests a run omits. tests/schedule.txt lists the long tests and the paths that they cover.
+
+usage: schedule.py [--turn N] NAME=BUILD... <CHANGED_PATHS
+
+NAME is "release" or "asan", and BUILD is a configured build directory.
+Each output line has the build's name, an omitted test and the reason, separated by tabs.
+The result depends only on the changed paths, or on the turn.
+"""
+import argparse
+import dataclasses
+import fnmatch
+import json
+import pathlib
+import subprocess
+import sys
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+TURNS = 8
+# The long tests of one run may take this many seconds in total, so that the run stays within 45 minutes on two cores.
+BUDGET_SECONDS = 300
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    pattern: str
+    seconds: int
+    paths: tuple[str, ...]  # empty if the test runs on every commit
+
+
+@dataclasses.dataclass(frozen=True)
+class LongTest:
+    build: str
+    name: str
+    seconds: int
+    paths: tuple[str, ...]
+
+
+def read_schedule() -> list[Row]:
+    lines = (line.split("#")[0].split() for line in (TOP / "tests/schedule.txt").read_text().splitlines())
+    return [Row(words[0], int(words[1]), tuple(words[2:])) for words in lines if words]
+
+
+def long_tests(rows: list[Row], build: str, directory: str) -> list[LongTest]:
+    """Return the build's long tests. A test also covers its own script, and the paths in its labels "covers:PATH"."""
+    listing = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1"], check=True, capture_output=True)
+    found = []
+    for test in json.loads(listing.stdout)["tests"]:
+        labels = next((p["value"] for p in test.get("properties", []) if p["name"] == "LABELS"), [])
+        if "e2e" in labels:
+            if ("sanitized" in labels) != (build == "asan"):
+                continue  # the other build runs this script
+            key = test["name"]
+        elif build == "asan":
+            if "slow" in labels:
+                continue  # only the release build runs this test
+            key = "asan:" + test["name"]
+        else:
+            key = test["name"]
+        row = next((row for row in rows if fnmatch.fnmatchcase(key, row.pattern)), None)
+        if row is None or not row.paths:
+            continue
+        own = [word.removeprefix(f"{TOP}/") for word in test.get("command", []) if word.startswith(f"{TOP}/tests/")]
+        labelled = [label.removeprefix("covers:") for label in labels if label.startswith("covers:")]
+        found.append(LongTest(build, test["name"], row.seconds, (*row.paths, *own, *labelled)))
+    return found
+
+
+def relevance(test: LongTest, changed: list[str]) -> int:
+    """Return the depth of the most specific covered path that has changed, or 0. A path is a prefix of file names."""
+    matches = [prefix for prefix in test.paths if any(path.startswith(prefix) for path in changed)]
+    return max((len(prefix.rstrip("/").split("/")) for prefix in matches), default=0)
+
+
+def omitted_by_paths(tests: list[LongTest], changed: list[str]) -> dict[LongTest, str]:
+    """Select the most relevant tests first. The first test runs even if it exceeds the budget."""
+    omitted = {}
+    spent = 0
+    for test in sorted(tests, key=lambda test: (-relevance(test, changed), test.seconds, test.name)):
+        if relevance(test, changed) == 0:
+            omitted[test] = "a long test that covers no changed path (see --turn)"
+        elif spent > 0 and spent + test.seconds > BUDGET_SECONDS:
+            omitted[test] = "a long test that covers a changed path, but exceeds the time budget (see --turn)"
+        else:
+            spent += test.seconds
+    return omitted
+
+
+def omitted_by_turn(tests: list[LongTest], turn: int) -> dict[LongTest, str]:
+    """Deal the tests to the turns in the order of their durations, so that all turns take about the same time."""
+    ordered = sorted(tests, key=lambda test: (-test.seconds, test.name))
+    turns = {test: position % TURNS + 1 for position, test in enumerate(ordered)}
+    return {test: f"a long test of turn {number}" for test, number in turns.items() if number != turn}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--turn", type=int, choices=range(1, TURNS + 1))
+    parser.add_argument("builds", nargs="+", metavar="NAME=BUILD")
+    arguments = parser.parse_args()
+    rows = read_schedule()
+    tests = [test for build in arguments.builds for test in long_tests(rows, *build.split("=", 1))]
+    if arguments.turn:
+        omitted = omitted_by_turn(tests, arguments.turn)
+    else:
+        omitted = omitted_by_paths(tests, sys.stdin.read().splitlines())
+    for test, reason in omitted.items():
+        print(test.build, test.name, reason, sep="\t")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# The summary of tests/run tells passed, flaky, skipped and failed tests apart. This lint uses real CTest output.
+set -euo pipefail
+tests=$(dirname "$(readlink -f "$0")")/..
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/results"
+
+script() { printf '#!/usr/bin/env bash\n. %q\n%s\n' "$tests/e2e/lib/lib.sh" "$2" >"$work/$1"; }
+script 1-skips.sh 'skip_test "no device is available"'
+script 2-fails-then-skips.sh 'check broken false; skip_test "no device is available"'
+script 3-checks-nothing.sh 'exit 0'
+cat >"$work/CTestTestfile.cmake" <<'END'
+add_test(stable true)
+add_test(partial echo "[  SKIPPED ] needs_root")
+add_test(broken false)
+add_test(unreliable sh -c "! mkdir tried")
+add_test(missing /no/such/program)
+add_test(skips bash 1-skips.sh)
+add_test(fails-then-skips bash 2-fails-then-skips.sh)
+add_test(checks-nothing bash 3-checks-nothing.sh)
+set_tests_properties(skips fails-then-skips checks-nothing PROPERTIES SKIP_RETURN_CODE 77)
+END
+ctest --test-dir "$work" -j 2 --repeat until-pass:2 --output-junit "$work/results/release.all.xml" >"$work/results/release.all.log" 2>&1 || :
+printf 'asan\tlong\tnot selected\n' >"$work/results/omitted"
+touch "$work/results/asan.build.log" # a stage that ended without a report
+
+if "$tests/lib/summary.py" "$work/results" >"$work/summary"; then
+    echo "summary: the exit status is 0 although tests failed"
+    exit 1
+fi
+sed -n '/^Skipped tests/,$p' "$work/summary" | diff -u - <(
+    cat <<'END'
+Skipped tests:
+    no device is available:
+        skips
+    not selected:
+        long (asan)
+
+Skipped parts of passed tests:
+    partial: needs_root
+
+FLAKY tests, which passed only on their second try. Find the cause in the output above:
+    unreliable
+
+FAILED tests:
+    broken
+    checks-nothing
+    fails-then-skips
+    missing
+    stage asan.build
+
+3 passed, 5 failed, 2 skipped
+END
+)
