@@ -165,14 +165,18 @@ libvirtd_signal() {
     lab exec "$1" sh -c "kill -$2 \$(cat /run/libvirtd.pid)"
 }
 # hung_then_back HOST: commands on stdin time, so that the signals fall between them.
+# answered N KIND: waits until the driver has printed N results of that kind.
+results_reach() { (($(grep -c "\"kind\": *\"$2\"" "$WORK/said") >= $1)); }
+answered() { wait_until 20 results_reach "$@" >&2; }
+
 hung_then_back() {
+    : >"$WORK/said"
     {
-        echo "observe"
-        echo "wait"
-        sleep 1
+        printf 'observe\nwait\n'
+        answered 1 observe
         libvirtd_signal hv1 STOP
         printf 'observe\nlook %s\nprogress %s\nwait\nload\nobserve\nwait\n' "$HOT" "$HOT"
-        sleep 6
+        answered 3 observe
         libvirtd_signal hv1 CONT
         sleep 1
         printf 'observe\nwait\nlook %s\nwait\nsleep 3000\nload\nrss\n' "$HOT"
@@ -184,12 +188,13 @@ check "calls were given up in time, and work again afterwards" jq -se "$jq_lib"'
     result("look").code == "OK" and (map(select(.kind == "load") | .abandoned) | .[0] == 3 and .[-1] == 0)' "$WORK/said"
 
 killed_then_back() {
+    : >"$WORK/said"
     {
-        echo "observe"
-        echo "wait"
-        sleep 1
+        printf 'observe\nwait\n'
+        answered 1 observe
         lab kill hv1 libvirtd
         printf 'observe\nwait\n'
+        answered 2 observe
         lab start hv1 libvirtd
         sleep 2
         printf 'observe\nwait\nchanges\n'
@@ -202,13 +207,13 @@ check "that is unavailable, then well" jq -se "$jq_lib"' (map(select(.kind == "o
 hung_guest() {
     local pid
     pid=$(lab exec hv1 cat "/run/libvirt/qemu/$hot.pid")
+    : >"$WORK/said"
     {
-        echo "observe"
-        echo "wait"
-        sleep 1
+        printf 'observe\nwait\n'
+        answered 1 observe
         lab exec hv1 kill -STOP "$pid"
         printf 'observe\nwait\nobserve\nwait\nobserve\nwait\n'
-        sleep 3
+        answered 4 observe
         lab exec hv1 kill -CONT "$pid"
         sleep 1
         printf 'observe\nwait\nsleep 2000\nload\n'
