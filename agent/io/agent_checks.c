@@ -161,7 +161,8 @@ static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
     prometheus_poll(a->checks->prometheus,
                     step_votes(conf, conf->host) ? settings_values(conf->settings) : NULL,
                     agent_now().mono);
-    prometheus_report(a->checks->prometheus, node_view(a->node), checks);
+    prometheus_report(a->checks->prometheus, node_view(a->node),
+                      strcmp(node_planner(a->node), conf->host) == 0, checks);
 }
 
 static void report(struct agent *a)

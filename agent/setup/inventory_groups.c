@@ -1,8 +1,9 @@
 /* inventory_groups.c - which groups hold a host, and which variables it has by them. */
-#include <ctype.h>
+
 #include <stdio.h>
 
 #include "agent/setup/inventory.h"
+#include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -33,32 +34,6 @@ static void copy_variables(json_t *to, const json_t *from)
 
 /* ---- patterns of names ---- */
 
-struct range {
-    long first, last, step;
-    int width;    /* of numbers: web[01:12] */
-    bool letters; /* db[a:f] */
-};
-
-static bool read_range(const char *text, size_t len, struct range *ret)
-{
-    char a[16], b[16];
-    int used = 0;
-    _cleanup_(freep) char *inner = strndup(text, len);
-    *ret = (struct range){.step = 1};
-    int n = sscanf(inner, "%15[0-9a-zA-Z]:%15[0-9a-zA-Z]%n", a, b, &used);
-    if (n == 2 && inner[used] != '\0')
-        ret->step = inner[used] == ':' ? strtol(inner + used + 1, NULL, 10) : 0;
-    if (n != 2 || ret->step < 1)
-        return false;
-    ret->letters = isalpha((unsigned char)a[0]) && a[1] == '\0' && b[1] == '\0';
-    if (!ret->letters && (a[strspn(a, "0123456789")] != '\0' || b[strspn(b, "0123456789")] != '\0'))
-        return false;
-    ret->first = ret->letters ? a[0] : strtol(a, NULL, 10);
-    ret->last = ret->letters ? b[0] : strtol(b, NULL, 10);
-    ret->width = a[0] == '0' ? (int)strlen(a) : 1;
-    return ret->last >= ret->first && ret->step < NAMES_MAX;
-}
-
 struct expansion {
     json_t *hosts, *variables; /* borrowed: of the group; of the pattern */
     bool is_plain_list; /* it has no groups, and the same name may appear with several ports */
@@ -66,8 +41,9 @@ struct expansion {
 };
 
 /* As in Ansible, the port of "NAME:PORT" is a variable of the host. */
-static int add_name(struct expansion *x, const char *entry, struct err *err)
+static int add_name(void *arg, const char *entry, struct err *err)
 {
+    struct expansion *x = arg;
     if (++x->names > NAMES_MAX)
         return err_set(err, ERR_LIMIT, "the inventory has more than %d names", NAMES_MAX);
     const char *colon = strchr(entry, ':');
@@ -80,31 +56,6 @@ static int add_name(struct expansion *x, const char *entry, struct err *err)
                             has_port ? json_pack("{s:s}", "ansible_port", colon + 1)
                                      : json_object());
     copy_variables(json_object_get(x->hosts, name), x->variables);
-    return 0;
-}
-
-/* Each name that the pattern stands for; one without a range stands for itself. */
-static int expand(const char *pattern, unsigned depth, struct expansion *x, struct err *err)
-{
-    struct range r;
-    const char *open = pattern;
-    while ((open = strchr(open, '[')) != NULL) {
-        const char *close = strchr(open, ']');
-        if (close != NULL && read_range(open + 1, (size_t)(close - open) - 1, &r))
-            break;
-        open++;
-    }
-    if (open == NULL || depth > 3)
-        return add_name(x, pattern, err);
-    const char *behind = strchr(open, ']') + 1;
-    for (long i = r.first; i <= r.last; i += r.step) {
-        _cleanup_(freep) char *name =
-            r.letters
-                ? xasprintf("%.*s%c%s", (int)(open - pattern), pattern, (int)i, behind)
-                : xasprintf("%.*s%0*ld%s", (int)(open - pattern), pattern, r.width, i, behind);
-        if (expand(name, depth + 1, x, err) < 0)
-            return -(int)err->code;
-    }
     return 0;
 }
 
@@ -122,7 +73,7 @@ static int expand_all(json_t *groups, struct err *err)
             if (strlen(pattern) > NAME_BYTES_MAX)
                 return err_set(err, ERR_LIMIT, "the host name \"%.20s...\" is longer than %d bytes",
                                pattern, NAME_BYTES_MAX);
-            if (expand(pattern, 0, &x, err) < 0)
+            if (names_expand(pattern, add_name, &x, err) < 0)
                 return -(int)err->code;
         }
         json_object_set(g, "hosts", hosts);

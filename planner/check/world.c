@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "proto/base/failure_domain.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -64,8 +65,10 @@ static void read_host(const json_t *o, struct w_host *h)
     size_t i;
     *h = (struct w_host){.name = text(o, "name"),
                          .state = text(o, "state"),
-                         .domain = text(o, "failure_domain"),
+
                          .json = o};
+    if (text(o, "failure_domain") != NULL)
+        h->domain = failure_domain_read(text(o, "failure_domain"));
     double pools = pools_mib(o, &known, &plausible);
     plausible = plausible && !zero(cpu, "cores") && !exceeds(cpu, "used_cores", "cores") &&
                 !zero(memory, "total_mib") && !exceeds(memory, "used_mib", "total_mib") &&
@@ -375,8 +378,10 @@ void world_done(struct world *w)
         free(w->rules[i].vms);
         free(w->rules[i].hosts);
     }
-    for (int i = 0; i < w->n_hosts; i++)
+    for (int i = 0; i < w->n_hosts; i++) {
         free(w->hosts[i].copied_in);
+        free(w->hosts[i].domain);
+    }
     free(w->may_run);
     free(w->hosts);
     free(w->vms);

@@ -11,7 +11,8 @@
 #include "proto/base/hash.h"
 
 struct w_host {
-    const char *name, *state, *domain; /* domain may be NULL */
+    const char *name, *state;
+    char *domain; /* owned; may be NULL */
     bool plausible;
     int processor;         /* number of the first host with the same one */
     int64_t memory, vcpus; /* what VMs may have of it, MiB and number */

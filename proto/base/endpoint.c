@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/util.h"
+
 static bool read_port(const char *text, in_port_t *ret)
 {
     size_t digits = strspn(text, "0123456789");
@@ -43,4 +45,38 @@ bool endpoint_is_valid(const char *text)
 {
     union endpoint a;
     return endpoint_read(text, &a) > 0;
+}
+
+bool address_is_ip(const char *text)
+{
+    struct in6_addr binary;
+    return inet_pton(AF_INET, text, &binary) == 1 || inet_pton(AF_INET6, text, &binary) == 1;
+}
+
+bool address_is_host(const char *text)
+{
+    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
+    if (text[strspn(text, "0123456789.")] == '\0' || text[n] != '\0')
+        return address_is_ip(text);
+    return n <= 253 && text[0] != '-' && text[0] != '.' && strstr(text, "..") == NULL;
+}
+
+bool address_is_host_port(const char *text)
+{
+    const char *colon = strchr(text, ':');
+    in_port_t port;
+    if (colon == NULL || text[0] == '[')
+        return endpoint_is_valid(text);
+    _cleanup_(freep) char *host = xasprintf("%.*s", (int)(colon - text), text);
+    return address_is_host(host) && read_port(colon + 1, &port);
+}
+
+bool port_range_is_valid(const char *text)
+{
+    const char *dash = strchr(text, '-');
+    in_port_t first, last;
+    if (dash == NULL)
+        return false;
+    _cleanup_(freep) char *left = xasprintf("%.*s", (int)(dash - text), text);
+    return read_port(left, &first) && read_port(dash + 1, &last) && ntohs(first) <= ntohs(last);
 }

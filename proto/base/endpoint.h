@@ -1,5 +1,4 @@
-/* endpoint.h - an address with a port: "192.0.2.7:22", "[2001:db8::7]:22"; no names, which would
- * have to be looked up. Pure. */
+/* endpoint.h - reads addresses and ports. No name is looked up. Pure. */
 #ifndef SKEIN_PROTO_BASE_ENDPOINT_H
 #define SKEIN_PROTO_BASE_ENDPOINT_H
 
@@ -12,8 +11,17 @@ union endpoint {
     struct sockaddr_in6 six;
 };
 
-/* Its length; 0: it is none. */
+/* Reads "192.0.2.7:22" or "[2001:db8::7]:22". Returns the length of *ret, or 0 for other text. */
 socklen_t endpoint_read(const char *text, union endpoint *ret);
 bool endpoint_is_valid(const char *text);
+
+/* An IPv4 or IPv6 address without brackets or a port. */
+bool address_is_ip(const char *text);
+/* An IP address or a DNS name. */
+bool address_is_host(const char *text);
+/* Like endpoint_is_valid(), but also accepts "NAME:PORT". */
+bool address_is_host_port(const char *text);
+/* "49152-49215". */
+bool port_range_is_valid(const char *text);
 
 #endif

@@ -1,5 +1,6 @@
 #include "proto/base/quantity.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -13,7 +14,7 @@
 
 struct suffix {
     const char *names; /* each name has a space on both sides */
-    double factor;     /* milliseconds or bytes */
+    double factor;     /* milliseconds, bytes or Mbit/s */
 };
 
 static const struct suffix durations[] = {
@@ -31,6 +32,13 @@ static const struct suffix sizes[] = {
     {" t ti tib ", MIB *MIB}, {NULL, 0},
 };
 
+/* MB/s is absent, because it differs from Mb/s only in case. */
+static const struct suffix speeds[] = {
+    {" m mbit mbit/s mbps ", 1},
+    {" g gbit gbit/s gbps ", 1e3},
+    {NULL, 0},
+};
+
 static const struct {
     struct suffix unit;
     const struct suffix *suffixes;
@@ -40,6 +48,7 @@ static const struct {
     [UNIT_SECONDS] = {{"seconds", 1e3}, durations, "a duration such as 90s, 30m, 2h or 7d"},
     [UNIT_DAYS] = {{"days", DAY_MS}, durations, "a duration such as 14d or 2w"},
     [UNIT_MIB] = {{"MiB", MIB}, sizes, "a size such as 512M or 8G"},
+    [UNIT_MBPS] = {{"Mbit/s", 1}, speeds, "a speed such as 500 Mbit/s or 10 Gbit/s"},
 };
 
 /* Returns 0 if the word is not one of the suffixes. */
@@ -75,24 +84,24 @@ static int refuse(const char *text, enum quantity_unit unit, const char *cause, 
 int quantity_parse(const char *text, enum quantity_unit unit, double *ret, struct err *err)
 {
     _cleanup_(freep) char *clean = text_trim(xstrdup(text));
-    const char *p = clean;
+    const char *p = clean + (clean[0] == '+');
     double sum = 0, previous = 0;
     if (strchr(clean, ',') != NULL)
         return refuse(text, unit, "write decimals with a point, and no separators", err);
     do {
         double number;
-        if (strspn(p, DIGITS) == 0 || strspn(p, DIGITS ".") > 18)
+        if (strspn(p + (*p == '.'), DIGITS) == 0 || strspn(p, DIGITS ".") > 18)
             return refuse(text, unit, "", err);
         p = read_decimal(p, &number);
         p += strspn(p, " ");
-        size_t len = strspn(p, LETTERS);
+        size_t len = strspn(p, LETTERS "/");
         double factor = len > 0 ? factor_of(kinds[unit].suffixes, p, len) : kinds[unit].unit.factor;
         if (len == 0 && (previous > 0 || *p != '\0'))
             return refuse(text, unit, "each number needs a unit", err);
         if (unit == UNIT_MIB && len == 2 && (p[1] == 'B' || p[1] == 'b'))
             return refuse(text, unit, "GB and MB can be powers of 1000 or 1024, so write G or GiB",
                           err);
-        if (factor <= 0 || (previous > 0 && unit == UNIT_MIB))
+        if (factor <= 0 || (previous > 0 && kinds[unit].suffixes != durations))
             return refuse(text, unit, "", err);
         sum += number * factor;
         previous = factor;
@@ -135,6 +144,18 @@ int quantity_parse_whole(const char *text, enum quantity_unit unit, int64_t min,
         return refuse_seconds(text, max, err);
     return err_set(err, ERR_INVALID, "%.40s: must be a whole number of %s from %lld to %lld", text,
                    kinds[unit].unit.names, (long long)min, (long long)max);
+}
+
+bool quantity_parse_count(const char *text, int64_t min, int64_t max, int64_t *ret)
+{
+    _cleanup_(freep) char *clean = text_trim(xstrdup(text));
+    char *end;
+    errno = 0;
+    long long value = strtoll(clean, &end, 10);
+    if (errno != 0 || end == clean || *end != '\0' || value < min || value > max)
+        return false;
+    *ret = value;
+    return true;
 }
 
 /* Converts a local time. The offsets one day before and one day after are the two candidates. */

@@ -6,15 +6,18 @@
 
 #include "proto/base/units.h"
 
-enum quantity_unit { UNIT_MILLISECONDS, UNIT_SECONDS, UNIT_DAYS, UNIT_MIB };
+enum quantity_unit { UNIT_MILLISECONDS, UNIT_SECONDS, UNIT_DAYS, UNIT_MIB, UNIT_MBPS };
 
-/* Reads a duration ("90min", "1h30m", "1.5 h") or a size ("8G", "512 MiB"), and converts it to
- * unit. A number without a unit is already in unit. */
+/* Reads a duration ("90min", "1h30m", "1.5 h"), a size ("8G", "512 MiB") or a network speed
+ * ("10 Gbit/s"), and converts it to unit. A number without a unit is already in unit. */
 int quantity_parse(const char *text, enum quantity_unit unit, double *ret, struct err *err);
 
 /* Like quantity_parse(), but the result must be a whole number from min to max. */
 int quantity_parse_whole(const char *text, enum quantity_unit unit, int64_t min, int64_t max,
                          int64_t *ret, struct err *err);
+
+/* Reads a whole number without a unit. Returns false unless it is from min to max. */
+bool quantity_parse_count(const char *text, int64_t min, int64_t max, int64_t *ret);
 
 struct time_rules {
     bool date_means_end; /* a date alone means 23:59:59 instead of 00:00:00 */

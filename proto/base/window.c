@@ -147,6 +147,20 @@ char *window_normalise(const char *text)
     return buf_take(&out);
 }
 
+/* A comma between two days, or within a zone's rule, does not end a window. */
+size_t window_length(const char *list)
+{
+    bool has_times = false, in_rule = false;
+    size_t n = 0;
+    for (; list[n] != '\0' && list[n] != ';'; n++) {
+        has_times |= list[n] == ':';
+        in_rule = list[n] == '(' || (in_rule && list[n] != ')');
+        if (list[n] == ',' && has_times && !in_rule)
+            break;
+    }
+    return n;
+}
+
 static bool is_open(const struct window *w, unsigned day, unsigned minute)
 {
     bool today = (w->days >> day & 1) != 0, yesterday = (w->days >> (day + 6) % 7 & 1) != 0;

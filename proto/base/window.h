@@ -30,6 +30,8 @@ int window_parse(const char *text, struct window *ret, struct err *err);
 /* Rewrites a window as users type it ("Monday - Friday, sun 22:00 - 06:00 UTC") for window_parse().
  * Apply this before signing, because agents of all versions parse the signed text. To be freed. */
 char *window_normalise(const char *text);
+/* Returns the length of the first window in a list that commas or semicolons separate. */
+size_t window_length(const char *list);
 /* Is one of them open? Without any: always. */
 bool window_open(const struct window *windows, size_t n, msec wall);
 bool window_has_zone(const struct window *windows, size_t n); /* true if any has one */

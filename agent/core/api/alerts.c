@@ -2,10 +2,11 @@
  * It comes over HTTPS with a person's certificate, and counts where a standing order names that
  * person. Alertmanager sends again after a status of 5xx, and never after one of 4xx. */
 #include <stdio.h>
-#include <strings.h>
 
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/label_index.h"
 #include "agent/core/fleet/snapshot.h"
+#include "proto/base/quantity.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -17,58 +18,14 @@
 
 /* ---- which host? ---- */
 
-/* "hv1:9100", "[::1]:9100" and "hv1" without the port. */
-static void strip_port(const char *value, char ret[CODEC_NAME_MAX + 1])
-{
-    const char *colon = strchr(value, ':');
-    bool one_colon = colon != NULL && strchr(colon + 1, ':') == NULL;
-    const char *name = value + (value[0] == '[');
-    size_t len = value[0] == '[' ? strcspn(name, "]") : strcspn(name, one_colon ? ":" : "");
-    snprintf(ret, CODEC_NAME_MAX + 1, "%.*s", (int)len, name);
-}
-
-/* Is whole the same name, with its domain? */
-static bool is_short_for(const char *name, const char *whole)
-{
-    size_t n = strlen(name);
-    return strncasecmp(name, whole, n) == 0 && whole[n] == '.' && strchr(name, '.') == NULL;
-}
-
-static bool is_also_called(const struct view_host *h, const char *name)
-{
-    char address[CODEC_NAME_MAX + 1] = "";
-    if (h->capability != NULL && h->capability->mesh_address != NULL)
-        strip_port(h->capability->mesh_address, address);
-    return strcasecmp(h->name, name) == 0 || is_short_for(h->name, name) ||
-           is_short_for(name, h->name) || strcasecmp(address, name) == 0;
-}
-
-/* NULL: none, or several. */
-static const char *host_called(const struct view *view, const char *value)
-{
-    char name[CODEC_NAME_MAX + 1];
-    strip_port(value, name);
-    const struct view_host *found = view_find(view, name);
-    if (found != NULL || name[0] == '\0')
-        return found != NULL ? found->name : NULL;
-    for (size_t i = 0; i < view_count(view); i++) {
-        if (!is_also_called(view_at(view, i), name))
-            continue;
-        if (found != NULL)
-            return NULL;
-        found = view_at(view, i);
-    }
-    return found != NULL ? found->name : NULL;
-}
-
 /* The first of these labels that it has decides: "instance" may be an exporter elsewhere. */
-static const char *host_of(const struct view *view, const json_t *labels)
+static const char *host_of(const json_t *hosts, const json_t *labels)
 {
     static const char *const keys[] = {"host", "hostname", "nodename", "node", "instance"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         const char *value = json_string_value(json_object_get(labels, keys[i]));
         if (value != NULL)
-            return host_called(view, value);
+            return label_find_host(hosts, value);
     }
     return NULL;
 }
@@ -119,12 +76,12 @@ static Skein__Alert *alert_new(json_t *labels, const char *host, const char *per
 }
 
 /* NULL: it is added to put. Else why not. */
-static const char *take(const struct api_context *c, const char *person, const json_t *alert,
-                        Skein__AlertsPut *put)
+static const char *take(const struct api_context *c, const json_t *hosts, const char *person,
+                        const json_t *alert, Skein__AlertsPut *put)
 {
     json_t *labels = json_object_get(alert, "labels");
     const char *status = json_string_value(json_object_get(alert, "status"));
-    const char *host = host_of(c->view, labels);
+    const char *host = host_of(hosts, labels);
     if (host == NULL)
         return "none of the alert's labels (host, hostname, nodename, node, instance) names a host "
                "of this cluster";
@@ -158,12 +115,11 @@ static int read_expiry(const struct api_context *c, const char *query, uint32_t 
                        struct err *err)
 {
     _cleanup_(freep) char *text = api_query_text(query, EXPIRE);
-    char *end;
+    int64_t seconds;
     *ret = 0;
     if (text == NULL)
         return 0;
-    long seconds = strtol(text, &end, 10);
-    if (*end != '\0' || seconds < 1 || seconds > EXPIRE_MAX_S)
+    if (quantity_parse_whole(text, UNIT_SECONDS, 1, EXPIRE_MAX_S, &seconds, NULL) < 0)
         return err_set(err, ERR_INVALID, EXPIRE " must be a number from 1 to %ld", EXPIRE_MAX_S);
     if (view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
         *ret = (uint32_t)seconds;
@@ -179,11 +135,12 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     Skein__AlertsPut *put = xmalloc(sizeof *put);
     json_t *ignored = json_array(), *alert;
     size_t i;
+    _cleanup_json_ json_t *hosts = label_index_of_hosts(c->view);
     skein__alerts_put__init(put);
     put->alerts = xcalloc(json_array_size(alerts), sizeof *put->alerts);
     json_array_foreach(alerts, i, alert)
     {
-        const char *why = take(c, person, alert, put);
+        const char *why = take(c, hosts, person, alert, put);
         if (why == NULL)
             continue;
         if (json_array_size(ignored) == 0) /* Alertmanager reads no answer */

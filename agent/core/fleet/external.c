@@ -2,12 +2,16 @@
 
 #include <math.h>
 
+#include "agent/core/fleet/label_index.h"
+#include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
 #define NAME_MAX_LEN 63
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define VALUE_MAX 1e12
+#define PLACEHOLDER                                                                                \
+    "none" /* the documented label of a series that keeps a result from being empty */
 
 static const struct {
     const char *prefix;
@@ -62,8 +66,7 @@ static char *subject_of(enum external_scope scope, const json_t *labels)
         const char *text = json_string_value(json_object_get(labels, *label));
         if (text == NULL)
             continue;
-        const char *port = strcmp(*label, "instance") == 0 ? strrchr(text, ':') : NULL;
-        return port != NULL ? xasprintf("%.*s", (int)(port - text), text) : xstrdup(text);
+        return scope == EXTERNAL_HOST ? host_of_address(text) : xstrdup(text);
     }
     return NULL;
 }
@@ -86,21 +89,6 @@ static int read_vector(enum external_scope scope, const json_t *result, json_t *
     return 0;
 }
 
-/* Adds "hv1" for the subject "hv1.example.org". A short name that is ambiguous has no value. */
-static void add_short_names(json_t *values)
-{
-    _cleanup_json_ json_t *shortened = json_object();
-    const char *subject;
-    json_t *value;
-    json_object_foreach(values, subject, value)
-    {
-        _cleanup_(freep) char *name = xasprintf("%.*s", (int)strcspn(subject, "."), subject);
-        json_object_set(shortened, name,
-                        json_object_get(shortened, name) == NULL ? value : json_null());
-    }
-    json_object_update_missing(values, shortened);
-}
-
 int external_read(enum external_scope scope, const json_t *data, json_t **ret, struct err *err)
 {
     const char *type = json_string_value(json_object_get(data, "resultType"));
@@ -113,10 +101,71 @@ int external_read(enum external_scope scope, const json_t *data, json_t **ret, s
                        type != NULL ? type : "malformed result");
     else if (read_vector(scope, result, values, err) < 0)
         return -(int)err->code;
-    if (scope == EXTERNAL_HOST)
-        add_short_names(values);
+
     *ret = TAKE_PTR(values);
     return 0;
+}
+
+/* ---- matching series to hosts and VMs ---- */
+
+static bool has_value(const json_t *values, const char *subject)
+{
+    return subject != NULL && json_object_get(values, subject) != NULL;
+}
+
+/* Returns the name of a host or VM without a value, or NULL. */
+static const char *find_without_value(enum external_scope scope, const json_t *values,
+                                      const struct view *view)
+{
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        if (scope == EXTERNAL_HOST && !has_value(values, h->name))
+            return h->name;
+        for (size_t k = 0; scope == EXTERNAL_VM && k < h->n_vms; k++)
+            if (!has_value(values, h->vms[k]->uuid) && !has_value(values, h->vms[k]->name))
+                return h->vms[k]->name;
+    }
+    return NULL;
+}
+
+static const char *find_subject(enum external_scope scope, const json_t *index, const char *label)
+{
+    return scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
+}
+
+json_t *external_match(enum external_scope scope, json_t *series, const struct view *view,
+                       struct err *problem)
+{
+    json_t *values = json_copy(series), *value;
+    const char *label, *unknown = NULL;
+    *problem = (struct err){0};
+    if (scope == EXTERNAL_CLUSTER)
+        return values;
+    _cleanup_json_ json_t *index =
+        scope == EXTERNAL_HOST ? label_index_of_hosts(view) : label_index_of_vms(view);
+    json_object_foreach(series, label, value)
+    {
+        const char *subject = find_subject(scope, index, label);
+        if (subject == NULL && strcmp(label, PLACEHOLDER) != 0)
+            unknown = label;
+        if (subject == NULL || has_value(series, subject)) /* an exact label takes precedence */
+            continue;
+        if (has_value(values, subject)) {
+            value = json_null();
+            err_set(problem, ERR_INVALID,
+                    "has several series that match %s, such as \"%.64s\"; use the exact name as "
+                    "the label",
+                    subject, label);
+        }
+        json_object_set(values, subject, value);
+    }
+    const char *lacking = unknown != NULL ? find_without_value(scope, values, view) : NULL;
+    if (lacking != NULL)
+        err_set(problem, ERR_NOT_FOUND,
+                "has a series for \"%.64s\", which matches no %s of the cluster, and no series for "
+                "%.64s; correct the label, or filter the query",
+                unknown, scope == EXTERNAL_HOST ? "host" : "VM", lacking);
+    return values;
 }
 
 /* ---- the snapshot ---- */

@@ -22,6 +22,15 @@ const char *external_name(const char *key, enum external_scope *ret_scope);
  * A sample that is not finite, or is beyond 1e12, is null. */
 int external_read(enum external_scope scope, const json_t *data, json_t **ret, struct err *err);
 
+struct view;
+
+/* Returns new "values": the result of external_read(), with each series also under the host's name
+ * or the VM's UUID (label_index.h). *problem continues a sentence about the query. A series that
+ * matches nothing is a problem only while a host or VM has no value, because Prometheus can
+ * monitor other machines too. */
+json_t *external_match(enum external_scope scope, json_t *series, const struct view *view,
+                       struct err *problem);
+
 /* Adds the results that have not expired to the snapshot, its hosts and its VMs. */
 void external_put(json_t *snapshot, json_t *results, msec mono);
 

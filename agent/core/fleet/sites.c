@@ -1,13 +1,14 @@
 #include "agent/core/fleet/sites.h"
 
-#include <fnmatch.h>
-
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/failure_domain.h"
+#include "proto/base/names.h"
+#include "proto/base/quantity.h"
 #include "proto/canon.h"
 
 #define SITES_PREFIX "sites."
@@ -79,16 +80,11 @@ static bool parse_key(const char *key, struct site_key *ret)
 }
 
 /* Returns 0 for an invalid budget. */
-static int64_t parse_mbps(const char *text)
+static int64_t parse_mbps(const char *text, struct err *err)
 {
-    char *end;
-    long long mbps = strtoll(text, &end, 10);
-    end += strspn(end, " ");
-    if (strcmp(end, "Gbit/s") == 0 || strcmp(end, "Gbps") == 0)
-        mbps = sat_mul(mbps, 1000);
-    else if (*end != '\0' && strcmp(end, "Mbit/s") != 0 && strcmp(end, "Mbps") != 0)
-        return 0;
-    return mbps >= SITE_LINK_MIN_MBPS && mbps <= LINK_MAX_MBPS ? mbps : 0;
+    int64_t mbps = 0;
+    quantity_parse_whole(text, UNIT_MBPS, SITE_LINK_MIN_MBPS, LINK_MAX_MBPS, &mbps, err);
+    return mbps;
 }
 
 static int read_setting(const char *key, const char *value, struct site_key *ret, struct err *err)
@@ -106,9 +102,8 @@ static int read_setting(const char *key, const char *value, struct site_key *ret
                        (int)MIN(strcspn(key, " =:"), (size_t)150), key);
     if (value == NULL)
         return 0;
-    if (strcmp(ret->field, "mbps") == 0 && parse_mbps(value) == 0)
-        return err_set(err, ERR_INVALID, "%s: expected a whole number of Mbit/s from %d to %d", key,
-                       SITE_LINK_MIN_MBPS, LINK_MAX_MBPS);
+    if (strcmp(ret->field, "mbps") == 0 && parse_mbps(value, err) == 0)
+        return err_wrap(err, "%s", key);
     if (strcmp(ret->field, "windows") == 0 && site_windows_parse(value, &windows, err) < 0)
         return err_wrap(err, "%s", key);
     if (find_map_kind(ret->field, &kind) &&
@@ -150,22 +145,21 @@ json_t *sites_read(const struct settings *settings)
  * pattern above a failure domain, and a longer pattern or domain above a shorter one. */
 static size_t match_rank(const json_t *site, const char *host, const char *domain)
 {
-    _cleanup_(freep) char *hosts = xstrdup(text_of(site, "hosts"));
-    _cleanup_(freep) char *domains = xstrdup(text_of(site, "domains"));
-    char *rest = NULL;
+    _cleanup_json_ json_t *hosts = names_split(text_of(site, "hosts"), NAMES_WORDS);
+    _cleanup_json_ json_t *domains = names_split(text_of(site, "domains"), NAMES_WORDS);
     size_t rank = 0;
-    for (char *item = strtok_r(hosts, ", ", &rest); item != NULL;
-         item = strtok_r(NULL, ", ", &rest)) {
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *item = json_string_value(json_array_get(hosts, i));
         if (strcmp(item, host) == 0)
             return SIZE_MAX;
-        if (fnmatch(item, host, 0) == 0)
+        if (host_pattern_matches(item, host))
             rank = MAX(rank, SETTINGS_VALUE_MAX + strlen(item));
     }
-    for (char *item = strtok_r(domains, ", ", &rest); item != NULL && domain != NULL;
-         item = strtok_r(NULL, ", ", &rest)) {
-        size_t n = strlen(item) - (item[strlen(item) - 1] == '/');
-        if (strncmp(item, domain, n) == 0 && (domain[n] == '\0' || domain[n] == '/'))
-            rank = MAX(rank, n);
+    for (size_t i = 0; i < json_array_size(domains); i++) {
+        _cleanup_(freep) char *item =
+            failure_domain_read(json_string_value(json_array_get(domains, i)));
+        if (failure_domain_within(domain, item))
+            rank = MAX(rank, strlen(item));
     }
     return rank;
 }
@@ -252,7 +246,8 @@ json_t *sites_links(const struct settings *settings)
         _cleanup_(freep) char *list = NULL;
         bool swap = strcmp(text_of(link, "a"), k.site) != 0;
         if (strcmp(k.field, "mbps") == 0)
-            json_object_set_new(link, "mbps", json_integer(parse_mbps(json_string_value(value))));
+            json_object_set_new(link, "mbps",
+                                json_integer(parse_mbps(json_string_value(value), &err)));
         else if (find_map_kind(k.field, &kind) &&
                  site_rules_normalise(kind, json_string_value(value), swap, &list, &err) == 0)
             json_object_set_new(link, k.field, json_string(list));

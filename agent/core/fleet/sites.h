@@ -1,7 +1,7 @@
 /* sites.h - sites, their links and their drains, as the replicated state defines them. Pure.
  *
  * The cluster settings:
- *   sites.NAME.hosts     host names, or patterns with * and ?
+ *   sites.NAME.hosts     host names, or patterns with *, ? and ranges such as [1:8]
  *   sites.NAME.domains   failure domains, including those below them
  *   sites.NAME.failover  the site in which high availability may also restart the site's VMs
  *   links.A.B.mbps       the bandwidth budget for migrations between two sites

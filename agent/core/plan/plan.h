@@ -15,14 +15,13 @@
 #include "proto/base/hash.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
+#include "proto/plan_classes.h"
 #include "proto/skein.pb-c.h"
 
 #define PLAN_BODY_MAX (512u << 10) /* with its approvals it must fit into one frame */
 #define PLAN_MOVES_MAX 1000
 #define PLAN_ACTION_ID_MAX 64
 #define PLAN_DEFINITION_MAX (256u << 10)
-/* The class of plans that restart protected VMs. The consent to high availability approves them. */
-#define PLAN_CLASS_RECOVERY "recovery"
 
 /* An action of a body. This version carries out migrations over TLS, starts VMs, shuts them down,
  * saves them to disk and copies their disks where they are, puts hosts on standby and wakes them,

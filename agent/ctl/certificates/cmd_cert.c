@@ -204,7 +204,7 @@ static int check_issue(const struct cli *cli, const struct options *o)
 static int run_issue(struct authority *a, const struct options *o, struct err *err)
 {
     int days = PKI_LEAF_DAYS;
-    int rc = o->days != NULL ? args_number("--days", o->days, PKI_ROOT_DAYS, &days, err) : 0;
+    int rc = args_quantity("--days", o->days, UNIT_DAYS, PKI_ROOT_DAYS, &days, err);
     if (rc < 0)
         return rc;
     return o->host != NULL ? issue_host(a, o, days, err) : issue_person(a, o, days, err);
@@ -220,7 +220,7 @@ static int check_issuer(const struct cli *cli, const struct options *o)
 static int run_issuer(struct authority *a, const struct options *o, struct err *err)
 {
     int days = PKI_ISSUER_DAYS;
-    int rc = o->days != NULL ? args_number("--days", o->days, PKI_ROOT_DAYS, &days, err) : 0;
+    int rc = args_quantity("--days", o->days, UNIT_DAYS, PKI_ROOT_DAYS, &days, err);
     if (rc < 0 || (rc = authority_make_issuer(a, o->host, days, o->out, args_now(), err)) < 0)
         return rc;
     printf(

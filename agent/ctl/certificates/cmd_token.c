@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 #include "proto/token.h"
 #include "tls/pki/file.h"
@@ -116,10 +117,10 @@ static json_t *command_of(const struct create_args *a, const struct token *token
     char proof[HASH_HEX_SIZE], hash[HASH_HEX_SIZE];
     if (!token_proof(token->secret, proof) || !token_hash(proof, hash))
         return NULL;
-    json_t *command = json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "type", "token-create", "host",
-                                a->host, "role", a->role != NULL ? a->role : "host", "hash", hash,
-                                "dns", args_list(a->dns != NULL ? a->dns : ""), "addresses",
-                                args_list(a->ip != NULL ? a->ip : ""));
+    json_t *command =
+        json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "type", "token-create", "host", a->host, "role",
+                  a->role != NULL ? a->role : "host", "hash", hash, "dns",
+                  names_split(a->dns, NAMES_WORDS), "addresses", names_split(a->ip, NAMES_WORDS));
     if (command != NULL && a->replace)
         json_object_set_new(command, "replace", json_true());
     return command;

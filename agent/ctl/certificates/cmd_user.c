@@ -371,7 +371,7 @@ static int check_options(struct job *j, const struct verb *verb)
         (j->name != NULL && name_check("user", j->name, &err) < 0))
         return cli_usage(&j->cli, "%s", err.msg);
     j->days = PKI_LEAF_DAYS;
-    int rc = cli_number(&j->cli, "--days", j->days_text, PKI_ROOT_DAYS, &j->days);
+    int rc = cli_quantity(&j->cli, "--days", j->days_text, UNIT_DAYS, PKI_ROOT_DAYS, &j->days);
     return rc != 0 ? rc : cli_identity_directory(&j->cli, &j->directory);
 }
 

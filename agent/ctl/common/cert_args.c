@@ -1,13 +1,14 @@
 #include "agent/ctl/common/cert_args.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/names.h"
 #include "proto/base/util.h"
+#include "proto/plan_classes.h"
 #include "tls/pki/file.h"
 #include "tls/pki/identity.h"
 
@@ -125,10 +126,8 @@ char *args_certificate(const char *key)
 
 int args_number(const char *what, const char *text, int max, int *ret, struct err *err)
 {
-    char *end;
-    errno = 0;
-    long v = strtol(text, &end, 10);
-    if (errno != 0 || end == text || *end != '\0' || v < 1 || v > max)
+    int64_t v;
+    if (!quantity_parse_count(text, 1, max, &v))
         return err_set(err, ERR_INVALID, "%s \"%.40s\": must be a number from 1 to %d", what, text,
                        max);
     *ret = (int)v;
@@ -157,8 +156,7 @@ msec args_now(void)
 
 int args_classes(const json_t *classes, const char *where, struct err *err)
 {
-    static const char *const known[] = {"safety",  "drain",    "thermal", "user", "optimise",
-                                        "restore", "rollback", "drill",   NULL};
+    static const char *const known[] = {PLAN_CLASSES, NULL};
     size_t i;
     const json_t *class;
     json_array_foreach(classes, i, class)
@@ -173,21 +171,16 @@ int args_classes(const json_t *classes, const char *where, struct err *err)
             return err_set(err, ERR_INVALID,
                            "%s: unknown plan class \"%.40s\"; did you mean \"%s\"?", where, word,
                            near);
-        return err_set(err, ERR_INVALID,
-                       "%s: unknown plan class \"%.40s\"; the classes are safety, drain, thermal, "
-                       "user, optimise, restore, rollback and drill",
-                       where, word);
+        _cleanup_(buf_done) struct buf all = {0};
+        for (k = 0; known[k] != NULL; k++)
+            buf_addf(&all, "%s%s", k > 0 ? ", " : "", known[k]);
+        return err_set(err, ERR_INVALID, "%s: unknown plan class \"%.40s\"; the classes are %s",
+                       where, word, all.data);
     }
     return 0;
 }
 
 json_t *args_list(const char *text)
 {
-    json_t *list = json_array();
-    _cleanup_(freep) char *copy = xstrdup(text);
-    char *rest = copy;
-    for (char *word; (word = strsep(&rest, ",")) != NULL;)
-        if (word[0] != '\0')
-            json_array_append_new(list, json_string(word));
-    return list;
+    return host_list_read(text);
 }

@@ -12,6 +12,7 @@
 #include "proto/base/hash.h"
 
 #define OPTIONS_MAX 24
+#define OPERANDS_NAMED_MAX 4 /* a command that allows more operands takes a list */
 #define AMOUNT_MAX 1000000000000
 
 /* ---- options ---- */
@@ -223,6 +224,9 @@ int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *o
         return cli_usage(cli, "--url %.128s: the URL must start with https://", cli->url);
     cli->operands = argv + optind;
     cli->n_operands = argc - optind;
+    if (cli->n_operands > max && max > OPERANDS_NAMED_MAX)
+        return cli_usage(cli, "at most %d arguments are allowed, but there are %d", max,
+                         cli->n_operands);
     if (cli->n_operands > max)
         return cli_usage(cli, "unexpected argument \"%.64s\"", cli->operands[max]);
     if (cli->n_operands < min)
@@ -297,15 +301,9 @@ int cli_quantity(const struct cli *cli, const char *option, const char *text,
 int cli_amount(const struct cli *cli, const char *option, const char *text, int64_t least,
                int64_t *ret)
 {
-    char *end;
-    if (text == NULL)
-        return 0;
-    errno = 0;
-    long long v = strtoll(text, &end, 10);
-    if (errno != 0 || *end != '\0' || end == text || v < least || v > AMOUNT_MAX)
+    if (text != NULL && !quantity_parse_count(text, least, AMOUNT_MAX, ret))
         return cli_usage(cli, "%s \"%.40s\" must be a whole number of at least %lld", option, text,
                          (long long)least);
-    *ret = v;
     return 0;
 }
 
@@ -321,16 +319,14 @@ int cli_time(const struct cli *cli, const char *option, const char *text, bool *
 
 int cli_seed(const struct cli *cli, const char *text, bool *ret_has, uint64_t *ret)
 {
-    char *end;
+    int64_t v;
     *ret_has = text != NULL;
     if (text == NULL)
         return 0;
-    errno = 0;
-    unsigned long long v = strtoull(text, &end, 10);
-    if (errno != 0 || *text < '0' || *text > '9' || *end != '\0' || v > INT64_MAX)
+    if (!quantity_parse_count(text, 0, INT64_MAX, &v))
         return cli_usage(cli, "--seed \"%.40s\" is not a number from 0 to %lld", text,
                          (long long)INT64_MAX);
-    *ret = v;
+    *ret = (uint64_t)v;
     return 0;
 }
 

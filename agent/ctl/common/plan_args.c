@@ -5,6 +5,7 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
+#include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -27,31 +28,40 @@ static int add_name(const struct plan_args *a, struct plan_names *list, const ch
     return 0;
 }
 
-/* "a,b" is two. The texts are argv's, and are cut where the commas are. */
-static int take_names(const struct plan_args *a, struct plan_names *list, const char *const *texts)
+static json_t *split_at_commas(const char *text)
 {
-    for (int rc; *texts != NULL; texts++) {
-        char *rest = (char *)(uintptr_t)*texts;
-        for (char *word; (word = strsep(&rest, ",")) != NULL;)
-            if ((rc = add_name(a, list, word)) != 0)
-                return rc;
+    return names_split(text, NAMES_COMMAS);
+}
+
+static int take_names(struct plan_args *a, struct plan_names *list, const char *const *texts,
+                      json_t *(*read)(const char *text))
+{
+    int rc = 0;
+    for (; rc == 0 && *texts != NULL; texts++) {
+        _cleanup_json_ json_t *names = read(*texts);
+        if (json_array_size(names) == 0)
+            return add_name(a, list, "");
+        json_array_extend(a->names, names);
+        for (size_t i = 0; rc == 0 && i < json_array_size(names); i++)
+            rc = add_name(a, list, json_string_value(json_array_get(names, i)));
     }
-    return 0;
+    return rc;
 }
 
 static int take_lists(struct plan_args *a, const struct texts *t)
 {
     int rc = 0;
+    a->names = json_array();
     memcpy(a->typed_params, t->params, sizeof a->typed_params);
     for (size_t i = 0; rc == 0 && t->params[i] != NULL; i++)
         rc = cli_param(&a->cli, t->params[i], &a->params);
     for (size_t i = 0; rc == 0 && t->add[i] != NULL; i++)
         rc = add_name(a, &a->add, t->add[i]); /* a file, which may have commas */
-    if (rc != 0 || (rc = take_names(a, &a->drain, t->drain)) != 0 ||
-        (rc = take_names(a, &a->domains, t->domains)) != 0 ||
-        (rc = take_names(a, &a->fail, t->fail)) != 0)
+    if (rc != 0 || (rc = take_names(a, &a->drain, t->drain, host_list_read)) != 0 ||
+        (rc = take_names(a, &a->domains, t->domains, split_at_commas)) != 0 ||
+        (rc = take_names(a, &a->fail, t->fail, host_list_read)) != 0)
         return rc;
-    return take_names(a, &a->rules, t->rules);
+    return take_names(a, &a->rules, t->rules, split_at_commas);
 }
 
 static int take_deadline(struct plan_args *a, const char *text)
@@ -137,6 +147,7 @@ int plan_args_parse(struct plan_args *a, int argc, char **argv, const char *cons
 void plan_args_done(struct plan_args *a)
 {
     json_decref(a->params);
+    json_decref(a->names);
 }
 
 void plan_args_take_policy(struct plan_args *a)

@@ -17,8 +17,7 @@
 
 #define PLAN_NAMES_MAX 256
 
-/* Words given several times, or several at once between commas; borrowed from argv, but for those
- * between commas. */
+/* The items of an option that can be repeated and can hold a list. */
 struct plan_names {
     const char *items[PLAN_NAMES_MAX];
     int n;
@@ -34,6 +33,7 @@ struct plan_args {
     int lua_ms, deadline_s, max_moves;       /* 0: not given */
     int64_t n_plus, vcpus, memory_mib, most; /* QUANTITY_UNKNOWN: not given */
     json_t *params;                          /* owned; NULL while there are none */
+    json_t *names;                           /* owned; holds the items of the lists above */
     const char *typed_params[CLI_MANY_MAX + 1];
 };
 

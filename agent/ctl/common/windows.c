@@ -86,22 +86,15 @@ int windows_resolve(json_t *list, struct err *err)
     return 0;
 }
 
-/* A comma between two days, or within a zone's rule, does not end a window. */
 static int split(const char *text, json_t *list, struct err *err)
 {
-    bool has_times = false, in_rule = false;
-    for (const char *p = text;; p++) {
-        has_times |= *p == ':';
-        in_rule = *p == '(' || (in_rule && *p != ')');
-        if (*p != '\0' && (*p != ',' || !has_times || in_rule))
-            continue;
-        if (p > text && json_array_append_new(list, json_stringn(text, (size_t)(p - text))) < 0)
-            return err_set(err, ERR_INVALID, "--windows is not UTF-8");
-        if (*p == '\0')
-            return 0;
-        text = p + 1;
-        has_times = false;
+    while (*text != '\0') {
+        size_t len = window_length(text);
+        if (len > strspn(text, " ") && json_array_append_new(list, json_stringn(text, len)) < 0)
+            return err_set(err, ERR_INVALID, "the windows are not UTF-8");
+        text += len + (text[len] != '\0');
     }
+    return 0;
 }
 
 static const char *zone_of(const json_t *list, size_t i)
@@ -125,7 +118,7 @@ int windows_from_option(const char *text, json_t *command, struct err *err)
         some_local |= zone_of(list, i)[0] != '\0';
     if (some_local && some_without)
         return err_set(err, ERR_INVALID,
-                       "--windows: only some of the windows have a time zone; write the zone or "
+                       "only some of the windows have a time zone; write the zone or "
                        "UTC after each window");
     json_object_set(command, "windows", list);
     return 0;

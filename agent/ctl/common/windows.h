@@ -10,7 +10,7 @@
 /* Rewrites each string of the list in place. list may be NULL. */
 int windows_resolve(json_t *list, struct err *err);
 
-/* Sets command["windows"] from the comma-separated list of --windows. text may be NULL. */
+/* Sets command["windows"] from a list such as the value of --windows. text may be NULL. */
 int windows_from_option(const char *text, json_t *command, struct err *err);
 
 #endif

@@ -13,6 +13,7 @@
 #include "agent/ctl/show/text.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
+#include "proto/base/names.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -228,9 +229,10 @@ static int change_remotely(const struct change *c, json_t *results, struct err *
     _cleanup_(inventory_done) struct inventory fencers = {0};
     _cleanup_(ssh_close) struct ssh ssh = {0};
     _cleanup_(buf_done) struct buf input = {0};
-    _cleanup_(freep) char *names = xstrdup(c->on), *command = remote_command(c);
-    for (char *rest = names, *word; (word = strsep(&rest, ", ")) != NULL;)
-        if (word[0] != '\0' && inventory_add(&fencers, word, err) < 0)
+    _cleanup_(freep) char *command = remote_command(c);
+    _cleanup_json_ json_t *names = host_list_read(c->on);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (inventory_add(&fencers, json_string_value(json_array_get(names, i)), err) < 0)
             return err_wrap(err, "--on");
     if (fencers.n == 0)
         return err_set(err, ERR_INVALID, "--on names no host");

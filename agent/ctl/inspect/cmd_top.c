@@ -158,15 +158,10 @@ static int run(struct top *t, struct err *err)
 /* A whole number from 1 on; 0, or 2: said. */
 static int take_number(const struct cli *cli, const char *name, const char *text, int64_t *ret)
 {
-    char *end;
-    if (text == NULL)
-        return 0;
-    errno = 0;
-    long long n = strtoll(text, &end, 10);
-    if (errno != 0 || *end != '\0' || end == text || n < 1 || n > 1000000)
+    if (text != NULL && !quantity_parse_count(text, 1, 1000000, ret))
         return cli_usage(cli, "--%s must be a whole number from 1 to 1000000, not \"%.20s\"", name,
                          text);
-    *ret = n;
+
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/windows.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/tidy.h"
@@ -288,6 +289,33 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
     return 0;
 }
 
+static bool is_link_setting(const char *key, const char *field)
+{
+    return strncmp(key, "links.", strlen("links.")) == 0 && strcmp(strrchr(key, '.'), field) == 0;
+}
+
+/* A link's limits are signed in the form that agents of all versions read, because an agent ignores
+ * a value that it cannot read. Time zones get their rules here, as in --windows. */
+static int normalise_value(const char *key, char **value, struct err *err)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    _cleanup_json_ json_t *read = json_object();
+    int64_t mbps;
+    if (is_link_setting(key, ".windows") && windows_from_option(*value, read, err) < 0)
+        return err_wrap(err, "%s", key);
+    const json_t *windows = json_object_get(read, "windows");
+    for (size_t i = 0; i < json_array_size(windows); i++)
+        buf_addf(&text, "%s%s", i > 0 ? "; " : "", json_string_value(json_array_get(windows, i)));
+    if (is_link_setting(key, ".mbps") &&
+        quantity_parse_whole(*value, UNIT_MBPS, 0, INT32_MAX, &mbps, NULL) == 0)
+        buf_addf(&text, "%lld", (long long)mbps);
+    if (text.len > 0) {
+        free(*value);
+        *value = buf_take(&text);
+    }
+    return 0;
+}
+
 static int put_value(json_t *values, const char *key, const char *text, struct err *err)
 {
     _cleanup_(freep) char *input = NULL;
@@ -303,6 +331,8 @@ static int put_value(json_t *values, const char *key, const char *text, struct e
         return err_set(err, ERR_INVALID, "standard input contains no value for %s", name);
     if (json_object_get(values, name) != NULL)
         return err_set(err, ERR_INVALID, "%s is given twice", name);
+    if (normalise_value(name, &value, err) < 0)
+        return -(int)err->code;
     if (json_object_set_new(values, name, json_string(value)) < 0)
         return err_set(err, ERR_INVALID, "a key or a value is not valid UTF-8");
     return 0;

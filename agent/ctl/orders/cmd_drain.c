@@ -11,6 +11,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 
 #define DEADLINE_MAX_S (30 * 86400)
@@ -119,7 +120,7 @@ static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t 
     json_array_foreach(json_object_get(*ret_doc, "hosts"), i, host)
     {
         const char *name = text_at(host, "name");
-        if (name == NULL || !host_order_within(text_or(host, "failure_domain", ""), a->domain))
+        if (name == NULL || !failure_domain_within(text_or(host, "failure_domain", ""), a->domain))
             continue;
         if (ret->n == HOST_ORDER_MAX)
             return err_set(

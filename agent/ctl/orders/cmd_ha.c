@@ -8,6 +8,8 @@
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/tag_list.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 
 #define VMS_PER_COMMAND 200 /* as the voters accept them */
@@ -101,23 +103,10 @@ static const char enable_warning[] =
     "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
     "Enable high availability?";
 
-/* Adds the comma-separated words of text to the list. */
-static void add_words(json_t *list, const char *text)
-{
-    while (text != NULL && *text != '\0') {
-        text += strspn(text, ", ");
-        size_t len = strcspn(text, ", ");
-        if (len > 0)
-            json_array_append_new(list, json_stringn(text, len));
-        text += len;
-    }
-}
-
 static int parse_per_hour(const struct cli *cli, const char *text, json_t *command)
 {
-    char *end;
-    long n = strtol(text, &end, 10);
-    if (end == text || *end != '\0' || n < 0 || n > FENCES_PER_HOUR_MAX)
+    int64_t n;
+    if (!quantity_parse_count(text, 0, FENCES_PER_HOUR_MAX, &n))
         return cli_usage(cli, "--fences-per-hour: expected a number from 0 to %d",
                          FENCES_PER_HOUR_MAX);
     json_object_set_new(command, "fences_per_hour", json_integer(n));
@@ -137,17 +126,20 @@ static bool has_tag(const json_t *vms, const char *selector)
 }
 
 /* VMs may be tagged later, so an unused tag is no error. */
-static void warn_of_unused_tags(const struct cli *cli, const char *const *tags)
+static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
 {
     _cleanup_json_ json_t *answer = NULL;
     struct err err;
-    if (tags[0] == NULL || cli_call(cli, "/v1/vms?fields=name,tags", NULL, &answer, &err) < 0)
+    if (json_array_size(tags) == 0 ||
+        cli_call(cli, "/v1/vms?fields=name,tags", NULL, &answer, &err) < 0)
         return;
-    for (; *tags != NULL; tags++)
-        if (!has_tag(json_object_get(answer, "vms"), *tags))
+    for (size_t i = 0; i < json_array_size(tags); i++) {
+        const char *tag = json_string_value(json_array_get(tags, i));
+        if (!has_tag(json_object_get(answer, "vms"), tag))
             fprintf(stderr,
                     "warning: no VM has the tag %s; check the spelling with: skein vms -o wide\n",
-                    *tags);
+                    tag);
+    }
 }
 
 static int cmd_enable(int argc, char **argv)
@@ -173,10 +165,9 @@ static int cmd_enable(int argc, char **argv)
         json_pack("{s:s, s:b, s:[], s:[], s:b}", "type", "ha-enable", "until_revoked", true, "tags",
                   "fencers", "power_on", power_on);
     for (size_t i = 0; tags[i] != NULL; i++)
-        if (tags[i][0] == '\0' || tags[i][0] == '=' ||
-            json_array_append_new(json_object_get(command, "tags"), json_string(tags[i])) < 0)
-            return cli_usage(&cli, "--tag: expected KEY or KEY=VALUE");
-    add_words(json_object_get(command, "fencers"), fencers);
+        if (tag_list_read(tags[i], json_object_get(command, "tags"), &err) < 0)
+            return cli_usage(&cli, "--tag: %s", err.msg);
+    json_object_set_new(command, "fencers", host_list_read(fencers));
     if (timeout != NULL &&
         duration_parse("--fence-timeout", timeout, FENCE_TIMEOUT_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
@@ -192,7 +183,7 @@ static int cmd_enable(int argc, char **argv)
         _cleanup_(freep) char *previous = ha_options_text(ha);
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
-    warn_of_unused_tags(&cli, tags);
+    warn_of_unused_tags(&cli, json_object_get(command, "tags"));
     if ((rc = ask(&cli, &sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(

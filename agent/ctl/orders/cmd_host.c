@@ -70,12 +70,6 @@ json_t *host_order(const char *type, char *const *hosts, size_t n)
     return json_pack("{s:s, s:o}", "type", type, "hosts", list);
 }
 
-bool host_order_within(const char *domain, const char *prefix)
-{
-    size_t n = strlen(prefix);
-    return strncmp(domain, prefix, n) == 0 && (domain[n] == '\0' || domain[n] == '/');
-}
-
 int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t *command,
                     json_t **ret, struct err *err)
 {

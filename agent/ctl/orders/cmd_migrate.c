@@ -16,6 +16,7 @@
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 
 static const char help[] =
@@ -82,11 +83,10 @@ static bool way_given(const struct how_args *a)
 static int number_read(const char *option, const char *text, uint32_t max, uint32_t *ret,
                        struct err *err)
 {
-    char *end;
+    int64_t n;
     if (text == NULL)
         return 0;
-    unsigned long n = strtoul(text, &end, 10);
-    if (*end != '\0' || text[0] < '0' || text[0] > '9' || n < 1 || n > max)
+    if (!quantity_parse_count(text, 1, max, &n))
         return err_set(err, ERR_INVALID, "%s: \"%s\" is not a number from 1 to %u", option, text,
                        max);
     *ret = (uint32_t)n;
@@ -164,13 +164,12 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
 {
     if (list == NULL)
         return 0;
-    _cleanup_(freep) char *copy = xstrdup(list);
-    char *rest = NULL;
-    const char *name = strtok_r(copy, ", ", &rest);
-    do {
-        if (inventory_accept(name != NULL ? name : "", &c->accepted, err) < 0)
+    _cleanup_json_ json_t *names = names_split(list, NAMES_WORDS);
+    if (json_array_size(names) == 0)
+        json_array_append_new(names, json_string("")); /* the error then lists the choices */
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (inventory_accept(json_string_value(json_array_get(names, i)), &c->accepted, err) < 0)
             return err_wrap(err, "--accept-loss");
-    } while ((name = strtok_r(NULL, ", ", &rest)) != NULL);
     return 0;
 }
 

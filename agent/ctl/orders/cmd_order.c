@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -179,7 +180,7 @@ static int command_of(const struct cli *cli, const struct order_args *args, json
     if (o == NULL)
         return err_set(err, ERR_INVALID, "--name or the policy's name is not UTF-8");
     if (args->classes != NULL)
-        json_object_set_new(o, "classes", args_list(args->classes));
+        json_object_set_new(o, "classes", names_split(args->classes, NAMES_WORDS));
     if ((rc = order_limits_apply(&args->limits, o, err)) < 0 ||
         (rc = check_classes(json_object_get(o, "classes"), &policy, args->limits.rollback, err)) <
             0 ||

@@ -8,6 +8,7 @@
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/round.h"
+#include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 
 #define HOSTS_MAX 256
@@ -121,7 +122,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
         if ((cli->n_operands > 0 && !is_named(cli, name)) ||
             (a->domain != NULL &&
-             !host_order_within(text_or(host, "failure_domain", ""), a->domain)))
+             !failure_domain_within(text_or(host, "failure_domain", ""), a->domain)))
             continue;
         if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0)
             json_array_append(names, json_object_get(host, "name"));

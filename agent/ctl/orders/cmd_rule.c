@@ -9,6 +9,8 @@
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/tag_list.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 
 /* ---- list ---- */
@@ -136,23 +138,11 @@ struct rule_args {
     bool should, dry_run;
 };
 
-/* A comma-separated list, without the spaces around its items. */
-static json_t *words_of(const char *text)
-{
-    _cleanup_json_ json_t *raw = args_list(text);
-    json_t *words = json_array();
-    for (size_t i = 0; i < json_array_size(raw); i++) {
-        _cleanup_(freep) char *word = text_trim(xstrdup(json_string_value(json_array_get(raw, i))));
-        if (word[0] != '\0')
-            json_array_append_new(words, json_string(word));
-    }
-    return words;
-}
-
 /* Names as the agent knows them now, into UUIDs. */
 static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *words = words_of(text), *uuids = json_array();
+    _cleanup_json_ json_t *doc = NULL, *words = names_split(text, NAMES_COMMAS),
+                          *uuids = json_array();
     const json_t *word, *vm;
     size_t i;
     int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
@@ -168,27 +158,21 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
     return 0;
 }
 
+/* A selector has no alternatives, so "role=db,web" would select nothing. */
 static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *words = words_of(text), *tags = json_object();
-    const json_t *word;
-    size_t i;
-    json_array_foreach(words, i, word)
+    _cleanup_json_ json_t *tags = json_object();
+    const char *key;
+    json_t *value;
+    if (tag_list_read_values(text, tags, err) < 0)
+        return err_wrap(err, "%s", option);
+    json_object_foreach(tags, key, value)
     {
-        const char *tag = json_string_value(word), *equals = strchr(tag, '=');
-        if (equals == NULL || equals == tag)
-            return err_set(err, ERR_INVALID, "%s \"%s\" is not KEY=VALUE", option, tag);
-        _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)(equals - tag), tag));
-        _cleanup_(freep) char *value = text_trim(xstrdup(equals + 1));
-        if (json_object_get(tags, key) != NULL)
-            return err_set(err, ERR_INVALID,
-                           "%s specifies the tag \"%s\" twice; a tag can have only one value",
-                           option, key);
-        json_object_set_new(tags, key, json_string(value));
+        const char *comma = strchr(json_string_value(value), ',');
+        if (comma != NULL)
+            return err_set(err, ERR_INVALID, "%s \"%.64s\" is not KEY=VALUE", option, comma + 1);
     }
-    if (json_object_size(tags) == 0)
-        return err_set(err, ERR_INVALID, "%s needs at least one KEY=VALUE", option);
-    *ret = json_incref(tags);
+    *ret = TAKE_PTR(tags);
     return 0;
 }
 
@@ -206,7 +190,7 @@ static int set_keys(json_t *rule, const char *field, const char *option, const c
 {
     if (text == NULL)
         return 0;
-    json_object_set_new(rule, field, words_of(text));
+    json_object_set_new(rule, field, names_split(text, NAMES_COMMAS));
     if (json_array_size(json_object_get(rule, field)) == 0 || strchr(text, '=') != NULL)
         return err_set(err, ERR_INVALID,
                        "%s needs tag keys without values, such as \"gpu,licence\"", option);
@@ -246,7 +230,7 @@ static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **re
     if (which != NULL)
         json_object_set_new(rule, "vms", which);
     if (a->hosts != NULL)
-        json_object_set_new(rule, "hosts", words_of(a->hosts));
+        json_object_set_new(rule, "hosts", host_list_read(a->hosts));
     *ret = json_pack("{s:s, s:O}", "type", "rule-add", "rule", rule);
     return 0;
 }

@@ -15,7 +15,5 @@ void host_order_dry_run(const json_t *command);
 
 /* "a,b,c"; a comma within a window's days belongs to them: a part without a colon goes with the
  * next. */
-/* "dc1/r7" holds "dc1/r7/u3", not "dc1/r70". */
-bool host_order_within(const char *domain, const char *prefix);
 
 #endif

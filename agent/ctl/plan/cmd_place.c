@@ -1,5 +1,5 @@
 /* skein place: choose hosts for VMs. */
-#include <errno.h>
+
 #include <stdio.h>
 
 #include "agent/ctl/common/cert_args.h"
@@ -9,7 +9,7 @@
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
-#include "planner/core/model/way.h"
+#include "planner/core/model/tag_list.h"
 #include "planner/core/place.h"
 #include "proto/base/file_read.h"
 #include "proto/base/shell.h"
@@ -83,12 +83,10 @@ struct place_args {
 static int put_number(json_t *request, const char *key, const char *option, const char *text,
                       long long least, long long most, struct err *err)
 {
-    char *end;
+    int64_t n;
     if (text == NULL)
         return 0;
-    errno = 0;
-    long long n = strtoll(text, &end, 10);
-    if (end == text || *end != '\0' || errno != 0 || n < least || n > most)
+    if (!quantity_parse_count(text, least, most, &n))
         return err_set(err, ERR_INVALID, "%s: \"%.64s\" is not a whole number from %lld to %lld",
                        option, text, least, most);
     return json_object_set_new(request, key, json_integer(n));
@@ -117,56 +115,20 @@ static int put_list(json_t *request, const char *key, const char *const *items, 
     return 0;
 }
 
-/* The length of the first KEY=VALUE of a list. A value can contain commas, as in "home=hv1,hv2". */
-static size_t first_tag_length(const char *list)
-{
-    size_t n = strcspn(list, "=");
-    _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)n, list));
-    if (strcmp(key, WAY_TAG) == 0) /* its value is a list of settings */
-        return strlen(list);
-    while (list[n += strcspn(list + n, ",")] == ',') {
-        const char *next = list + n + 1;
-        if (next[strcspn(next, ",=")] == '=' || next[strspn(next, ", ")] == '\0')
-            break;
-        n++;
-    }
-    return n;
-}
-
-static int read_tag(const char *text, json_t *tags, struct err *err)
-{
-    size_t n = strcspn(text, "=");
-    if (text[n] == '\0')
-        return err_set(err, ERR_INVALID,
-                       "--tag: \"%.64s\" must have the form KEY=VALUE, such as role=db", text);
-    _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)n, text));
-    _cleanup_(freep) char *value = text_trim(xstrdup(text + n + 1));
-    const char *earlier = json_string_value(json_object_get(tags, key));
-    const char *space = strchr(value, ' ');
-    if (tag_check(key, value, err) < 0)
-        return err_wrap(err, "--tag");
-    if (space != NULL && strchr(space, '=') != NULL && strcmp(key, WAY_TAG) != 0)
-        return err_set(err, ERR_INVALID, "--tag: \"%.64s\": separate several tags with commas",
-                       text);
-    if (earlier != NULL && strcmp(earlier, value) != 0)
-        return err_set(err, ERR_INVALID, "--tag: the tag %s has two different values", key);
-    return put_text(tags, key, value, err);
-}
-
 static int put_tags(json_t *request, const char *const *lists, struct err *err)
 {
     _cleanup_json_ json_t *tags = json_object();
     if (*lists == NULL)
         return 0;
-    for (; *lists != NULL; lists++) {
-        const char *rest = *lists;
-        do {
-            _cleanup_(freep) char *tag = xasprintf("%.*s", (int)first_tag_length(rest), rest);
-            if (read_tag(tag, tags, err) < 0)
-                return -(int)err->code;
-            rest += strlen(tag);
-            rest += strspn(rest, ", ");
-        } while (*rest != '\0');
+    for (; *lists != NULL; lists++)
+        if (tag_list_read_values(*lists, tags, err) < 0)
+            return err_wrap(err, "--tag");
+    const char *key;
+    json_t *value;
+    json_object_foreach(tags, key, value)
+    {
+        if (tag_check(key, json_string_value(value), err) < 0)
+            return err_wrap(err, "--tag");
     }
     json_object_update_missing(tags, json_object_get(request, "tags"));
     return json_object_set(request, "tags", tags);

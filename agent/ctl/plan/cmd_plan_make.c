@@ -6,6 +6,7 @@
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
 #include "planner/worker/worker.h"
+#include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -183,12 +184,6 @@ static int choose_mode(const struct plan_args *a, enum planner_mode *ret)
     return 0;
 }
 
-static bool is_within(const char *domain, const char *of)
-{
-    size_t n = strlen(of);
-    return domain != NULL && strncmp(domain, of, n) == 0 && (domain[n] == '\0' || domain[n] == '/');
-}
-
 static int no_host(const struct model *m, const char *name, struct err *err)
 {
     _cleanup_(freep) const char **names = xcalloc((size_t)m->n_hosts + 1, sizeof *names);
@@ -215,7 +210,7 @@ static int find_sources(const struct model *m, const struct plan_names *names,
     for (int i = 0; i < domains->n; i++) {
         bool any = false;
         for (int h = 0; h < m->n_hosts; h++)
-            if (is_within(m->hosts[h].failure_domain, domains->items[i]))
+            if (failure_domain_within(m->hosts[h].failure_domain, domains->items[i]))
                 is_source[h] = any = true;
         if (!any)
             return err_set(err, ERR_NOT_FOUND, "no host is in failure domain \"%.64s\"",

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/common/output.h"
 #include "planner/core/model/jread.h"
+#include "proto/base/failure_domain.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -101,12 +102,6 @@ static int check_names(struct names *have, const struct plan_names *list, const 
     return 0;
 }
 
-static bool is_within(const char *domain, const char *of)
-{
-    size_t n = strlen(of);
-    return domain != NULL && strncmp(domain, of, n) == 0 && (domain[n] == '\0' || domain[n] == '/');
-}
-
 /* ---- one piece ---- */
 
 static int add_element(struct rewrite *x, int list, const struct jnode *v, struct err *err)
@@ -142,7 +137,7 @@ static const char *host_state(struct rewrite *x, const char *name, const char *d
     const struct plan_args *a = x->a;
     bool draining = x->drains && is_in(&a->drain, name);
     for (int i = 0; x->drains && i < a->domains.n; i++)
-        if (is_within(domain, a->domains.items[i]))
+        if (failure_domain_within(domain, a->domains.items[i]))
             x->domain_met[i] = draining = true;
     return draining ? "draining" : is_in(&a->fail, name) ? "offline" : NULL;
 }

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/policy/policy_held.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/names.h"
 
 json_t *order_limits_command(const char *name, const struct policy_version *policy)
 {
@@ -35,7 +36,7 @@ int order_limits_apply(const struct order_limits *l, json_t *command, struct err
     if (l->alerts_from != NULL)
         json_object_set_new(command, "alerts_from", json_string(l->alerts_from));
     if (l->hosts != NULL)
-        json_object_set_new(command, "hosts", args_list(l->hosts));
+        json_object_set_new(command, "hosts", host_list_read(l->hosts));
     return windows_from_option(l->windows, command, err);
 }
 

@@ -8,6 +8,7 @@
 #include "agent/io/base/background.h"
 #include "agent/io/integrations/rest.h"
 #include "agent/io/integrations/webhook.h"
+#include "proto/base/quantity.h"
 #include "proto/canon.h"
 
 #define QUERIES_MAX 32 /* each can occupy a thread */
@@ -31,21 +32,14 @@ bool prometheus_is_setting(const char *key)
 }
 
 /* 0 if the text is not a valid interval. */
-static msec parse_interval(const char *text)
+static msec parse_interval(const char *text, struct err *err)
 {
-    static const struct {
-        const char *name;
-        double ms;
-    } units[] = {{"", 1e3}, {"s", 1e3}, {"m", 6e4}, {"min", 6e4}, {"h", 36e5}};
-
-    char *unit;
-    double number = strtod(text, &unit);
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
-        double ms = number * units[i].ms;
-        if (strcmp(unit + strspn(unit, " "), units[i].name) == 0 && ms >= INTERVAL_MIN_MS &&
-            ms <= INTERVAL_MAX_MS)
-            return (msec)ms;
-    }
+    double seconds = 0;
+    if (quantity_parse(text, UNIT_SECONDS, &seconds, err) < 0)
+        return 0;
+    if (seconds * 1000 >= INTERVAL_MIN_MS && seconds * 1000 <= INTERVAL_MAX_MS)
+        return (msec)(seconds * 1000);
+    err_set(err, ERR_INVALID, "expected a duration from 5s to 1h");
     return 0;
 }
 
@@ -58,8 +52,8 @@ int prometheus_check_setting(const char *key, const char *value, struct err *err
                            "%s: expected the server's base URL, such as http://prometheus:9090",
                            key);
     } else if (strcmp(key, PROMETHEUS_INTERVAL) == 0) {
-        if (value != NULL && parse_interval(value) == 0)
-            return err_set(err, ERR_INVALID, "%s: expected a duration from 5s to 1h", key);
+        if (value != NULL && parse_interval(value, err) == 0)
+            return err_wrap(err, "%s", key);
     } else if (external_name(key, &scope) != NULL) {
         if (value != NULL && value[strspn(value, " ")] == '\0')
             return err_set(err, ERR_INVALID, "%s: expected a PromQL query", key);
@@ -149,7 +143,10 @@ struct query {
     enum external_scope scope;
     struct background *running; /* or NULL */
     msec started_at, due_at;
-    struct err failure; /* of the last request */
+    struct err failure;     /* of the last request */
+    json_t *series;         /* of the last successful request, by label; or NULL */
+    uint64_t matched_fleet; /* fleet_size() when the series were matched; 0: they are new */
+    struct err mismatch;
 };
 
 struct prometheus {
@@ -174,6 +171,7 @@ static void remove_query(struct prometheus *p, size_t i)
     background_end(q->running);
     free(q->key);
     free(q->text);
+    json_decref(q->series);
     *q = p->queries[--p->n_queries];
 }
 
@@ -235,10 +233,14 @@ static void collect(struct prometheus *p, struct query *q, msec interval)
         return;
     msec expires = q->started_at + FRESH_INTERVALS * interval;
     q->failure = r->err;
-    if (r->values != NULL)
+    if (r->values != NULL) {
+        json_decref(q->series);
+        q->series = TAKE_PTR(r->values);
+        q->matched_fleet = 0;
         json_object_set_new(
             p->results, q->key,
-            json_pack("{s:I, s:o}", "expires", (json_int_t)expires, "values", TAKE_PTR(r->values)));
+            json_pack("{s:I, s:O}", "expires", (json_int_t)expires, "values", q->series));
+    }
     background_end(TAKE_PTR(q->running));
 }
 
@@ -262,7 +264,7 @@ static void start(struct query *q, const json_t *settings)
 void prometheus_poll(struct prometheus *p, json_t *settings, msec mono)
 {
     const char *text = setting(settings, PROMETHEUS_INTERVAL);
-    msec interval = text != NULL ? parse_interval(text) : INTERVAL_DEFAULT_MS;
+    msec interval = text != NULL ? parse_interval(text, NULL) : INTERVAL_DEFAULT_MS;
     follow_settings(p, settings);
     for (size_t i = 0; i < p->n_queries; i++) {
         struct query *q = &p->queries[i];
@@ -280,33 +282,41 @@ json_t *prometheus_results(const struct prometheus *p)
     return p->results;
 }
 
-/* The subject of a series if no series matches a host, and NULL otherwise. */
-static const char *unmatched_subject(json_t *values, const struct view *view)
+/* A number that changes when the agent learns of further hosts, addresses or VMs. Never 0. */
+static uint64_t fleet_size(const struct view *view, enum external_scope scope)
 {
-    for (size_t i = 0; i < view_count(view); i++)
-        if (json_object_get(values, view_at(view, i)->name) != NULL)
-            return NULL;
-    return json_object_iter_key(json_object_iter(values));
+    uint64_t size = 1;
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        size += scope == EXTERNAL_VM ? h->n_vms : 1u + (h->capability != NULL);
+    }
+    return size;
 }
 
-void prometheus_report(const struct prometheus *p, const struct view *view,
+static void match(struct prometheus *p, struct query *q, const struct view *view)
+{
+    uint64_t size = fleet_size(view, q->scope);
+    if (q->series == NULL || q->matched_fleet == size)
+        return;
+    q->matched_fleet = size;
+    json_object_set_new(json_object_get(p->results, q->key), "values",
+                        external_match(q->scope, q->series, view, &q->mismatch));
+}
+
+void prometheus_report(struct prometheus *p, const struct view *view, bool leads,
                        Skein__HostChecks *checks)
 {
     for (size_t i = 0; i < p->n_queries; i++) {
-        const struct query *q = &p->queries[i];
-        json_t *values = json_object_get(json_object_get(p->results, q->key), "values");
-        const char *stranger = q->scope == EXTERNAL_HOST ? unmatched_subject(values, view) : NULL;
+        struct query *q = &p->queries[i];
+        match(p, q, view);
         if (q->failure.code != ERR_OK)
             health_report(checks, CHECK_QUERY_FAILS, q->key, "cannot get %s: %s", q->key,
                           q->failure.msg);
-        else if (values != NULL && json_object_size(values) == 0)
+        else if (q->series != NULL && json_object_size(q->series) == 0)
             health_report(checks, CHECK_QUERY_FAILS, q->key,
                           "%s returns no series; check the exporter and the metric's name", q->key);
-        else if (stranger != NULL)
-            health_report(checks, CHECK_QUERY_FAILS, q->key,
-                          "%s has a series for \"%.64s\", but for no host of the cluster; put the "
-                          "host's name into the label \"host\"",
-                          q->key, stranger);
+        else if (q->mismatch.code != ERR_OK && (leads || q->scope == EXTERNAL_HOST))
+            health_report(checks, CHECK_QUERY_FAILS, q->key, "%s %s", q->key, q->mismatch.msg);
     }
     if (p->has_too_many)
         health_report(checks, CHECK_QUERY_FAILS, "external",

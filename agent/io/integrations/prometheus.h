@@ -34,8 +34,9 @@ void prometheus_poll(struct prometheus *p, json_t *settings, msec mono);
 /* For node_conf.external. The object lives as long as p. */
 json_t *prometheus_results(const struct prometheus *p);
 
-/* Adds a finding for each query that has failed, or whose series match no host of the view. */
-void prometheus_report(const struct prometheus *p, const struct view *view,
+/* Matches new series to the view's hosts and VMs, and adds a finding for each query that has failed
+ * or does not match. Only an agent that leads knows all VMs. */
+void prometheus_report(struct prometheus *p, const struct view *view, bool leads,
                        Skein__HostChecks *checks);
 
 #endif

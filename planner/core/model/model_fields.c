@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proto/base/failure_domain.h"
+
 /* ---- parts of a host ---- */
 
 #define HOST(f) offsetof(struct model_host, f)
@@ -245,12 +247,24 @@ static int read_host_state(struct fields_ctx *c, const struct jnode *v, const st
     return rc;
 }
 
+static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                               void *obj)
+{
+    const char **domain = &((struct model_host *)obj)->failure_domain;
+    int rc = fields_string(c, v, w, domain);
+    if (rc < 0)
+        return rc;
+    _cleanup_(freep) char *path = failure_domain_read(*domain);
+    *domain = intern(&c->strings, path, strlen(path));
+    return 0;
+}
+
 static const struct field host_fields[] = {
     {"name", FIELD_STRING, HOST(name), NULL},
     {"state", FIELD_CALL, 0, read_host_state},
     {"observed_at", FIELD_TIME, HOST(observed_at), NULL},
     {"incarnation", FIELD_FLOOR, HOST(incarnation), NULL},
-    {"failure_domain", FIELD_STRING, HOST(failure_domain), NULL},
+    {"failure_domain", FIELD_CALL, 0, read_failure_domain},
     {"site", FIELD_STRING, HOST(site), NULL},
     {"failover_site", FIELD_STRING, HOST(failover_site), NULL},
     {"drain_to_site", FIELD_STRING, HOST(drain_to_site), NULL},

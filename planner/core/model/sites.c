@@ -1,6 +1,7 @@
 #include "planner/core/model/sites.h"
 
 #include "planner/core/model/site_map.h"
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
 #define MINUTE ((msec)60000)
@@ -94,17 +95,20 @@ msec site_overlap_after_ms(msec estimate_ms, int64_t round_trip_ms)
 
 int site_windows_parse(const char *text, struct site_windows *ret, struct err *err)
 {
-    _cleanup_(freep) char *copy = xstrdup(text != NULL ? text : "");
-    char *rest = NULL;
     *ret = (struct site_windows){0};
-    for (char *item = strtok_r(copy, ";", &rest); item != NULL; item = strtok_r(NULL, ";", &rest)) {
-        if (item[strspn(item, " ")] == '\0')
+    while (text != NULL && *text != '\0') {
+        size_t len = window_length(text);
+        _cleanup_(freep) char *item = text_trim(strndup(text, len));
+        text += len + (text[len] != '\0');
+        if (item[0] == '\0')
             continue;
         if (ret->n == SITE_WINDOWS_MAX)
             return err_set(err, ERR_LIMIT, "a link can have at most %d time windows",
                            SITE_WINDOWS_MAX);
+        /* The command line has normalised a window with a zone, but an API client might not. */
         _cleanup_(freep) char *normal = window_normalise(item);
-        if (window_parse(normal, &ret->items[ret->n], err) < 0)
+        if (window_parse(item, &ret->items[ret->n], err) < 0 &&
+            window_parse(normal, &ret->items[ret->n], err) < 0)
             return -(int)err->code;
         ret->n++;
     }

@@ -1,0 +1,16 @@
+/* tag_list.h - reads tags and tag selectors as users type them: "role = db, env=prod". Pure. */
+#ifndef SKEIN_PLANNER_CORE_MODEL_TAG_LIST_H
+#define SKEIN_PLANNER_CORE_MODEL_TAG_LIST_H
+
+#include <jansson.h>
+
+#include "proto/base/err.h"
+
+/* Appends "KEY=VALUE" or "KEY" to the array for each item of the text, without the spaces around
+ * keys and values. A value can contain commas, as in "home=hv1,hv2". */
+int tag_list_read(const char *text, json_t *list, struct err *err);
+
+/* Adds the items to the object. Each item needs a value, and a key cannot have two values. */
+int tag_list_read_values(const char *text, json_t *tags, struct err *err);
+
+#endif

@@ -1,0 +1,13 @@
+/* failure_domain.h - reads a failure domain, which is a path such as "dc1/room2/rack3". Pure. */
+#ifndef SKEIN_PROTO_BASE_FAILURE_DOMAIN_H
+#define SKEIN_PROTO_BASE_FAILURE_DOMAIN_H
+
+#include <stdbool.h>
+
+/* Trims each level and drops empty levels, so that "dc1 / rack1/" is "dc1/rack1". To be freed. */
+char *failure_domain_read(const char *text);
+
+/* Is domain the same as parent, or below it? Both are read as above. domain can be NULL. */
+bool failure_domain_within(const char *domain, const char *parent);
+
+#endif

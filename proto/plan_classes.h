@@ -1,0 +1,12 @@
+/* plan_classes.h - the classes of plans, which approval rules and standing orders can name. */
+#ifndef SKEIN_PROTO_PLAN_CLASSES_H
+#define SKEIN_PROTO_PLAN_CLASSES_H
+
+/* The class of plans that restart protected VMs. The consent to high availability approves them. */
+#define PLAN_CLASS_RECOVERY "recovery"
+
+#define PLAN_CLASSES                                                                               \
+    "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
+        PLAN_CLASS_RECOVERY
+
+#endif
