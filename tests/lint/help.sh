@@ -39,6 +39,14 @@ described() { [[ $1$'\n' == *"Fl Fl $2"[[:space:]]* ]]; }
 
 common=$(sed -n '/^\.Sh OPTIONS/,/^\.Sh ENVIRONMENT/p' deploy/man/skein.1)
 
+# skein-commands(1) is generated and has every command. A new top-level command needs no entry in skein(1),
+# but an entry must agree with the command.
+generated=$(deploy/man/commands "$skein")
+if command -v mandoc >/dev/null && mandoc -T lint -W warning <<<"$generated" 2>/dev/null | grep .; then
+    say "skein-commands(1) is not well-formed"
+fi
+section() { awk -v title=".Ss skein $1" '/^\.S[sh] / { open = $0 == title } open' <<<"$generated"; }
+
 # takes COMMAND... OPTION: it is known; nothing is done, since what follows is not
 takes() {
     local said
@@ -48,19 +56,22 @@ takes() {
 
 commands=0
 check() { # COMMAND [WORD]
-    local help part options option own=yes
+    local help part page options option own=yes
     commands=$((commands + 1))
     help=$("$skein" "$@" --help) || say "skein $*: no --help"
     [[ $help == "usage: skein $1"* ]] || say "skein $* --help does not begin with its usage"
     [[ $help == *$'\nExamples:\n'* ]] || say "skein $* --help has no examples"
     part=$(entries "$*")
-    [ -n "$part" ] || say "deploy/man/skein.1: $* has no entry"
+    [ -n "$part" ] || ! grep -qE "^command $1( |\$)" tests/compat/0.3.0.txt || say "deploy/man/skein.1: $* has no entry"
     options=$(offered "$@" --)
     # Where one text is for all of a group, it says which option is whose.
     [ $# = 1 ] || [ "$help" != "$("$skein" "$1" --help)" ] || own=no
+    if [ $own = yes ]; then page=$(section "$*"); else page=$(section "$1"); fi
+    [ -n "$page" ] || say "skein-commands(1): $* has no entry"
     for option in $options; do
         [ $own = no ] || takes "$@" "$option" || say "skein $* --help names $option, which it does not take"
-        [ $own = no ] || described "$part" "${option#--}" || described "$common" "${option#--}" ||
+        [[ $page == *"$option"* ]] || say "skein-commands(1): $*: $option is not described"
+        [ $own = no ] || [ -z "$part" ] || described "$part" "${option#--}" || described "$common" "${option#--}" ||
             [[ $part == *"Fl Fl help"* ]] ||
             say "deploy/man/skein.1: $*: $option is not described"
     done

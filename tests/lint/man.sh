@@ -31,7 +31,8 @@ table() {
 }
 
 while read -r word; do
-    needs skein.1 "$word"
+    # help.sh finds the newer commands in the generated page skein-commands(1).
+    ! grep -qE "^command $word( |\$)" tests/compat/0.3.0.txt || needs skein.1 "$word"
 done < <(sed -nE 's/^    \{"([a-z]+)", ".*", cmd_.*/\1/p' agent/ctl/commands.c)
 table agent/ctl/commands.c
 while read -r key; do
