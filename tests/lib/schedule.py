@@ -46,7 +46,8 @@ def long_tests(rows: list[Row], build: str, directory: str) -> list[LongTest]:
     listing = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1"], check=True, capture_output=True)
     found = []
     for test in json.loads(listing.stdout)["tests"]:
-        labels = next((p["value"] for p in test.get("properties", []) if p["name"] == "LABELS"), [])
+        properties = {item["name"]: item["value"] for item in test.get("properties", [])}
+        labels: list[str] = properties.get("LABELS", [])
         if "e2e" in labels:
             if ("sanitized" in labels) != (build == "asan"):
                 continue  # the other build runs this script
