@@ -3,7 +3,6 @@
 
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/site_mapping.h"
-#include "agent/core/orders/storage.h"
 #include "proto/codec.h"
 
 #define CHANGED_DELAY_MS 200 /* changes come in bursts: one observation after the first of them */
@@ -86,10 +85,9 @@ void node_find_way(const struct node *node, struct hv_move *move)
     site_mapping_find_networks(node->conf, node->view, move);
 }
 
-bool node_allows_unlocked(const struct node *node, const char *uuid, msec wall)
+const struct settings *node_settings(const struct node *node)
 {
-    return storage_allows_unlocked(node->conf->settings, state_admin(node->state),
-                                   view_vm_on(node->view, node->conf->host, uuid), wall);
+    return node->conf->settings;
 }
 
 const struct view_host *node_own_host(const struct node *node)

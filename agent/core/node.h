@@ -34,8 +34,7 @@ const struct view_host *node_own_host(const struct node *node);
 bool node_knows_host(const struct node *node, const char *host); /* living or not */
 /* See view_find_way(). */
 void node_find_way(const struct node *node, struct hv_move *move);
-/* See storage_allows_unlocked(); for a VM of this host. */
-bool node_allows_unlocked(const struct node *node, const char *uuid, msec wall);
+const struct settings *node_settings(const struct node *node); /* this host's copy, or NULL */
 /* See member_problem(). Returns NULL on a host without a manager. */
 char *node_manager_problem(const struct node *node, msec mono);
 const char *node_planner(const struct node *node); /* "" when none is known */

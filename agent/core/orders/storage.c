@@ -40,8 +40,8 @@ static const char *tag_of(const struct settings *settings, const Skein__VmDetail
     return NULL;
 }
 
-static const char *rule_of(const struct settings *settings, const Skein__VmDetail *vm,
-                           const char *key)
+const char *storage_rule_of(const struct settings *settings, const Skein__VmDetail *vm,
+                            const char *key)
 {
     const char *tag = tag_of(settings, vm, key);
     return tag != NULL ? tag : settings_get(settings, key);
@@ -49,13 +49,13 @@ static const char *rule_of(const struct settings *settings, const Skein__VmDetai
 
 enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm)
 {
-    return storage_local_read(rule_of(settings, vm, STORAGE_LOCAL_KEY));
+    return storage_local_read(storage_rule_of(settings, vm, STORAGE_LOCAL_KEY));
 }
 
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
                              const Skein__VmDetail *vm, msec wall)
 {
-    if (storage_unlocked_read(rule_of(settings, vm, STORAGE_UNLOCKED_KEY)))
+    if (storage_unlocked_read(storage_rule_of(settings, vm, STORAGE_UNLOCKED_KEY)))
         return true;
     return orders != NULL && vm != NULL && vm->uuid != NULL &&
            admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);

@@ -12,6 +12,10 @@
  * this, because all versions must apply a command identically. */
 int storage_check_command(const struct trust_command *c, struct err *err);
 
+/* The VM's tag, or else the setting itself as settings_get() returns it; NULL if neither is set. */
+const char *storage_rule_of(const struct settings *settings, const Skein__VmDetail *vm,
+                            const char *key);
+
 enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm);
 
 /* May the VM migrate although no lock guards its disks, by the rule or by an admin's exception? */

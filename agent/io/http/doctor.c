@@ -16,6 +16,7 @@
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
 #include "agent/io/host/mounts.h"
+#include "agent/io/http/doctor_storage.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
 #include "planner/core/model/blocker.h"
@@ -34,8 +35,8 @@
                           */
 
 struct asked {
-    uint64_t job, token; /* job 0: free */
-    bool of_host;        /* not of a VM */
+    uint64_t job, token;  /* job 0: free */
+    char uuid[UUID_SIZE]; /* of the VM; "" for the host */
 };
 
 struct doctor {
@@ -99,9 +100,16 @@ static bool read_to(const char *query, char *ret, size_t size)
     return true;
 }
 
+static const Skein__VmDetail *own_vm(const struct doctor *d, const char *uuid)
+{
+    return view_vm_on(node_view(d->conf.node), d->conf.host, uuid);
+}
+
 static bool is_unlocked(const struct doctor *d, const char *uuid)
 {
-    return d->conf.node != NULL && node_allows_unlocked(d->conf.node, uuid, wall_now());
+    return d->conf.node != NULL && storage_allows_unlocked(node_settings(d->conf.node),
+                                                           state_admin(node_state(d->conf.node)),
+                                                           own_vm(d, uuid), wall_now());
 }
 
 /* The hypervisor's part; the answer follows. */
@@ -111,7 +119,8 @@ static void submit(struct doctor *d, uint64_t token, struct hv_job *job)
     for (size_t i = 0; i < ASKED_MAX; i++)
         if (d->asked[i].job == 0) {
             job->id = JOB_BIT | ++d->jobs;
-            d->asked[i] = (struct asked){job->id, token, job->move.uuid[0] == '\0'};
+            d->asked[i] = (struct asked){.job = job->id, .token = token};
+            memcpy(d->asked[i].uuid, job->move.uuid, UUID_SIZE);
             jobs_submit(d->conf.jobs, job);
             return;
         }
@@ -205,7 +214,19 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
+    if (own != NULL)
+        doctor_storage_of_host(node_settings(d->conf.node), state_admin(node_state(d->conf.node)),
+                               own, wall_now(), &all);
     answer_findings(d, token, &all);
+}
+
+static void answer_vm(const struct doctor *d, const struct asked *asked,
+                      const struct hv_findings *found)
+{
+    struct hv_findings all = *found;
+    if (d->conf.node != NULL)
+        doctor_storage_of_vm(node_settings(d->conf.node), own_vm(d, asked->uuid), &all);
+    answer_findings(d, asked->token, &all);
 }
 
 bool doctor_result(struct doctor *d, const struct hv_result *result)
@@ -215,12 +236,12 @@ bool doctor_result(struct doctor *d, const struct hv_result *result)
         if (asked.job == 0 || asked.job != result->job)
             continue;
         d->asked[i] = (struct asked){0};
-        if (asked.of_host)
+        if (asked.uuid[0] == '\0')
             answer_host(d, asked.token, result);
         else if (result->err.code != ERR_OK || result->findings == NULL)
             http_json_err(d->conf.http, asked.token, &result->err, 503);
         else
-            answer_findings(d, asked.token, result->findings);
+            answer_vm(d, &asked, result->findings);
         return true;
     }
     return false;

@@ -1,0 +1,18 @@
+/* doctor_storage.h - the findings of skein doctor that depend on the storage settings. */
+#ifndef SKEIN_AGENT_IO_HTTP_DOCTOR_STORAGE_H
+#define SKEIN_AGENT_IO_HTTP_DOCTOR_STORAGE_H
+
+#include "agent/core/base/hv.h"
+#include "agent/core/fleet/view.h"
+#include "agent/core/orders/storage.h"
+
+/* Adds advice if running VMs of the host need a setting that no admin has decided yet. */
+void doctor_storage_of_host(const struct settings *settings, const struct admin *orders,
+                            const struct view_host *host, msec wall, struct hv_findings *f);
+
+/* Completes the hypervisor's findings on a VM's local disks, which ignore the settings.
+ * vm may be NULL. */
+void doctor_storage_of_vm(const struct settings *settings, const Skein__VmDetail *vm,
+                          struct hv_findings *f);
+
+#endif
