@@ -185,6 +185,17 @@ struct model_need {
     const char *offer;     /* "secret:UUID", as the host that has it says */
 };
 
+/* A local file or device that a disk copy brings to the destination. */
+struct model_file {
+    const char *disk, *path; /* "vda" */
+    const char *directory;   /* of path */
+    const char *pool;        /* if the VM names the file as a volume of this pool; or NULL */
+    int64_t mib;
+    enum tri read_only;   /* TRI_YES: it is copied only to a host that lacks it */
+    enum tri deleted;     /* TRI_YES: the source deletes its file after the copy */
+    enum tri needs_holes; /* TRI_YES: a host refuses it if migration_qemu_fills_holes() */
+};
+
 /* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */
 enum site_reach { REACH_OWN_SITE, REACH_FAILOVER_SITE, REACH_ANY_SITE };
 
@@ -213,6 +224,9 @@ struct model_vm {
     struct model_strings storage; /* not known = no need, as all below */
     int64_t local_disk_mib;
     int64_t local_disks, largest_disk_mib; /* 0 unless the VM has several local disks */
+    struct model_file *files;
+    int n_files;
+    struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; the host "*" stands for all */
     struct model_strings networks;
     const char *machine, *cpu_model;
     struct model_strings cpu_features;
