@@ -18,6 +18,10 @@ FEATURES = {"autostart": 0.4, "checkpoint": 0.35, "snapshot": 0.15, "uefi": 0.2,
 LEFTOVERS = {"foreign-disk": 0.08, "stray-file": 0.08, "old-base": 0.3, "old-nvram": 0.4, "old-save": 0.1,
              "old-definition": 0.1, "renamed-definition": 0.04, "other-secret": 0.15}
 
+# Whether the VM has a local cloud-init image, and what the destination has at its path.
+SEED_IMAGES = {"none": 0.55, "only-on-source": 0.25, "equal": 0.12, "different": 0.08}
+POOLS = {LOCAL: "local", SHARED: "shared"}
+
 
 @dataclasses.dataclass
 class Disk:
@@ -29,6 +33,8 @@ class Disk:
     internal_snapshot: bool
     bitmap: bool
     read_only: bool
+    volume: bool = False  # the definition names a pool and a volume instead of a path
+    names_base: bool = False  # the definition has a <backingStore> element
 
 
 @dataclasses.dataclass
@@ -40,6 +46,7 @@ class Case:
     features: list[str]
     leftovers: list[str]
     disks: list[Disk]
+    seed_image: str  # a key of SEED_IMAGES
 
     @property
     def name(self) -> str:
@@ -54,6 +61,10 @@ class Case:
 
     def base_path(self, disk: Disk) -> str:
         return f"{disk.base}/{self.name}-{disk.target}-base.raw"
+
+    @property
+    def seed_path(self) -> str:
+        return f"{LOCAL}/{self.name}-seed.iso"
 
     @property
     def nvram(self) -> str:
@@ -81,12 +92,20 @@ def draw(seed: int) -> Case:
     if "snapshot" in features:  # libvirt allows internal snapshots neither with checkpoints nor with pflash
         features = [name for name in features if name not in ("checkpoint", "uefi")]
     leftovers = [name for name, share in LEFTOVERS.items() if rng.random() < share]
-    return Case(seed, mode, state, mode != "pool" and rng.random() < 0.3, features, leftovers, disks)
+    round_trip = mode != "pool" and rng.random() < 0.3
+    for disk in disks:
+        disk.volume = rng.random() < (0.1 if mode == "pool" else 0.3)
+        disk.names_base = bool(disk.base) and rng.random() < 0.5
+    seed_image = rng.choices(list(SEED_IMAGES), list(SEED_IMAGES.values()))[0]
+    return Case(seed, mode, state, round_trip, features, leftovers, disks, seed_image)
 
 
-def disk_xml(path: str, target: str, image_format: str = "raw", inner: str = "", extra: str = "") -> str:
-    return (f"<disk type='file' device='disk'><driver name='qemu' type='{image_format}' cache='none'/>"
-            f"<source file='{path}'>{inner}</source><target dev='{target}' bus='virtio'/>{extra}</disk>")
+def disk_xml(path: str, target: str, image_format: str = "raw", inner: str = "", extra: str = "",
+             volume: bool = False) -> str:
+    directory, _, name = path.rpartition("/")
+    kind, source = ("volume", f"pool='{POOLS[directory]}' volume='{name}'") if volume else ("file", f"file='{path}'")
+    return (f"<disk type='{kind}' device='disk'><driver name='qemu' type='{image_format}' cache='none'/>"
+            f"<source {source}>{inner}</source><target dev='{target}' bus='virtio'/>{extra}</disk>")
 
 
 def domain_xml(name: str, identifier: str, devices: str, firmware: str = "") -> str:
@@ -101,8 +120,14 @@ def domain_xml(name: str, identifier: str, devices: str, firmware: str = "") -> 
 
 def case_xml(case: Case, name: str) -> str:
     encryption = f"<encryption format='luks'><secret type='passphrase' uuid='{case.uuid}'/></encryption>"
-    devices = "".join(disk_xml(case.path(disk), disk.target, disk.format, encryption * disk.encrypted,
-                               "<readonly/>" * disk.read_only) for disk in case.disks)
+    devices = ""
+    for disk in case.disks:
+        base = f"<backingStore type='file'><format type='raw'/><source file='{case.base_path(disk)}'/></backingStore>"
+        devices += disk_xml(case.path(disk), disk.target, disk.format, encryption * disk.encrypted,
+                            "<readonly/>" * disk.read_only + base * disk.names_base, disk.volume)
+    if case.seed_image != "none":
+        devices += (f"<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><source file='{case.seed_path}'/>"
+                    "<target dev='hdd' bus='ide'/><readonly/></disk>")
     if "tpm" in case.features:
         devices += "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"
     # The firmware is a halt instruction, because OVMF would rewrite the variable store while the test compares it.
@@ -173,6 +198,12 @@ def create_leftovers(case: Case, host: Host) -> None:
 def create(case: Case, source: Host, destination: Host) -> None:
     for disk in case.disks:
         create_disk(case, disk, source, destination)
+    if case.seed_image != "none":
+        source.run(f"yes {case.name} | head -c 368K >{case.seed_path}")
+    if case.seed_image in ("equal", "different"):
+        destination.run(f"yes {case.name if case.seed_image == 'equal' else 'other'} | head -c 368K >{case.seed_path}")
+    if any(disk.volume for disk in case.disks):
+        source.run("virsh pool-refresh local && virsh pool-refresh shared")
     if any(disk.encrypted for disk in case.disks):
         for host in (source, destination):
             passphrase = "other" if host is destination and "other-secret" in case.leftovers else PASSPHRASE

@@ -5,7 +5,7 @@ import re
 import xml.etree.ElementTree as ElementTree
 from typing import Any
 
-from cases import NVRAM, SAVED, Case, image_options
+from cases import NVRAM, POOLS, SAVED, Case, image_options
 from hosts import LOCAL, SHARED, Host
 
 
@@ -29,9 +29,16 @@ def bitmaps(case: Case, host: Host, path: str, info: Any) -> list[str]:
                    for item in node.get("dirty-bitmaps", [])} - {""})
 
 
+def source_path(disk: ElementTree.Element) -> str:
+    source = disk.findall("source")[0].attrib
+    if "file" in source:
+        return source["file"]
+    return next(f"{directory}/{source['volume']}" for directory, pool in POOLS.items() if pool == source["pool"])
+
+
 def observe_disk(case: Case, host: Host, element: ElementTree.Element, result: Observation) -> None:
-    target, path, image_format = (element.findall(tag)[0].attrib[key] for tag, key in
-                                  (("target", "dev"), ("source", "file"), ("driver", "type")))
+    target, image_format = (element.findall(tag)[0].attrib[key] for tag, key in (("target", "dev"), ("driver", "type")))
+    path = source_path(element)
     result.files.add(path)
     status, output = host.attempt(f"qemu-img info -U --output json {path}")
     if status:
@@ -64,11 +71,11 @@ def observe_vm(case: Case, host: Host) -> Observation:
     current = ElementTree.fromstring(host.run(f"virsh dumpxml {name}"))
     seen = set()
     for disk in current.findall("devices/disk") + stored.findall("devices/disk"):
-        if (path := disk.findall("source")[0].attrib["file"]) not in seen:
+        if (path := source_path(disk)) not in seen:
             seen.add(path)
             observe_disk(case, host, disk, result)
     for disk in stored.findall("devices/disk"):  # the contents identify a disk, because a move may change the chain
-        del disk.findall("source")[0].attrib["file"]
+        disk.findall("source")[0].attrib.pop("file", None)
         for chain in disk.findall("backingStore"):
             disk.remove(chain)
     result.facts["definition"] = ElementTree.canonicalize(ElementTree.tostring(stored, "unicode"), strip_text=True)
