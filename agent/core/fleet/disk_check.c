@@ -40,11 +40,66 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
            !disk->shareable && (how->disks[0] == '\0' || is_named(how->disks, text(disk->target)));
 }
 
+/* The backing files of a disk that is copied are merged into it, or stay as they are. */
+bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                     const struct migration_choice *how)
+{
+    return how->storage != MIGRATE_STORAGE_NONE && (disk->shared || disk->read_only) &&
+           !layer->shared && text(layer->path)[0] == '/' && layer->size_bytes > 0 &&
+           layer->size_bytes <= DISK_SENT_FILE_MAX;
+}
+
+bool disk_sends_files(const Skein__VmDetail *vm, const struct migration_choice *how)
+{
+    for (size_t i = 0; i < vm->n_disks; i++)
+        for (size_t k = 0; k < vm->disks[i]->n_reads; k++)
+            if (disk_sends_file(vm->disks[i], vm->disks[i]->reads[k], how))
+                return true;
+    return false;
+}
+
+bool disk_is_raw_file(const Skein__DiskImage *disk)
+{
+    return equal(disk->format, "raw") && !disk->encrypted && !disk->device;
+}
+
+static const char *pool_directory(const Skein__HostCapability *host, const char *pool)
+{
+    const struct site_map_host offers = {"", (const char *const *)host->offers, host->n_offers};
+    return site_map_directory_of(&offers, pool);
+}
+
+/* libvirt finds a volume through its pool, which can have another directory on the destination. */
+static const char *volume_directory(const struct disk_move *move, const char *pool,
+                                    const Skein__HostCapability *to)
+{
+    char mapped[SITE_MAP_NAME_SIZE];
+    if (move->map != NULL && site_map_find(move->map->pools, false, pool, mapped))
+        return pool_directory(to, mapped);
+    return pool_directory(to, pool);
+}
+
+Skein__DiskImage disk_describe_copy(const struct disk_move *move, const Skein__DiskImage *disk,
+                                    const Skein__HostCapability *to)
+{
+    Skein__DiskImage copy = *disk;
+    const char *path = disk->logical_volume != NULL ? disk->logical_volume : text(disk->path);
+    const char *directory = disk->pool != NULL ? volume_directory(move, disk->pool, to) : NULL;
+    if (directory != NULL && path[0] == '/')
+        copy.path = xasprintf("%s%s", directory, strrchr(path, '/'));
+    else
+        copy.path = site_map_path(move->map, path);
+    if (!disk->discards && migration_qemu_fills_holes(to->qemu))
+        copy.fills_holes = 1;
+    return copy;
+}
+
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
 {
     for (size_t i = 0; i < vm->n_disks; i++) {
         const Skein__DiskImage *disk = vm->disks[i];
-        if (equal(disk->path, path))
+        if (equal(disk->path, path) ||
+            (disk->logical_volume != NULL && equal(disk->logical_volume, path)))
             return true;
         for (size_t k = 0; k < disk->n_reads; k++)
             if (equal(disk->reads[k]->path, path))
@@ -68,7 +123,7 @@ const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
 /* Encrypted zeros are data, and a raw image has no other way to record an unused block. */
 static bool fills_capacity(const Skein__DiskImage *disk)
 {
-    return disk->encrypted && equal(disk->format, "raw");
+    return equal(disk->format, "raw") && (disk->encrypted || disk->fills_holes);
 }
 
 /* qcow2 tables and a LUKS header come on top of the capacity. */
@@ -93,6 +148,12 @@ uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choi
     if (disk_copy_backing(disk, how) == NULL)
         zeros += disk->backing_zeros_mib;
     return fills_capacity(disk) ? full_mib(disk) : MIN(data_mib(disk, how) + zeros, full_mib(disk));
+}
+
+bool disk_needs_holes(const Skein__DiskImage *disk, const struct migration_choice *how)
+{
+    return disk_is_raw_file(disk) && !disk->discards &&
+           full_mib(disk) > data_mib(disk, how) + GROWTH_TOLERATED_MIB;
 }
 
 __attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fit_code code,
@@ -171,6 +232,17 @@ static int check_thin(const struct disk_move *move, const Skein__DiskImage *disk
                   data, copy_mib, cause);
 }
 
+static int check_growth(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
+{
+    const char *cause = "the shared file system does not report holes";
+    if (fills_capacity(disk) && disk->encrypted)
+        cause = "a raw LUKS copy stores encrypted zeros";
+    else if (fills_capacity(disk))
+        cause = "QEMU 9.1 and later keep the holes of a raw image only with discard='unmap' and "
+                "libvirt 10.9 or later";
+    return check_thin(move, disk, disk_copy_mib(disk, move->how), cause, err);
+}
+
 static int check_losses(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
 {
     bool pool_move = move->how->mode == MIGRATE_STORAGE;
@@ -191,10 +263,7 @@ static int check_losses(const struct disk_move *move, const Skein__DiskImage *di
             "the copy would lack the dirty bitmaps that belong to no libvirt checkpoint (%u); "
             "remove the bitmaps, or use --accept-loss bitmaps, which keeps the old file",
             disk->bitmaps);
-    return check_thin(move, disk, disk_copy_mib(disk, move->how),
-                      fills_capacity(disk) ? "a raw LUKS copy stores encrypted zeros"
-                                           : "the shared file system does not report holes",
-                      err);
+    return check_growth(move, disk, err);
 }
 
 static int check_supported(const struct disk_move *move, const Skein__DiskImage *disk,
@@ -220,6 +289,11 @@ static int check_mapped_path(const struct disk_move *move, const Skein__DiskImag
 {
     _cleanup_(freep) char *path = site_map_path(move->map, disk->path);
     bool is_taken = false;
+    if (disk->device && disk->pool == NULL && strcmp(path, disk->path) != 0)
+        return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                      "Skein cannot map the block device %s to %s; define the disk with "
+                      "type='volume'",
+                      disk->path, path);
     for (size_t i = 0; i < move->vm->n_disks && strcmp(path, disk->path) != 0; i++) {
         const Skein__DiskImage *other = move->vm->disks[i];
         _cleanup_(freep) char *there =
@@ -348,6 +422,38 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
                   disk->capacity_bytes, full ? "" : " with the same backing file");
 }
 
+/* Skein creates logical volumes, but no other devices. A host reports only the devices in its
+ * pools. */
+static int check_device(const struct disk_move *move, const Skein__DiskImage *disk,
+                        const struct disk_target *target, enum disk_preparation *ret,
+                        struct err *err)
+{
+    const Skein__DiskFile *file = target->file;
+    bool creates = disk->logical_volume != NULL && target->in_pool;
+    bool own = file != NULL && file->owner != NULL && equal(file->owner, move->vm->uuid);
+    if (creates && (file == NULL || (own && !file->kept_for_site))) {
+        *ret = file == NULL ? DISK_CREATE : DISK_REPLACE;
+        return 0;
+    }
+    *ret = DISK_REUSE;
+    if (accepts(move, ITEM_DESTINATION_FILES))
+        return 0;
+    if (file != NULL)
+        return refuse(err, FIT_DISK_EXISTS, move, disk,
+                      "the copy would overwrite the block device %s on %s; remove the device, or "
+                      "check that it holds no data and use " ACCEPT_FILES,
+                      disk->path, move->to);
+    if (disk->logical_volume != NULL)
+        return refuse(err, FIT_DISK_NO_POOL, move, disk,
+                      "%s has no active pool in which to create the logical volume %s; define a "
+                      "pool of the type logical for that volume group (virsh pool-define-as)",
+                      move->to, disk->path);
+    return refuse(err, FIT_DISK_EXISTS, move, disk,
+                  "Skein creates only linear logical volumes with raw contents; make sure that %s "
+                  "has a block device %s that may be overwritten, then use " ACCEPT_FILES,
+                  move->to, disk->path);
+}
+
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret, struct err *err)
 {
@@ -356,15 +462,10 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
                       "%s on %s is in use by %s; move one of the two disks to another path (skein "
                       "migrate --storage)",
                       disk->path, move->to, target->used_by);
-    if (disk->device) {
-        *ret = DISK_REUSE;
-        return accepts(move, ITEM_DESTINATION_FILES)
-                   ? 0
-                   : refuse(err, FIT_DISK_EXISTS, move, disk,
-                            "the copy would overwrite the block device %s on %s; check that the "
-                            "device holds no data, then use " ACCEPT_FILES,
-                            disk->path, move->to);
-    }
+    if (disk->device)
+        return check_device(move, disk, target, ret, err);
+    if (check_growth(move, disk, err) < 0)
+        return -(int)err->code;
     if (target->file != NULL)
         return check_file(move, disk, target, ret, err);
     *ret = DISK_CREATE;
@@ -376,20 +477,69 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
                         move->to, disk->path, text(disk->format), disk->capacity_bytes);
 }
 
+static const char *offered_digest(const Skein__HostCapability *host, const char *path)
+{
+    _cleanup_(freep) char *start = xasprintf("digest:%s ", path);
+    size_t n = strlen(start);
+    for (size_t i = 0; i < host->n_offers; i++)
+        if (strncmp(host->offers[i], start, n) == 0 && strchr(host->offers[i] + n, ' ') == NULL)
+            return host->offers[i] + n;
+    return NULL;
+}
+
+static bool is_absent(const Skein__HostCapability *host, const char *path)
+{
+    _cleanup_(freep) char *absent = xasprintf("absent:%s", path);
+    return hv_has(host->offers, host->n_offers, absent);
+}
+
+/* If the destination can neither create nor compare the file, the VM's needs decide whether the VM
+ * can run without it. */
+int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
+                         const Skein__DiskLayer *layer, const struct disk_target *target,
+                         const Skein__HostCapability *to, enum disk_preparation *ret,
+                         struct err *err)
+{
+    const Skein__DiskFile *file = target->file;
+    const char *directory = layer->pool != NULL ? pool_directory(to, layer->pool) : NULL;
+    bool creates = target->in_pool && hv_has(to->offers, to->n_offers, MIGRATION_ACCEPTS_FILES);
+    bool own = file != NULL && file->owner != NULL && equal(file->owner, move->vm->uuid) &&
+               !file->kept_for_site;
+    *ret = DISK_REUSE;
+    if (directory != NULL && !disk_is_in_directory(layer->path, directory))
+        return refuse(err, FIT_DISK_NO_POOL, move, disk,
+                      "the read-only volume %s is in pool %s, which has the directory %s on %s; "
+                      "give the pool the same directory on both hosts",
+                      layer->path, layer->pool, directory, move->to);
+    if (creates && target->used_by == NULL && (own || is_absent(to, layer->path))) {
+        *ret = own ? DISK_REPLACE : DISK_CREATE;
+        return 0;
+    }
+    if (creates && is_absent(to, layer->path))
+        return refuse(err, FIT_DISK_IN_USE, move, disk,
+                      "%s is missing on %s, but %s would read it there; give one of the two VMs "
+                      "another file",
+                      layer->path, move->to, target->used_by);
+    enum fit_code code = needs_compare_digests(
+        layer->digest != NULL ? layer->digest : NEEDS_DIGEST_NONE, offered_digest(to, layer->path));
+    if (code == FIT_CHECKSUM_PENDING)
+        return refuse(err, code, move, disk, "the checksum of %s is not ready; try again shortly",
+                      layer->path);
+    if (code != FIT_OK)
+        return refuse(err, code, move, disk,
+                      "%s has another file at %s, which Skein does not overwrite; move that file "
+                      "away, or give the VM's file another name",
+                      move->to, layer->path);
+    return 0;
+}
+
 static int check_layer(const struct disk_move *move, const Skein__DiskImage *disk,
                        const Skein__DiskLayer *layer, const Skein__HostCapability *to,
                        struct err *err)
 {
-    _cleanup_(freep) char *absent = xasprintf("absent:%s", layer->path);
-    _cleanup_(freep) char *same = xasprintf("digest:%s %s", layer->path, text(layer->digest));
-    size_t prefix = strlen(same) - strlen(text(layer->digest));
-    const char *there = NULL;
-    for (size_t i = 0; i < to->n_offers; i++)
-        if (strncmp(to->offers[i], same, prefix) == 0 && !strchr(to->offers[i] + prefix, ' '))
-            there = to->offers[i] + prefix;
     enum fit_code code = FIT_FILE_DIFFERS;
-    if (layer->digest != NULL && !hv_has(to->offers, to->n_offers, absent))
-        code = needs_compare_digests(layer->digest, there);
+    if (layer->digest != NULL && !is_absent(to, layer->path))
+        code = needs_compare_digests(layer->digest, offered_digest(to, layer->path));
     if (code == FIT_CHECKSUM_PENDING)
         return refuse(err, code, move, disk,
                       "the checksum of the disk's backing file %s is not ready; try again shortly",
@@ -425,22 +575,50 @@ bool disk_is_in_directory(const char *path, const char *directory)
     return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
 }
 
-static int check_reported(const struct disk_move *move, const Skein__DiskImage *disk,
+/* The caller frees *ret_user, from which the result borrows. */
+static struct disk_target reported_target(const struct disk_move *move, const char *path,
+                                          const Skein__HostCapability *to,
+                                          Skein__VmDetail *const *vms, size_t n_vms,
+                                          char **ret_user)
+{
+    struct disk_target target = {0};
+    for (size_t i = 0; i < n_vms && target.used_by == NULL; i++)
+        if (!equal(vms[i]->uuid, move->vm->uuid) && disk_uses_path(vms[i], path))
+            target.used_by = *ret_user = xasprintf("another VM, %s", text(vms[i]->name));
+    for (size_t i = 0; i < to->n_disk_files; i++)
+        if (equal(to->disk_files[i]->path, path))
+            target.file = to->disk_files[i];
+    for (size_t i = 0; i < to->n_pool_directories; i++)
+        target.in_pool = target.in_pool || disk_is_in_directory(path, to->pool_directories[i]);
+    return target;
+}
+
+static int check_reported_files(const struct disk_move *move, const Skein__DiskImage *disk,
+                                const Skein__HostCapability *to, Skein__VmDetail *const *vms,
+                                size_t n_vms, struct err *err)
+{
+    for (size_t i = 0; i < disk->n_reads; i++) {
+        const Skein__DiskLayer *layer = disk->reads[i];
+        _cleanup_(freep) char *user = NULL;
+        enum disk_preparation preparation;
+        if (!disk_sends_file(disk, layer, move->how))
+            continue;
+        const struct disk_target target = reported_target(move, layer->path, to, vms, n_vms, &user);
+        if (disk_check_sent_file(move, disk, layer, &target, to, &preparation, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+static int check_reported(const struct disk_move *move, const Skein__DiskImage *original,
                           const Skein__HostCapability *to, Skein__VmDetail *const *vms,
                           size_t n_vms, struct err *err)
 {
+    const Skein__DiskImage copy = disk_describe_copy(move, original, to), *disk = &copy;
+    _cleanup_(freep) char *path = copy.path;
     _cleanup_(freep) char *user = NULL;
-    struct disk_target target = {0};
+    struct disk_target target = reported_target(move, path, to, vms, n_vms, &user);
     enum disk_preparation preparation;
-    for (size_t i = 0; i < n_vms && user == NULL; i++)
-        if (!equal(vms[i]->uuid, move->vm->uuid) && disk_uses_path(vms[i], disk->path))
-            target.used_by = user = xasprintf("another VM, %s", text(vms[i]->name));
-    for (size_t i = 0; i < to->n_disk_files; i++)
-        if (equal(to->disk_files[i]->path, disk->path))
-            target.file = to->disk_files[i];
-    for (size_t i = 0; i < to->n_pool_directories; i++)
-        target.in_pool =
-            target.in_pool || disk_is_in_directory(disk->path, to->pool_directories[i]);
     /* A host reports only some of the files outside its pools. It checks the others itself. */
     if (target.file == NULL && accepts(move, ITEM_DESTINATION_FILES))
         target.in_pool = true;
@@ -494,11 +672,10 @@ int disk_check_move(const struct disk_move *move, const Skein__HostCapability *t
     if (move->how->mode == MIGRATE_STORAGE)
         return check_pool_move(move, to, err);
     for (size_t i = 0; i < move->vm->n_disks; i++) {
-        Skein__DiskImage copy = *move->vm->disks[i];
-        if (!disk_is_copied(&copy, move->how))
-            continue;
-        _cleanup_(freep) char *path = copy.path = site_map_path(move->map, copy.path);
-        if (check_reported(move, &copy, to, vms, n_vms, err) < 0)
+        const Skein__DiskImage *disk = move->vm->disks[i];
+        if (check_reported_files(move, disk, to, vms, n_vms, err) < 0 ||
+            (disk_is_copied(disk, move->how) &&
+             check_reported(move, disk, to, vms, n_vms, err) < 0))
             return -(int)err->code;
     }
     return disk_check_backing(move, to, err);
@@ -506,13 +683,8 @@ int disk_check_move(const struct disk_move *move, const Skein__HostCapability *t
 
 static bool is_in_pool(const char *path, const Skein__HostCapability *host, const char *pool)
 {
-    _cleanup_(freep) char *start = xasprintf("directory:%s /", pool);
-    size_t n = strlen(start);
-    for (size_t i = 0; i < host->n_offers; i++)
-        if (strncmp(host->offers[i], start, n) == 0 &&
-            disk_is_in_directory(path, host->offers[i] + n - 1))
-            return true;
-    return false;
+    const char *directory = pool_directory(host, pool);
+    return directory != NULL && disk_is_in_directory(path, directory);
 }
 
 int disk_check_choice(const struct disk_move *move, const Skein__HostCapability *to,

@@ -12,6 +12,10 @@
 /* A host's offer while it saves a kept disk of the VM with this UUID under another name. */
 #define DISK_SAVING_OFFER "saving:%s"
 
+/* The largest read-only file that travels with a disk copy. libvirtd may queue a whole upload in
+ * memory, and the upload has no progress report. */
+#define DISK_SENT_FILE_MAX (UINT64_C(256) << 20)
+
 /* One migration of one VM. */
 struct disk_move {
     const Skein__VmDetail *vm;
@@ -31,6 +35,16 @@ enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
 
 /* Does the migration copy this disk, to another host or to another pool? */
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
+/* Does the migration bring this read-only file of the disk to a destination that lacks it? */
+bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                     const struct migration_choice *how);
+bool disk_sends_files(const Skein__VmDetail *vm, const struct migration_choice *how);
+/* Is the disk an unencrypted raw image in a file? */
+bool disk_is_raw_file(const Skein__DiskImage *disk);
+/* Describes the copy as the destination will have it. The result borrows from disk, except for its
+ * path, which the caller frees. */
+Skein__DiskImage disk_describe_copy(const struct disk_move *move, const Skein__DiskImage *disk,
+                                    const Skein__HostCapability *to);
 /* Does the VM have path as a layer of one of its disks? */
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
 /* Is the path that of a kept disk's copy? The copy of a disk that was saved under another name is
@@ -41,6 +55,8 @@ bool disk_is_in_directory(const char *path, const char *directory);
 /* The backing file that the copy must have, or NULL for a self-contained copy. */
 const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
                                           const struct migration_choice *how);
+/* Would a destination whose QEMU allocates holes refuse the copy as too large? */
+bool disk_needs_holes(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* The space that the copy occupies, at least 1. */
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
 
@@ -54,6 +70,12 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret,
                       struct err *err);
+/* The same for a read-only file, whose checksum to offers if it has the file. *ret is DISK_REUSE if
+ * the destination has nothing to prepare. */
+int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
+                         const Skein__DiskLayer *layer, const struct disk_target *target,
+                         const Skein__HostCapability *to, enum disk_preparation *ret,
+                         struct err *err);
 /* Must the file be saved under another name before the copy replaces it? */
 bool disk_must_be_saved(const struct disk_move *move, const Skein__DiskFile *file);
 /* ERR_UNAVAILABLE while the destination saves such a file. to may be NULL. */

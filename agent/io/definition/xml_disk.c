@@ -137,6 +137,7 @@ static void read_disk(struct disk_chain *chain, node_t disk)
     if (xml_attr_is(disk, "device", "lun"))
         set_unsupported(chain, "SCSI passthrough (device='lun')");
     read_layer(chain, disk, xml_child(disk, "driver"));
+    chain->discards = xml_attr_is(xml_child(disk, "driver"), "discard", "unmap");
     if (encryption != NULL) {
         read_encryption(chain, encryption);
         add_dump(&children, encryption);

@@ -24,6 +24,7 @@ struct disk_chain {
     char *target;
     struct disk_layer *layers; /* the top layer comes first; there is at least one */
     size_t n_layers;
+    bool discards;   /* discard='unmap' */
     bool terminated; /* an empty <backingStore/> says that there are no more layers */
     char *secret_uuid, *secret_usage; /* of the top layer's encryption; or NULL */
     char *source_children; /* XML of the <encryption> and <seclabel> that a copy needs; or "" */

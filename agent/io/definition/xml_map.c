@@ -45,21 +45,37 @@ static void map_interface(const struct xml_map *m, node_t nic)
         set_attribute(source, "portgroup", NULL);
 }
 
-static void map_disk(const struct xml_map *m, node_t disk)
+static const struct disk_layer *find_copied(const struct xml_map *m, node_t source)
 {
-    node_t source = xml_child(disk, "source");
     for (size_t i = 0; i < m->n_copied; i++) {
         const struct disk_layer *top = &m->copied[i];
         if (top->kind == DISK_VOLUME && xml_attr_is(source, "pool", top->pool) &&
-            xml_attr_is(source, "volume", top->volume)) {
-            map_attribute(m->map->pools, source, "pool");
-            return;
-        }
-        if (top->kind == DISK_FILE && xml_attr_is(source, "file", top->path)) {
-            _cleanup_(freep) char *path = site_map_path(m->map, top->path);
-            set_attribute(source, "file", path);
-            return;
-        }
+            xml_attr_is(source, "volume", top->volume))
+            return top;
+        if (top->kind == DISK_FILE && xml_attr_is(source, "file", top->path))
+            return top;
+        if (top->kind == DISK_BLOCK && xml_attr_is(source, "dev", top->path))
+            return top;
+    }
+    return NULL;
+}
+
+static void map_disk(const struct xml_map *m, node_t disk)
+{
+    node_t source = xml_child(disk, "source");
+    xmlNode *backing = (xmlNode *)xml_child(disk, "backingStore");
+    const struct disk_layer *top = find_copied(m, source);
+    if (top == NULL)
+        return;
+    if (top->kind == DISK_VOLUME)
+        map_attribute(m->map->pools, source, "pool");
+    if (top->kind == DISK_FILE) {
+        _cleanup_(freep) char *path = site_map_path(m->map, top->path);
+        set_attribute(source, "file", path);
+    }
+    if (m->merges_layers && xml_child(backing, "source") != NULL) {
+        xmlUnlinkNode(backing);
+        xmlFreeNode(backing);
     }
 }
 

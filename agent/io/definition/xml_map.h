@@ -1,4 +1,4 @@
-/* xml_map.h - rewrites a definition for the networks and storage of another site. Pure. */
+/* xml_map.h - rewrites a definition for the destination of a migration. Pure. */
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_MAP_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_MAP_H
 
@@ -12,10 +12,11 @@ struct xml_map {
     const char *libvirt_networks;
     const struct disk_layer *copied; /* the top layers of the copied disks, with their paths */
     size_t n_copied;
+    bool merges_layers; /* the copies have no backing files */
 };
 
-/* root is "domain" or "domainsnapshot". Only the sources of interfaces and of the copied disks
- * change. The caller frees *ret. */
+/* root is "domain" or "domainsnapshot". Only the sources of interfaces, and the sources and
+ * backing files of the copied disks change. The caller frees *ret. */
 int xml_map_apply(const struct xml_map *m, const char *text, const char *root, char **ret,
                   struct err *err);
 

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <glob.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -206,6 +207,30 @@ static void identify_map(const struct slaves *s, struct device *ret)
     }
 }
 
+/* The device mapper's name is "VG-LV", with each hyphen in the two names doubled. */
+static void describe_local_volume(const char *sysfs, const char *name, const char *uuid,
+                                  struct device *ret)
+{
+    char called[256], counters[256];
+    size_t n = 0, separators = 0;
+    read_line(called, sizeof called, "%s/block/%s/dm/name", sysfs, name);
+    read_line(counters, sizeof counters, "%s/block/%s/stat", sysfs, name);
+    for (const char *c = called; *c != '\0'; c++) {
+        if (c[0] == '-' && c[1] != '-') {
+            called[n++] = '/';
+            separators++;
+            continue;
+        }
+        c += c[0] == '-';
+        called[n++] = *c;
+    }
+    called[n] = '\0';
+    if (separators != 1 || sscanf(counters, "%*s %*s %*s %*s %*s %*s %" SCNu64, &ret->written) != 1)
+        return;
+    snprintf(ret->volume_path, sizeof ret->volume_path, "/dev/%s", called);
+    snprintf(ret->volume_uuid, sizeof ret->volume_uuid, "%.32s", uuid + LVM_UUID - 32);
+}
+
 static void identify_volume(const char *sysfs, const char *name, const char *uuid,
                             const struct slaves *s, struct device *ret)
 {
@@ -219,6 +244,8 @@ static void identify_volume(const char *sysfs, const char *name, const char *uui
                  "snapshots");
         return;
     }
+    if (!s->shared)
+        describe_local_volume(sysfs, name, uuid, ret);
     if (s->n == 0 || s->ids[0][0] == '\0') {
         snprintf(ret->why, sizeof ret->why, "an underlying disk has no unique identifier");
         return;

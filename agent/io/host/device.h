@@ -26,10 +26,16 @@
 struct device {
     bool shared; /* other hosts may see it, too */
     bool partition;
-    bool volume;      /* of LVM */
-    bool scsi;        /* a SCSI disk, or a multipath map of SCSI disks */
-    char id[192];     /* "naa.600…"; "vg-lv:HEX"; "": it has none that can be relied on */
-    char why[160];    /* shared, without an id: why */
+    bool volume;   /* of LVM */
+    bool scsi;     /* a SCSI disk, or a multipath map of SCSI disks */
+    char id[192];  /* "naa.600…"; "vg-lv:HEX"; "": it has none that can be relied on */
+    char why[160]; /* shared, without an id: why */
+    /* Of a local logical volume without snapshots that is neither thin, cached nor mirrored, and
+     * which lvcreate can therefore reproduce. They are "" and 0 for any other device. */
+    char volume_path[264]; /* "/dev/VG/LV" */
+    char volume_uuid[33];
+    uint64_t written; /* sectors, since the volume was activated */
+
     uint64_t sectors; /* of 512 bytes; 0: not known */
 };
 

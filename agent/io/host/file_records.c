@@ -8,6 +8,7 @@
 
 #include "agent/io/base/clock.h"
 #include "agent/io/base/state_file.h"
+#include "agent/io/host/device.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "proto/base/log.h"
@@ -45,11 +46,30 @@ struct stamp {
     uint64_t bytes;
 };
 
+/* A logical volume has no modification time, so the kernel's count of its writes stands in for
+ * that. The count restarts at a boot, after which a sealed volume counts as modified. */
+static bool read_volume_stamp(struct stamp *s)
+{
+    struct device device;
+    if (strncmp(s->path, "/dev/", 5) != 0 || !device_find("/sys", s->path, &device) ||
+        strcmp(device.volume_path, s->path) != 0)
+        return false;
+    _cleanup_(freep) char *boot = probe_read_text("/proc/sys/kernel/random/boot_id");
+    s->error = 0;
+    s->bytes = device.sectors * 512;
+    snprintf(s->identity, sizeof s->identity, "%s", device.volume_uuid);
+    snprintf(s->version, sizeof s->version, "%llu %.36s", (unsigned long long)device.written,
+             boot != NULL ? boot : "");
+    return true;
+}
+
 /* The device number is left out, because it can change at a reboot. */
 static void read_stamp(void *data)
 {
     struct stamp *s = data;
     struct statx st = {0};
+    if (read_volume_stamp(s))
+        return;
     if (statx(AT_FDCWD, s->path, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, &st) < 0) {
         s->error = errno;
         return;
@@ -271,4 +291,10 @@ bool file_record_owns(const char *path, const char *uuid)
 bool file_record_is_kept_for_site(const struct file_record *record)
 {
     return record->kind == FILE_KIND_OLD_DISK && strcmp(record->keep, FILE_KEPT_FOR_SITE) == 0;
+}
+
+bool file_record_is_arriving(const struct file_record *record)
+{
+    return record->kind == FILE_KIND_DISK_COPY && record->copy[0] != '\0' && record->in_progress &&
+           record->version[0] == '\0';
 }

@@ -1,7 +1,8 @@
 /* file_records.h - the durable record of the files that migrations create or leave on this host.
  *
  * A path proves nothing, so a record also holds the file's inode and birth time. Once no VM writes
- * to the file, the record is sealed with the size and modification time. Every change is synced to
+ * to the file, the record is sealed with the size and modification time. A logical volume has its
+ * UUID and its count of writes instead. Every change is synced to
  * files.json in the state directory before the function returns. The records belong to the process
  * and are thread-safe. */
 #ifndef SKEIN_AGENT_IO_HOST_FILE_RECORDS_H
@@ -40,8 +41,10 @@ struct file_record {
     msec obsolete_since; /* wall clock; in memory only */
     bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
     char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
-    char copy[512];      /* OLD_DISK: the path or file name of the VM's copy; "": unknown */
-    msec since;          /* wall clock */
+    /* OLD_DISK: the path or file name of the VM's copy. DISK_COPY: the checksum that a read-only
+     * file will have when the source has sent it. "": unknown */
+    char copy[512];
+    msec since; /* wall clock */
 };
 
 enum file_state {
@@ -77,5 +80,7 @@ int file_record_leftover(const char *path, const char *uuid, const char *vm, enu
  * kept for a site counts too. */
 bool file_record_owns(const char *path, const char *uuid);
 bool file_record_is_kept_for_site(const struct file_record *record);
+/* Is it a read-only file that another host may still be sending? */
+bool file_record_is_arriving(const struct file_record *record);
 
 #endif

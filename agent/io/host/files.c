@@ -214,6 +214,7 @@ static void add_offer(Skein__HostCapability *cap, const char *line)
 void files_offer(const char *mounts, const char *path, Skein__HostCapability *cap)
 {
     char digest[DIGEST_SIZE] = NEEDS_DIGEST_NONE;
+    struct file_record record;
     _cleanup_(freep) char *answer = files_answer(mounts, path);
     if (answer != NULL)
         add_offer(cap, answer);
@@ -223,6 +224,9 @@ void files_offer(const char *mounts, const char *path, Skein__HostCapability *ca
         digest_file(path, digest);
         files_report(path, cap);
     }
+    if (file_record_get(path, &record) && file_record_is_arriving(&record) &&
+        strcmp(record.copy, digest) != 0)
+        snprintf(digest, sizeof digest, NEEDS_DIGEST_PENDING);
     _cleanup_(freep) char *line = xasprintf("digest:%s %s", path, digest);
     add_offer(cap, line);
 }
@@ -248,7 +252,8 @@ Skein__DiskFile *files_describe(const char *path)
     file->blank = image_is_blank(path, &image);
     if (image.backing[0] != '\0')
         file->backing = xstrdup(codec_text_ok(image.backing, CODEC_NAME_MAX) ? image.backing : "?");
-    if (image.readable && image.snapshots == 0 && file_record_get(path, &record) &&
+    bool is_volume = strncmp(path, "/dev/", 5) == 0;
+    if ((image.readable || is_volume) && image.snapshots == 0 && file_record_get(path, &record) &&
         file_record_owns(path, record.uuid)) {
         file->owner = xstrdup(record.uuid);
         file->has_kept_for_site = file->kept_for_site = file_record_is_kept_for_site(&record);

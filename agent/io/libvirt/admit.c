@@ -44,7 +44,7 @@ static void look_for_files(const Skein__VmDetail *vm, Skein__HostCapability *cap
     for (size_t i = 0; i < vm->n_disks && mounts != NULL; i++)
         for (size_t k = 0; k < vm->disks[i]->n_reads; k++) {
             const Skein__DiskLayer *layer = vm->disks[i]->reads[k];
-            if (layer->path != NULL && layer->digest != NULL)
+            if (layer->path != NULL && (layer->digest != NULL || layer->has_size_bytes))
                 files_offer(mounts, layer->path, cap);
         }
 }

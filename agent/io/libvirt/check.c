@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/core/fleet/disk_check.h"
 #include "agent/io/base/clock.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/disks.h"
@@ -165,9 +166,10 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
         return err_set(err, ERR_INVALID,
                        "the disk list \"%s\" must contain only local disks of VM \"%s\"",
                        move->how.disks, move->vm);
-    return ret->n > 0 ? 0
-                      : err_set(err, ERR_INVALID,
-                                "VM \"%s\" has no local disk; leave out --copy-storage", move->vm);
+    if (ret->n == 0 && !disk_sends_files(d->vm, &move->how))
+        return err_set(err, ERR_INVALID, "VM \"%s\" has no local disk; leave out --copy-storage",
+                       move->vm);
+    return 0;
 }
 
 int libvirt_copied_disks(virDomainPtr dom, const struct hv_move *move, struct libvirt_disks *ret,

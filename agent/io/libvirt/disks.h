@@ -8,6 +8,10 @@
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
+/* The parameter that lets QEMU punch holes into a copy, and the first libvirt that has it. */
+#define DISKS_DETECT_ZEROES "migrate_disks_detect_zeroes"
+#define DISKS_DETECT_ZEROES_SINCE 10009000
+
 /* ---- disks_describe.c ---- */
 
 /* Parses the definition, resolves volumes, and follows backing files that only image headers name.
@@ -36,8 +40,13 @@ bool disks_retry_creation(unsigned *attempts);
 int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err);
 /* Source: adds the same checks to the doctor's findings. */
 void disks_examine(struct subject *s, struct hv_findings *f);
-/* Source: records the files that the migration will leave behind. */
-int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err);
+/* Source: records the files that the migration will leave behind, and sends the read-only files for
+ * which the destination has created empty ones. */
+int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                  struct err *err);
+/* Source: adds the migration parameters with which QEMU keeps raw images sparse. */
+int disks_keep_holes(virDomainPtr dom, const struct hv_move *move, virTypedParameterPtr *params,
+                     int *n, int *max, struct err *err);
 /* Source: the migration has failed. Drops those records if the VM still runs here. */
 void disks_stayed(virDomainPtr dom, const struct hv_move *move);
 /* Source: libvirt has completed the migration, so the old disk files are obsolete. */
@@ -59,12 +68,15 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err);
 int leftovers_lock(struct err *err);
 void leftovers_unlock(void);
 
-/* The active local or shared pool of files whose directory directly contains path, or NULL. */
+/* The active pool of files or logical volumes whose directory directly contains path, or NULL. */
 const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const char *path);
 /* Sets *ret to a description of the VM, image or process that uses path, or to NULL. The VM with
  * the UUID except, which may be NULL, does not count. The caller frees *ret. */
 int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, const char *path,
                         const char *except, char **ret, struct err *err);
+/* The same, but only VMs count. */
+int leftovers_find_vm(virConnectPtr conn, const struct host_pools *pools, const char *path,
+                      const char *except, char **ret, struct err *err);
 /* Deletes the file without any check. A file that does not exist is not an error. */
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err);
@@ -77,7 +89,8 @@ int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
 int leftovers_remove(virConnectPtr conn, const struct host_pools *pools, struct file_record *record,
                      struct err *err);
 
-/* Adds the directories of the host's pools to its capability. */
+/* Adds the directories of the host's pools to its capability, and that it accepts read-only files.
+ */
 void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapability *cap);
 
 /* What one observation keeps for the next. */

@@ -1,4 +1,5 @@
 /* libvirt/disks_copy.c - both ends of a migration that copies disks to another host. */
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -9,10 +10,11 @@
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/host_file.h"
 #include "agent/io/libvirt/kept_disks.h"
+#include "planner/core/constraints/needs.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/log.h"
-#include "proto/codec.h"
 
 #define CREATION_ATTEMPTS 40 /* each failure takes some milliseconds */
 
@@ -66,7 +68,8 @@ void disks_examine(struct subject *s, struct hv_findings *f)
         add_finding(f, &err);
 }
 
-/* A path that is not a regular file needs no record, because Skein never deletes it. */
+/* A path that is neither a regular file nor a logical volume needs no record, because Skein never
+ * deletes it. */
 static int record_file(const Skein__VmDetail *vm, const char *path, enum file_kind kind,
                        const char *keep, const char *copy, struct err *err)
 {
@@ -96,10 +99,47 @@ static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
         if (!disk->reads[i]->shared && record_file(vm, disk->reads[i]->path, FILE_KIND_BACKING,
                                                    LEFTOVERS_BACKING_REASON, "", err) < 0)
             return -(int)err->code;
-    return record_file(vm, disk->path, FILE_KIND_OLD_DISK, keep, copy, err);
+    return record_file(vm, disk->device ? disk->logical_volume : disk->path, FILE_KIND_OLD_DISK,
+                       keep, copy, err);
 }
 
-int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
+/* Only a file that the VM has brought to the destination is the VM's own. A file that both hosts
+ * had, a backing file, and a file that another VM uses stay on this host. */
+static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                     const Skein__DiskLayer *layer, const struct hv_move *move, struct err *err)
+{
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    _cleanup_(freep) char *key = xasprintf("files of %s", move->uuid);
+    _cleanup_(freep) char *user = NULL;
+    if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
+        return -(int)err->code;
+    int sent = host_file_fill(lv, move->uuid, peer.conn, layer->path, err);
+    if (sent < 0)
+        return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);
+    if (sent == 0 || layer->backing || move->how.between_sites)
+        return 0;
+    if (leftovers_find_vm(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid, &user,
+                          err) < 0)
+        return -(int)err->code;
+    if (user != NULL)
+        return 0;
+    return record_file(s->d.vm, layer->path, FILE_KIND_OLD_DISK, "", layer->path, err);
+}
+
+static int send_files(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                      const struct hv_move *move, struct err *err)
+{
+    for (size_t i = 0; i < s->d.vm->n_disks; i++) {
+        const Skein__DiskImage *disk = s->d.vm->disks[i];
+        for (size_t k = 0; k < disk->n_reads; k++)
+            if (disk_sends_file(disk, disk->reads[k], &move->how) &&
+                send_file(lv, dom, s, disk->reads[k], move, err) < 0)
+                return -(int)err->code;
+    }
+    return 0;
+}
+
+int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, struct err *err)
 {
     _cleanup_(subject_done) struct subject s = {0};
     if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
@@ -114,7 +154,24 @@ int disks_leaving(virDomainPtr dom, const struct hv_move *move, struct err *err)
         if (disk_is_copied(s.d.vm->disks[i], &move->how))
             rc = record_disk(s.d.vm, s.d.vm->disks[i], move, err);
     leftovers_unlock();
-    return rc;
+    return rc < 0 ? rc : send_files(lv, dom, &s, move, err);
+}
+
+int disks_keep_holes(virDomainPtr dom, const struct hv_move *move, virTypedParameterPtr *params,
+                     int *n, int *max, struct err *err)
+{
+    _cleanup_(subject_done) struct subject s = {0};
+    if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
+        return 0;
+    if (subject_read(dom, &s, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < s.d.vm->n_disks && migration_qemu_fills_holes(s.host->qemu); i++) {
+        const Skein__DiskImage *disk = s.d.vm->disks[i];
+        if (disk_is_copied(disk, &move->how) && disk_is_raw_file(disk) && !disk->fills_holes &&
+            virTypedParamsAddString(params, n, max, DISKS_DETECT_ZEROES, disk->target) < 0)
+            return libvirt_error(err, "cannot pass the sparse disks to libvirt");
+    }
+    return 0;
 }
 
 void disks_stayed(virDomainPtr dom, const struct hv_move *move)
@@ -171,7 +228,8 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 /* ---- the destination ---- */
 
 struct copy {
-    const Skein__DiskImage *disk;
+    Skein__DiskImage disk;        /* owns only its path; a read-only file is an empty raw image */
+    const char *digest;           /* of a read-only file; otherwise NULL */
     const struct host_pool *pool; /* NULL: none */
     enum disk_preparation preparation;
     uint64_t freed_mib;      /* occupied by the file that is at the path now */
@@ -186,9 +244,23 @@ static void file_drop(Skein__DiskFile **file)
         skein__disk_file__free_unpacked(*file, NULL);
 }
 
-static void vm_drop(Skein__VmDetail **vm)
+struct copies {
+    struct copy *items;
+    size_t n, cap;
+};
+
+static struct copy *copies_add(struct copies *copies, Skein__DiskImage disk)
 {
-    skein__vm_detail__free_unpacked(*vm, NULL);
+    ARRAY_RESERVE(copies->items, copies->cap, copies->n + 1);
+    copies->items[copies->n] = (struct copy){.disk = disk};
+    return &copies->items[copies->n++];
+}
+
+static void copies_done(struct copies *copies)
+{
+    for (size_t i = 0; i < copies->n; i++)
+        free(copies->items[i].disk.path);
+    free(copies->items);
 }
 
 static int check_device(const struct disk_move *move, const Skein__DiskImage *disk, struct err *err)
@@ -208,10 +280,29 @@ static int check_device(const struct disk_move *move, const Skein__DiskImage *di
     return 0;
 }
 
+/* A new volume would change the metadata of a volume group that other hosts use too. */
+static int check_volume_group(const struct disk_move *move, const struct copy *copy,
+                              struct err *err)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern = xasprintf("%s/*", copy->pool->xml.path);
+    bool is_shared = false;
+    glob(pattern, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && !is_shared; i++)
+        is_shared = host_shares_device(found.gl_pathv[i]);
+    globfree(&found);
+    if (!is_shared)
+        return 0;
+    return err_set_cause(err, ERR_INCOMPATIBLE, "DISK_NO_POOL",
+                         "DISK_NO_POOL: cannot copy disk %s of VM %s: pool %s on %s is on shared "
+                         "storage; choose a host on which that pool is local",
+                         copy->disk.target, move->vm->name, copy->pool->xml.name, move->to);
+}
+
 static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
                      const struct disk_move *move, struct copy *copy, struct err *err)
 {
-    const Skein__DiskImage *disk = copy->disk;
+    const Skein__DiskImage *disk = &copy->disk;
     struct file_record record;
     _cleanup_(freep) char *user = NULL;
     if (disk->path[0] != '/' || probe_is_shared(pools->mounts, disk->path))
@@ -227,7 +318,8 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     copy->created = own && record.kind == FILE_KIND_DISK_COPY;
     copy->pool = leftovers_pool_of(pools, disk->path);
     copy->freed_mib = file != NULL ? file->allocated_mib : 0;
-    copy->must_save = own && disk_must_be_saved(move, file) && !kept_disks_is_saved(&record);
+    copy->must_save =
+        own && !disk->device && disk_must_be_saved(move, file) && !kept_disks_is_saved(&record);
     if (copy->must_save)
         copy->kept = record;
     /* Deriving a LUKS key takes seconds, so an earlier attempt may have timed out after it created
@@ -238,13 +330,51 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     const struct disk_target target = {file, user, copy->pool != NULL};
     if (disk_check_target(move, disk, &target, &copy->preparation, err) < 0)
         return -(int)err->code;
-    return disk->device ? check_device(move, disk, err) : 0;
+    if (!disk->device)
+        return 0;
+    if (copy->preparation == DISK_REUSE)
+        return check_device(move, disk, err);
+    return check_volume_group(move, copy, err);
+}
+
+/* The source fills the empty file that the destination creates, and writes to no other file. */
+static int plan_file(virConnectPtr conn, const struct host_pools *pools,
+                     const Skein__HostCapability *cap, const struct disk_move *move,
+                     const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                     struct copies *copies, struct err *err)
+{
+    const struct host_pool *pool = leftovers_pool_of(pools, layer->path);
+    _cleanup_(freep) char *user = NULL;
+    enum disk_preparation preparation;
+    for (size_t i = 0; i < copies->n; i++)
+        if (strcmp(copies->items[i].disk.path, layer->path) == 0 && copies->items[i].digest != NULL)
+            return 0;
+    if (probe_is_shared(pools->mounts, layer->path))
+        return 0;
+    if (leftovers_find_user(conn, pools, layer->path, move->vm->uuid, &user, err) < 0)
+        return -(int)err->code;
+    _cleanup_(file_drop) Skein__DiskFile *file = files_describe(layer->path);
+    const struct disk_target target = {file, user, pool != NULL};
+    if (disk_check_sent_file(move, disk, layer, &target, cap, &preparation, err) < 0)
+        return -(int)err->code;
+    if (preparation == DISK_REUSE)
+        return 0;
+    Skein__DiskImage empty = SKEIN__DISK_IMAGE__INIT;
+    empty.target = disk->target;
+    empty.path = xstrdup(layer->path);
+    empty.format = (char *)"raw";
+    empty.allocated_mib = (layer->size_bytes + 0xfffff) >> 20;
+    struct copy *copy = copies_add(copies, empty);
+    copy->digest = layer->digest != NULL ? layer->digest : NEEDS_DIGEST_PENDING;
+    copy->pool = pool;
+    copy->preparation = preparation;
+    return 0;
 }
 
 static bool file_system_of(const struct copy *copy, struct statvfs *ret)
 {
-    return !copy->disk->device &&
-           statvfs(copy->pool != NULL ? copy->pool->xml.path : copy->disk->path, ret) == 0;
+    return !copy->disk.device &&
+           statvfs(copy->pool != NULL ? copy->pool->xml.path : copy->disk.path, ret) == 0;
 }
 
 /* Several pools can be on one file system. */
@@ -261,7 +391,7 @@ static int check_space(const struct disk_move *move, const struct copy *copies, 
             if (!file_system_of(c, &other) || other.f_fsid != fs.f_fsid)
                 continue;
             /* A file that is being saved exists twice, and its saved copy stays. */
-            needed += MAX(disk_copy_mib(c->disk, move->how), c->must_save ? c->freed_mib : 0);
+            needed += MAX(disk_copy_mib(&c->disk, move->how), c->must_save ? c->freed_mib : 0);
             available += c->must_save ? 0 : c->freed_mib;
             saves = saves || c->must_save;
         }
@@ -269,7 +399,7 @@ static int check_space(const struct disk_move *move, const struct copy *copies, 
             return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
                                  "the disks of VM %s need %" PRIu64 " MiB on the file system of "
                                  "%s, but %s has %" PRIu64 " MiB free there%s",
-                                 move->vm->name, needed, copies[i].disk->path, move->to, available,
+                                 move->vm->name, needed, copies[i].disk.path, move->to, available,
                                  saves ? "; free some space, or release the VM's kept disks (skein "
                                          "leftovers --release)"
                                        : "");
@@ -283,13 +413,27 @@ static void add_escaped(struct buf *b, const char *before, const char *text, con
     buf_addf(b, "%s%s%s", before, escaped, after);
 }
 
+/* libvirt rounds the capacity up to whole KiB if qemu-img creates the image, but not if it resizes
+ * it. */
+static uint64_t initial_capacity(const Skein__DiskImage *disk)
+{
+    if (disk->device || disk_is_raw_file(disk))
+        return disk->capacity_bytes;
+    return disk->capacity_bytes & ~UINT64_C(1023);
+}
+
 /* qcow2 version 3 is needed to store zeros without allocating them, and to store bitmaps. */
 static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *backing)
 {
     struct buf b = {0};
     add_escaped(&b, "<volume><name>", strrchr(disk->path, '/') + 1, "</name>");
-    buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>0</allocation>",
-             disk->capacity_bytes);
+    /* A logical volume with a smaller allocation would be a sparse snapshot volume. */
+    buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>%" PRIu64 "</allocation>",
+             initial_capacity(disk), disk->device ? disk->capacity_bytes : 0);
+    if (disk->device) {
+        buf_adds(&b, "</volume>");
+        return buf_take(&b);
+    }
     add_escaped(&b, "<target><format type='", disk->format, "'/>");
     if (disk->cluster_bytes != 0)
         buf_addf(&b, "<compat>1.1</compat><clusterSize>%u</clusterSize><features>%s%s</features>",
@@ -310,11 +454,23 @@ static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *ba
     return buf_take(&b);
 }
 
+/* LVM rounds the size of a volume up to whole extents, which can differ between hosts. */
+static int complete_volume(virStorageVolPtr volume, const struct disk_move *move,
+                           const Skein__DiskImage *disk, struct err *err)
+{
+    if (disk->device)
+        return check_device(move, disk, err);
+    if (initial_capacity(disk) != disk->capacity_bytes &&
+        virStorageVolResize(volume, disk->capacity_bytes, 0) < 0)
+        return libvirt_error(err, "cannot set the capacity of %s on %s", disk->path, move->to);
+    return 0;
+}
+
 /* libvirt refuses to create a volume over an existing file. */
 static int create_volume(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
                          struct err *err)
 {
-    const Skein__DiskImage *disk = copy->disk;
+    const Skein__DiskImage *disk = &copy->disk;
     _cleanup_(freep) char *xml = volume_xml(disk, disk_copy_backing(disk, move->how));
     virStoragePoolPtr pool = virStoragePoolLookupByName(conn, copy->pool->xml.name);
     if (pool == NULL)
@@ -326,10 +482,14 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
         volume = virStorageVolCreateXML(pool, xml, 0);
     while (volume == NULL && disks_retry_creation(&attempts));
     int rc = 0;
-    if (volume == NULL)
+    if (volume == NULL) {
         rc = libvirt_error(err, "cannot create %s on %s", disk->path, move->to);
-    else
+    } else {
+        rc = complete_volume(volume, move, disk, err);
+        if (rc < 0)
+            virStorageVolDelete(volume, 0);
         virStorageVolFree(volume);
+    }
     virStoragePoolFree(pool);
     return rc;
 }
@@ -337,10 +497,10 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
 static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
                         struct err *err)
 {
-    const char *path = copy->disk->path;
+    const char *path = copy->disk.path;
     bool reused = copy->preparation == DISK_REUSE;
     struct file_record record;
-    if (copy->disk->device)
+    if (copy->disk.device && reused)
         return 0;
     if (copy->preparation == DISK_REPLACE &&
         leftovers_delete_volume(conn, copy->pool, path, err) < 0)
@@ -351,25 +511,37 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     enum file_kind kind = reused && !copy->created ? FILE_KIND_REUSED : FILE_KIND_DISK_COPY;
     if (file_record_init(path, move->vm->uuid, move->vm->name, kind, &record, err) < 0)
         return reused && real != NULL && strcmp(real, path) != 0 ? 0 : -(int)err->code;
+    if (copy->digest != NULL)
+        snprintf(record.copy, sizeof record.copy, "%s", copy->digest);
     return file_record_put(&record, err);
+}
+
+static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
+                     const Skein__HostCapability *cap, const struct disk_move *move,
+                     const Skein__DiskImage *disk, struct copies *copies, struct err *err)
+{
+    if (disk_is_copied(disk, move->how))
+        return plan_copy(conn, pools, move, copies_add(copies, disk_describe_copy(move, disk, cap)),
+                         err);
+    for (size_t i = 0; i < disk->n_reads; i++)
+        if (disk_sends_file(disk, disk->reads[i], move->how) &&
+            plan_file(conn, pools, cap, move, disk, disk->reads[i], copies, err) < 0)
+            return -(int)err->code;
+    return 0;
 }
 
 /* Changes nothing until every disk has passed its checks. */
 static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
-                       const struct disk_move *move, struct err *err)
+                       const Skein__HostCapability *cap, const struct disk_move *move,
+                       struct err *err)
 {
-    _cleanup_(freep) struct copy *copies = xcalloc(move->vm->n_disks, sizeof *copies);
-    _cleanup_(vm_drop) Skein__VmDetail *vm = (Skein__VmDetail *)codec_copy(&move->vm->base);
-    size_t n = 0;
-    for (size_t i = 0; i < vm->n_disks; i++) {
-        if (!disk_is_copied(vm->disks[i], move->how))
-            continue;
-        _cleanup_(freep) char *source = vm->disks[i]->path;
-        vm->disks[i]->path = site_map_path(move->map, source);
-        copies[n].disk = vm->disks[i];
-        if (plan_copy(conn, pools, move, &copies[n++], err) < 0)
+    _cleanup_(copies_done) struct copies planned = {0};
+    const Skein__VmDetail *vm = move->vm;
+    for (size_t i = 0; i < vm->n_disks; i++)
+        if (plan_disk(conn, pools, cap, move, vm->disks[i], &planned, err) < 0)
             return -(int)err->code;
-    }
+    const struct copy *copies = planned.items;
+    size_t n = planned.n;
     int rc = check_space(move, copies, n, err);
     for (size_t i = 0; i < n && rc == 0; i++)
         if (copies[i].must_save)
@@ -405,7 +577,7 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
         return -(int)err->code;
     int rc = kept_disks_wait(vm->uuid, err);
     if (rc == 0)
-        rc = prepare_all(conn, pools, &check, err);
+        rc = prepare_all(conn, pools, cap, &check, err);
     leftovers_unlock();
     return rc;
 }

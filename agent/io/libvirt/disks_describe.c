@@ -142,18 +142,6 @@ static bool is_shared(const struct context *c, const char *path)
     return path == NULL || probe_is_shared(c->pools->mounts, path) || host_shares_device(path);
 }
 
-/* libvirt sends backing files to the destination only if the definition names them explicitly. */
-static bool names_backing_files(const struct context *c, const char *target)
-{
-    struct err err;
-    _cleanup_(disk_chains_done) struct disk_chains sent = {0};
-    _cleanup_(freep) char *text = virDomainGetXMLDesc(c->dom, VIR_DOMAIN_XML_MIGRATABLE);
-    if (text == NULL || disk_chains_parse(text, &sent, &err) < 0)
-        return true;
-    const struct disk_chain *chain = disk_chains_find(&sent, target);
-    return chain == NULL || chain->n_layers > 1;
-}
-
 /* The guest may write to a data file, so a checksum cannot stand in for sharing it. */
 static void check_data_file(const struct context *c, const Skein__DiskImage *disk,
                             const struct disk_layer *layer, const struct image *image)
@@ -171,6 +159,7 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
     disk->has_device = disk->has_encrypted = disk->has_checkpoints = disk->has_bitmaps = 1;
     disk->path = xml_clean(top->path);
     disk->format = xstrdup(top->format);
+    disk->pool = xml_clean(top->pool);
     disk->device = top->kind == DISK_BLOCK ||
                    (top->path != NULL && !image->readable && strncmp(top->path, "/dev/", 5) == 0);
     disk->encrypted = top->encrypted;
@@ -214,6 +203,7 @@ static void take_sizes(const struct image *image, Skein__DiskImage *disk)
 static void add_read(const struct context *c, const struct disk_layer *layer, bool backing,
                      Skein__DiskImage *disk)
 {
+    struct stat st;
     Skein__DiskLayer *read = xmalloc(sizeof *read);
     skein__disk_layer__init(read);
     read->path = xml_clean(layer->path);
@@ -221,6 +211,12 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     read->has_shared = read->has_backing = 1;
     read->shared = backing ? is_shared(c, layer->path) : disk->shared;
     read->backing = backing;
+    read->pool = xml_clean(layer->pool);
+    if (c->d->active && !read->shared && read->path != NULL && stat(read->path, &st) == 0 &&
+        S_ISREG(st.st_mode)) {
+        read->has_size_bytes = 1;
+        read->size_bytes = (uint64_t)st.st_size;
+    }
     disk->reads = xrealloc(disk->reads, disk->n_reads + 1, sizeof read);
     disk->reads[disk->n_reads++] = read;
     bool comparable = read->path != NULL && !(backing && layer->kind == DISK_BLOCK);
@@ -272,6 +268,33 @@ static void check_next_start(const struct context *c, const struct disk_chain *c
                         "another source in the persistent definition");
 }
 
+static void describe_holes(const struct context *c, const struct disk_chain *chain,
+                           Skein__DiskImage *disk)
+{
+    unsigned long libvirt = 0, qemu = 0;
+    if (!disk_is_raw_file(disk) || disk->read_only)
+        return;
+    virConnectGetVersion(virDomainGetConnect(c->dom), &qemu);
+    virConnectGetLibVersion(virDomainGetConnect(c->dom), &libvirt);
+    _cleanup_(freep) char *version = xasprintf("%lu.%lu", qemu / 1000000, qemu / 1000 % 1000);
+    disk->has_discards = disk->discards = chain->discards;
+    disk->has_fills_holes = disk->fills_holes =
+        migration_qemu_fills_holes(version) &&
+        !(chain->discards && libvirt >= DISKS_DETECT_ZEROES_SINCE);
+}
+
+/* The agent cannot open a device, so it cannot know what a qcow2 or LUKS header there holds. Other
+ * paths to the volume, such as those in /dev/disk/by-id, would not lead to a new volume. */
+static void describe_logical_volume(const struct device *device, Skein__DiskImage *disk)
+{
+    if (device == NULL || device->volume_path[0] == '\0' || disk->path == NULL || disk->encrypted ||
+        strcmp(disk->format, "raw") != 0)
+        return;
+    if (strcmp(disk->path, device->volume_path) == 0 ||
+        strncmp(disk->path, "/dev/mapper/", 12) == 0)
+        disk->logical_volume = xml_clean(device->volume_path);
+}
+
 static Skein__DiskImage *describe_disk(const struct context *c, const struct domain_disk *known,
                                        const struct disk_chain *chain)
 {
@@ -285,12 +308,12 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
     disk->shared = shared;
     disk->read_only = known->readonly || known->medium;
     disk->shareable = known->shareable;
-    disk->flattens =
-        !shared && !disk->read_only &&
-        (chain->n_layers == 1 || !c->d->active || !names_backing_files(c, disk->target));
+    disk->flattens = !shared && !disk->read_only;
     disk->has_capacity_bytes = known->device != NULL;
     disk->capacity_bytes = known->device != NULL ? known->device->sectors * 512 : 0;
     describe_layers(c, chain, disk);
+    describe_holes(c, chain, disk);
+    describe_logical_volume(known->device, disk);
     check_next_start(c, chain, disk);
     return disk;
 }

@@ -17,7 +17,7 @@
 #define ATTEMPTS 5
 #define RETRY_NS 200000000
 
-enum file_action { FILE_FIND, FILE_DOWNLOAD, FILE_UPLOAD, FILE_DELETE };
+enum file_action { FILE_FIND, FILE_DOWNLOAD, FILE_UPLOAD, FILE_FILL, FILE_DELETE };
 
 struct host_file {
     const char *path;
@@ -78,6 +78,18 @@ static virStorageVolPtr create_volume(virStoragePoolPtr pool, const char *name,
     return virStorageVolCreateXML(pool, xml, 0);
 }
 
+/* Returns 1 if the volume is empty, and 0 if it has the size of the local file. */
+static int check_empty(virStorageVolPtr volume, const struct host_file *f, struct err *err)
+{
+    virStorageVolInfo info;
+    if (virStorageVolGetInfoFlags(volume, &info, VIR_STORAGE_VOL_GET_PHYSICAL) < 0)
+        return libvirt_error(err, "cannot read the size of %s", f->path);
+    if (info.allocation != 0 && info.allocation != f->size)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "FILE_DIFFERS",
+                             "FILE_DIFFERS: %s has another size on the destination", f->path);
+    return info.allocation == 0;
+}
+
 static int use_volume(virStorageVolPtr volume, enum file_action action, struct host_file *f,
                       struct err *err)
 {
@@ -86,10 +98,13 @@ static int use_volume(virStorageVolPtr volume, enum file_action action, struct h
     if (action == FILE_DELETE)
         return virStorageVolDelete(volume, 0) < 0 ? libvirt_error(err, "cannot delete %s", f->path)
                                                   : 0;
+    int empty = action == FILE_FILL ? check_empty(volume, f, err) : 1;
+    if (empty <= 0)
+        return empty;
     virStreamPtr stream = virStreamNew(virStorageVolGetConnect(volume), 0);
     if (stream != NULL &&
-        (action == FILE_UPLOAD ? virStorageVolUpload(volume, stream, 0, f->size, 0)
-                               : virStorageVolDownload(volume, stream, 0, 0, 0)) == 0) {
+        (action != FILE_DOWNLOAD ? virStorageVolUpload(volume, stream, 0, f->size, 0)
+                                 : virStorageVolDownload(volume, stream, 0, 0, 0)) == 0) {
         f->stream = stream;
         return 0;
     }
@@ -122,13 +137,17 @@ static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host
     return rc;
 }
 
+static char *directory_of(const char *path)
+{
+    return xasprintf("%.*s", (int)MAX(strrchr(path, '/') - path, 1), path);
+}
+
 static int perform(virConnectPtr conn, enum file_action action, struct host_file *f,
                    struct err *err)
 {
-    const char *slash = strrchr(f->path, '/');
     if (f->path[0] != '/')
         return err_set(err, ERR_INVALID, "\"%s\" is not an absolute path", f->path);
-    _cleanup_(freep) char *directory = xasprintf("%.*s", (int)MAX(slash - f->path, 1), f->path);
+    _cleanup_(freep) char *directory = directory_of(f->path);
     bool created = false;
     for (int attempt = 1;; attempt++) {
         struct err failure = {0};
@@ -198,6 +217,26 @@ int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state
     return finish_stream(&f, err);
 }
 
+static int send_contents(struct libvirt *lv, const char *uuid, struct host_file *f, struct err *err)
+{
+    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
+    for (unsigned long long left = f->size; left > 0;) {
+        size_t n = fread(chunk, 1, (size_t)MIN(left, (unsigned long long)CHUNK_BYTES), f->local);
+        if (n == 0)
+            return err_set(err, ERR_IO, "cannot read the whole file %s", f->path);
+        if (libvirt_is_cancelled(lv, uuid))
+            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", f->path);
+        for (size_t sent = 0; sent < n;) {
+            int k = virStreamSend(f->stream, chunk + sent, n - sent);
+            if (k <= 0)
+                return libvirt_error(err, "cannot write %s", f->path);
+            sent += (size_t)k;
+        }
+        left -= n;
+    }
+    return finish_stream(f, err);
+}
+
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                      bool replace, struct err *err)
 {
@@ -206,20 +245,27 @@ int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, c
     if (open_local(&f, err) < 0 || (replace && host_file_delete(conn, path, err) < 0) ||
         perform(conn, FILE_UPLOAD, &f, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
-    for (unsigned long long left = f.size; left > 0;) {
-        size_t n = fread(chunk, 1, (size_t)MIN(left, (unsigned long long)CHUNK_BYTES), f.local);
-        if (n == 0)
-            return err_set(err, ERR_IO, "cannot read the whole file %s", path);
-        if (libvirt_is_cancelled(lv, uuid))
-            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", path);
-        for (size_t sent = 0; sent < n;) {
-            int k = virStreamSend(f.stream, chunk + sent, n - sent);
-            if (k <= 0)
-                return libvirt_error(err, "cannot write %s", path);
-            sent += (size_t)k;
-        }
-        left -= n;
-    }
-    return finish_stream(&f, err);
+    return send_contents(lv, uuid, &f, err);
+}
+
+int host_file_fill(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
+                   struct err *err)
+{
+    _cleanup_(host_file_close) struct host_file f = {.path = path};
+    _cleanup_(freep) char *directory = directory_of(path);
+    enum host_file_state state;
+    virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);
+    if (pool == NULL && virGetLastErrorCode() == VIR_ERR_NO_STORAGE_POOL)
+        return 0;
+    if (pool != NULL)
+        virStoragePoolFree(pool);
+    if (open_local(&f, err) < 0 || perform(conn, FILE_FILL, &f, err) < 0)
+        return -(int)err->code;
+    if (f.stream == NULL)
+        return 0;
+    if (send_contents(lv, uuid, &f, err) < 0 || host_file_compare(conn, path, &state, err) < 0)
+        return -(int)err->code;
+    if (state != HOST_FILE_EQUAL)
+        return err_set(err, ERR_IO, "the copy of %s differs from the original", path);
+    return 1;
 }

@@ -21,6 +21,12 @@ int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                      bool replace, struct err *err);
 
+/* Copies this machine's file into the empty file at the same path in one of conn's pools, and
+ * compares the two. Returns 1 if it has done so, and 0 if conn's host has no such file or one of
+ * the right size. Fails like host_file_upload(), and for a file of any other size. */
+int host_file_fill(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
+                   struct err *err);
+
 /* Succeeds if the file does not exist. */
 int host_file_delete(virConnectPtr conn, const char *path, struct err *err);
 

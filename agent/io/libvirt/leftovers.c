@@ -1,6 +1,7 @@
 /* libvirt/leftovers.c - deletes the files that migrations leave behind if that is safe, and reports
  * the others. The agent's sandbox is read-only, so files are deleted through libvirt's pools. */
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/kept_disks.h"
+#include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
@@ -49,10 +51,16 @@ static bool holds_files(const struct host_pool *pool)
            xml_text_is(pool->xml.type, "netfs");
 }
 
+/* Skein can create and delete the volumes of such a pool. */
+static bool holds_disks(const struct host_pool *pool)
+{
+    return holds_files(pool) || xml_text_is(pool->xml.type, "logical");
+}
+
 const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const char *path)
 {
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
-        if (holds_files(p) && files_is_below(path, p->xml.path) &&
+        if (holds_disks(p) && files_is_below(path, p->xml.path) &&
             strchr(path + strlen(p->xml.path) + 1, '/') == NULL)
             return p;
     return NULL;
@@ -79,7 +87,7 @@ static void visit_local_pools(const struct host_pools *pools,
                               bool (*visit)(const char *path, void *arg), void *arg)
 {
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
-        if (holds_files(p) && !p->shared)
+        if (holds_disks(p) && !p->shared)
             visit_directory(pools, p->xml.path, visit, arg);
 }
 
@@ -222,6 +230,16 @@ int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, cons
     return rc;
 }
 
+int leftovers_find_vm(virConnectPtr conn, const struct host_pools *pools, const char *path,
+                      const char *except, char **ret, struct err *err)
+{
+    _cleanup_(freep) char *real = host_follow(pools, path);
+    struct search s = {.conn = conn, .pools = pools, .path = path, .real = real};
+    int rc = search_domains(&s, except, err);
+    *ret = s.user;
+    return rc;
+}
+
 /* ---- deleting ---- */
 
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
@@ -252,6 +270,10 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
         return NULL;
     if (probe_is_shared(pools->mounts, record->path))
         return "it is on shared storage, and other hosts may use it";
+    /* Only a migration to another host notes the copy, after it has checked the volume's format. */
+    if (files_is_below(record->path, "/dev") && record->copy[0] != '\0' &&
+        stat(record->path, &st) == 0 && S_ISBLK(st.st_mode))
+        return NULL;
     image_read(record->path, NULL, 0, &image);
     if (!image.readable || stat(record->path, &st) < 0)
         return "the agent cannot read it";
@@ -350,6 +372,14 @@ static bool is_back_in_use(const struct observation *o, const struct file_record
            (r->kind != FILE_KIND_OLD_DISK || seen.state == SKEIN__VM_STATE__VM_RUNNING);
 }
 
+/* libvirt does not flush an upload, and the source deletes its file when the VM has arrived. */
+static void flush_file(const char *path)
+{
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd >= 0 && fsync(fd) < 0)
+        log_warn("cannot flush %s: %m", path);
+}
+
 /* The absence of the VM never makes a file obsolete: the VM may have arrived and been undefined,
  * and then the file is the only copy of its disk. Only the source knows how a migration ended. */
 static void update_record(const struct observation *o, struct file_record *r, bool retry)
@@ -358,6 +388,8 @@ static void update_record(const struct observation *o, struct file_record *r, bo
     const Skein__VmDetail *vm = find_owner(o, r);
     bool active = vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED;
     msec age = clock_wall() - r->since;
+    if (active && file_record_is_arriving(r))
+        flush_file(r->path);
     if (file_record_state(r, NULL) == FILE_GONE || is_back_in_use(o, r)) {
         file_record_forget(r->path);
         return;
@@ -475,13 +507,14 @@ static void report_hung_storage(Skein__HostCapability *cap)
 void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapability *cap)
 {
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
-        if (holds_files(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
+        if (holds_disks(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
             strings_add(&cap->pool_directories, &cap->n_pool_directories, p->xml.path);
         _cleanup_(freep) char *offer =
-            holds_files(p) ? xasprintf("directory:%s %s", p->xml.name, p->xml.path) : NULL;
+            holds_disks(p) ? xasprintf("directory:%s %s", p->xml.name, p->xml.path) : NULL;
         if (offer != NULL && codec_text_ok(offer, CODEC_NAME_MAX))
             strings_add(&cap->offers, &cap->n_offers, offer);
     }
+    strings_add(&cap->offers, &cap->n_offers, MIGRATION_ACCEPTS_FILES);
 }
 
 void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,

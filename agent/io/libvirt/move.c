@@ -236,7 +236,8 @@ static unsigned storage_flag(enum migrate_storage storage)
                                                     : 0;
 }
 
-static unsigned migrate_flags(const struct hv_move *move, int state)
+static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_disks *disks,
+                              int state)
 {
     bool running = state != VIR_DOMAIN_SHUTOFF;
     unsigned flags = VIR_MIGRATE_PEER2PEER;
@@ -257,7 +258,10 @@ static unsigned migrate_flags(const struct hv_move *move, int state)
         flags |= VIR_MIGRATE_POSTCOPY;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
-    return flags | storage_flag(move->how.storage);
+    /* With an empty list, libvirt would copy the shared disks onto themselves. */
+    if (disks->n > 0)
+        flags |= storage_flag(move->how.storage);
+    return flags;
 }
 
 static int move_begin(struct libvirt *lv, struct libvirt_move *self, struct err *err)
@@ -335,8 +339,9 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
                                : "is shut off; use --mode offline");
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
-        libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(dom, move, err) < 0 ||
+        libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(lv, dom, move, err) < 0 ||
         migrate_params(move, &disks, state, is_shaped, &params, err) < 0 ||
+        disks_keep_holes(dom, move, &params.items, &params.n, &params.max, err) < 0 ||
         site_move_add_definitions(lv, dom, move, &disks, &params.items, &params.n, &params.max,
                                   err) < 0 ||
         (!move->recover && transfer_begin(lv, dom, move, err) < 0))
@@ -348,7 +353,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
     if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n,
-                               migrate_flags(move, state)) < 0)
+                               migrate_flags(move, &disks, state)) < 0)
         return migrate_failed(lv, dom, move, err);
     return 0;
 }

@@ -81,6 +81,24 @@ static int add_definition(const struct xml_map *m, virDomainPtr dom, unsigned fl
                : 0;
 }
 
+/* libvirt on the destination opens the backing files that a definition names explicitly, although
+ * a full copy has merged them into the disk. */
+static bool names_backing_files(virDomainPtr dom, unsigned flags,
+                                const struct libvirt_disks *copied)
+{
+    struct err err;
+    _cleanup_(disk_chains_done) struct disk_chains sent = {0};
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, flags | VIR_DOMAIN_XML_MIGRATABLE);
+    if (text == NULL || disk_chains_parse(text, &sent, &err) < 0)
+        return true;
+    /* The persistent definition can have a copied disk under another target. */
+    for (size_t i = 0; i < sent.n; i++)
+        if (sent.items[i].n_layers > 1 &&
+            (flags != 0 || hv_has(copied->targets, copied->n, sent.items[i].target)))
+            return true;
+    return false;
+}
+
 int site_move_add_definitions(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                               const struct libvirt_disks *copied, virTypedParameterPtr *params,
                               int *n, int *max, struct err *err)
@@ -89,7 +107,11 @@ int site_move_add_definitions(struct libvirt *lv, virDomainPtr dom, const struct
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     virConnectPtr conn = virDomainGetConnect(dom);
-    if (move->recover || (move->map.networks[0] == '\0' && move->map.directories[0] == '\0'))
+    bool is_mapped = move->map.networks[0] != '\0' || move->map.directories[0] != '\0';
+    bool merges = move->how.storage == MIGRATE_STORAGE_ALL && copied->n > 0 &&
+                  (names_backing_files(dom, 0, copied) ||
+                   names_backing_files(dom, VIR_DOMAIN_XML_INACTIVE, copied));
+    if (move->recover || (!is_mapped && !merges))
         return 0;
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (text == NULL)
@@ -99,7 +121,10 @@ int site_move_add_definitions(struct libvirt *lv, virDomainPtr dom, const struct
         ask_destination(lv, move, &networks, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) struct disk_layer *tops = xcalloc(chains.n + 1, sizeof *tops);
-    struct xml_map m = {.map = &move->map, .libvirt_networks = networks.data, .copied = tops};
+    struct xml_map m = {.map = &move->map,
+                        .libvirt_networks = networks.data,
+                        .copied = tops,
+                        .merges_layers = merges};
     for (size_t i = 0; i < chains.n; i++) {
         if (!hv_has(copied->targets, copied->n, chains.items[i].target))
             continue;

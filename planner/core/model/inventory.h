@@ -101,8 +101,9 @@ enum inventory_handling {
       "A new migration request is refused. A migration that is already approved waits until the "  \
       "job ends.",                                                                                 \
       "-")                                                                                         \
-    X(DISK_CONTENTS, "disk-contents", "The data of a writable disk in a raw or qcow2 file",        \
-      VERIFIED, LIBVIRT, VERIFIED, LIBVIRT, LOCAL_DISK, false,                                     \
+    X(DISK_CONTENTS, "disk-contents",                                                              \
+      "The data of a writable disk in a raw or qcow2 file, or in a logical volume", VERIFIED,      \
+      LIBVIRT, VERIFIED, LIBVIRT, LOCAL_DISK, false,                                               \
       "After a copy, the source file is deleted if it is local, in a storage pool and unused. "    \
       "Otherwise the file is kept, and skein leftovers lists it.",                                 \
       "A disk that is not copied must be on the same shared storage. An incomplete copy is "       \
@@ -116,12 +117,15 @@ enum inventory_handling {
     X(BACKING_FILES, "backing-files", "The backing files of a disk", VERIFIED, LIBVIRT, VERIFIED,  \
       LIBVIRT, FILE_DIFFERS, false, "Backing files are never deleted.",                            \
       "A full copy merges the backing chain into one image. A local backing file must have the "   \
-      "same checksum on both hosts if the disk is not copied, if the copy is incremental, or if "  \
-      "the VM's definition names the file.")                                                       \
+      "same checksum on both hosts if the disk is not copied, or if the copy is incremental. "     \
+      "A disk copy sends a missing backing file of up to 256 MiB below a shared disk.")            \
     X(READ_ONLY_FILES, "read-only-files",                                                          \
-      "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, VERIFIED, VERIFIED,      \
-      LIBVIRT, FILE_DIFFERS, false, "The files stay on the source host, except in a pool move.",   \
-      "A local file must have the same path and checksum on both hosts.")                          \
+      "Read-only disks, and media in CD-ROM and floppy drives", VERIFIED, SKEIN, VERIFIED,         \
+      LIBVIRT, FILE_DIFFERS, false,                                                                \
+      "A file stays on the source host, unless a pool move or a disk copy has moved it and no "    \
+      "other VM uses it.",                                                                         \
+      "A local file must have the same path and checksum on both hosts. A disk copy sends a "      \
+      "missing file of up to 256 MiB.")                                                            \
     X(ENCRYPTION, "encryption", "LUKS encryption of a raw or qcow2 image", NONE, SKEIN, NONE,      \
       SKEIN, DISK_UNSUPPORTED, false,                                                              \
       "The copy is refused if the image uses another encryption format or cipher, has additional " \
@@ -130,7 +134,8 @@ enum inventory_handling {
     X(THIN_PROVISIONING, "thin-provisioning", "Unallocated regions of a disk image", NONE, SKEIN,  \
       NONE, LIBVIRT, DISK_LOSS, true,                                                              \
       "A copy that would store more than 32 MiB of zeros is refused. This affects sparse raw "     \
-      "images with LUKS encryption, and shared file systems without support for holes.",           \
+      "images with LUKS encryption, raw images without discard='unmap' on QEMU 9.1 and later, "    \
+      "and shared file systems without support for holes.",                                        \
       "The copy is sparse. The destination needs free space for the uncompressed data of the "     \
       "whole backing chain.")                                                                      \
     X(INTERNAL_SNAPSHOTS, "internal-snapshots", "Snapshots inside a qcow2 image", NONE, REFUSED,   \

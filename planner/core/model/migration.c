@@ -453,3 +453,8 @@ json_t *migration_request(const struct migration_choice *c)
     migration_write(c, o);
     return o;
 }
+
+bool migration_qemu_fills_holes(const char *version)
+{
+    return version != NULL && strverscmp(version, "9.1") >= 0;
+}

@@ -122,4 +122,11 @@ void migration_write(const struct migration_choice *c, json_t *parameters);
 /* The parameters of a request to move in this way; a limit of 0 is left to the planner. */
 json_t *migration_request(const struct migration_choice *c);
 
+/* The offer of a host that accepts small read-only files with a disk copy. */
+#define MIGRATION_ACCEPTS_FILES "accepts:files"
+
+/* Since version 9.1, QEMU allocates the holes of a raw image that it copies, unless the disk has
+ * discard='unmap' (QEMU's commit d05ae948). version is such as "9.1.0", or NULL. */
+bool migration_qemu_fills_holes(const char *version);
+
 #endif

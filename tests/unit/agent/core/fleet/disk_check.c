@@ -357,9 +357,100 @@ static void pool_moves(void **state)
     assert_string_equal(check(&f), "DISK_LOSS");
 }
 
+static void a_volume_follows_its_pool(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.disk.pool = (char *)"default";
+    f.offer = (char *)"directory:default /data";
+    f.directory = (char *)"/data";
+    f.to.n_offers = f.to.n_disk_files = 1;
+    assert_string_equal(check(&f), ""); /* libvirt will not open the file at the old path */
+    f.file.path = (char *)"/data/web.qcow2";
+    assert_string_equal(check(&f), "DISK_EXISTS");
+}
+
+static void new_qemu_keeps_holes_only_with_discard(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.disk.format = (char *)"raw";
+    f.to.qemu = (char *)"9.0.2";
+    assert_string_equal(check(&f), "");
+    f.to.qemu = (char *)"10.0.2";
+    assert_string_equal(check(&f), "DISK_LOSS");
+    f.disk.discards = 1;
+    assert_string_equal(check(&f), "");
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 5);
+    f.disk.fills_holes = 1; /* the source's libvirt is too old */
+    assert_string_equal(check(&f), "DISK_LOSS");
+    f.how.accepted = inventory_bit(ITEM_THIN_PROVISIONING);
+    assert_string_equal(check(&f), "");
+    assert_int_equal(disk_copy_mib(&f.disk, &f.how), 100);
+}
+
+static void a_logical_volume_is_created_only_in_a_pool(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.disk.device = 1;
+    f.disk.path = (char *)"/dev/mapper/vg-web";
+    f.disk.logical_volume = f.file.path = (char *)"/dev/vg/web";
+    assert_string_equal(check(&f), "DISK_NO_POOL");
+    f.directory = (char *)"/dev/vg";
+    assert_string_equal(check(&f), "");
+    assert_int_equal(preparation(&f, true), DISK_CREATE);
+    f.to.n_disk_files = 1;
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    f.file.owner = (char *)UUID;
+    assert_int_equal(preparation(&f, true), DISK_REPLACE);
+    f.file.kept_for_site = 1;
+    assert_string_equal(check(&f), "DISK_EXISTS");
+    f.to.n_disk_files = 0;
+    f.disk.logical_volume = NULL; /* any other device */
+    assert_string_equal(check(&f), "DISK_EXISTS");
+}
+
+static void a_read_only_file_replaces_only_its_own_leftover(void **state _unused_)
+{
+    static const struct {
+        const char *offer, *owner, *user, *code;
+        enum disk_preparation preparation;
+    } cases[] = {
+        {"absent:/images/base", NULL, NULL, "", DISK_CREATE},
+        {"absent:/images/base", NULL, "VM db", "DISK_IN_USE", DISK_REUSE},
+        {"digest:/images/base aa", NULL, "VM db", "", DISK_REUSE},
+        {"digest:/images/base bb", NULL, NULL, "FILE_DIFFERS", DISK_REUSE},
+        {"digest:/images/base ?", NULL, NULL, "CHECKSUM_PENDING", DISK_REUSE},
+        {"digest:/images/base bb", UUID, NULL, "", DISK_REPLACE},
+        {"digest:/images/base bb", UUID, "VM db", "FILE_DIFFERS", DISK_REUSE},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct fixture f;
+        struct err err = {0};
+        enum disk_preparation result;
+        char *offers[] = {(char *)MIGRATION_ACCEPTS_FILES, (char *)cases[i].offer};
+        init(&f);
+        f.to.offers = offers;
+        f.to.n_offers = 2;
+        f.file.owner = (char *)cases[i].owner;
+        const struct disk_target target = {cases[i].offer[0] == 'a' ? NULL : &f.file, cases[i].user,
+                                           true};
+        disk_check_sent_file(&(struct disk_move){&f.vm, &f.how, "hv2", NULL}, &f.disk, &f.base,
+                             &target, &f.to, &result, &err);
+        assert_string_equal(err.cause, cases[i].code);
+        assert_int_equal(result, cases[i].preparation);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_volume_follows_its_pool),
+        cmocka_unit_test(new_qemu_keeps_holes_only_with_discard),
+        cmocka_unit_test(a_logical_volume_is_created_only_in_a_pool),
+        cmocka_unit_test(a_read_only_file_replaces_only_its_own_leftover),
         cmocka_unit_test(only_blank_own_or_named_files_are_overwritten),
         cmocka_unit_test(the_disk_of_another_vm_is_never_overwritten),
         cmocka_unit_test(a_disk_kept_for_a_site_is_replaced_only_by_a_return),

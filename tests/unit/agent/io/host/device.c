@@ -263,6 +263,23 @@ static void what_a_host_tells_of(void **state)
     free(ids);
 }
 
+static void only_a_plain_local_volume_can_be_created_again(void **state _unused_)
+{
+    struct tree t;
+    tree_make(&t,
+              "disk vda virtio ''; disk sdb platform/host3/session1/a " NAA "\n"
+              "over dm-0 LVM-" VG LV " my--vg-web--1 vda; over dm-1 LVM-" VG LV " san-web sdb\n"
+              "over dm-2 LVM-" VG LV "-real vg-db-real vda; over dm-3 LVM-" VG LV " vg-db dm-2\n"
+              "for d in block/dm-*; do echo '  1 2 3 4 5 6 77 8' >$d/stat; done");
+    struct device d = identify(&t, "dm-0");
+    assert_string_equal(d.volume_path, "/dev/my-vg/web-1");
+    assert_string_equal(d.volume_uuid, LV);
+    assert_int_equal(d.written, 77);
+    assert_string_equal(identify(&t, "dm-1").volume_path, ""); /* shared */
+    assert_string_equal(identify(&t, "dm-3").volume_path, ""); /* it has a snapshot */
+    tree_drop(&t);
+}
+
 static void paths_that_are_no_devices(void **state)
 {
     (void)state;
@@ -326,6 +343,7 @@ int main(void)
         cmocka_unit_test(volumes_are_their_disks_too),
         cmocka_unit_test(partitions_hold_volumes),
         cmocka_unit_test(what_a_host_tells_of),
+        cmocka_unit_test(only_a_plain_local_volume_can_be_created_again),
         cmocka_unit_test(paths_that_are_no_devices),
         cmocka_unit_test(locks_that_other_hosts_see),
     };

@@ -25,7 +25,7 @@ static void only_mapped_networks_and_copied_disks_change(void **state _unused_)
         {"<disk type='volume'><source pool='old' volume='v'/></disk>", "pool=\"new\" volume=\"v\""},
         {"<disk type='volume'><source pool='old' volume='iso'/></disk>", "pool=\"old\""},
     };
-    const struct xml_map m = {&map, "b,", copied, ARRAY_SIZE(copied)};
+    const struct xml_map m = {&map, "b,", copied, ARRAY_SIZE(copied), false};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct err err = {0};
         _cleanup_(freep) char *result = NULL;
@@ -33,6 +33,22 @@ static void only_mapped_networks_and_copied_disks_change(void **state _unused_)
             xasprintf("<domain><devices>%s</devices></domain>", cases[i][0]);
         assert_ok(xml_map_apply(&m, text, "domain", &result, &err), &err);
         assert_non_null(strstr(result, cases[i][1]));
+    }
+}
+
+static void a_full_copy_names_no_backing_file(void **state _unused_)
+{
+    static const char text[] =
+        "<domain><devices><disk><source file='/old/x'/><backingStore><source file='/merged'/>"
+        "</backingStore></disk><disk><source file='/shared/y'/><backingStore>"
+        "<source file='/needed'/></backingStore></disk></devices></domain>";
+    for (int merges = 0; merges <= 1; merges++) {
+        const struct xml_map m = {&map, "", copied, ARRAY_SIZE(copied), merges};
+        struct err err = {0};
+        _cleanup_(freep) char *result = NULL;
+        assert_ok(xml_map_apply(&m, text, "domain", &result, &err), &err);
+        assert_int_equal(strstr(result, "/merged") == NULL, merges);
+        assert_non_null(strstr(result, "/needed"));
     }
 }
 
@@ -54,6 +70,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_mapped_networks_and_copied_disks_change),
+        cmocka_unit_test(a_full_copy_names_no_backing_file),
         cmocka_unit_test(a_snapshot_gets_the_new_networks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
