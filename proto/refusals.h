@@ -57,12 +57,13 @@ enum refusal_by {
       "wait for the migration to finish")                                                          \
     X(JOB_RUNS, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                             \
       "another job (a migration, backup or dump) is running on the VM",                            \
-      "wait for the job to finish, or abort it (virsh domjobabort)")                               \
+      "wait for the job to finish (virsh domjobinfo shows its progress)")                          \
     X(BLOCK_JOB, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                            \
       "a block job is running on one of the VM's disks",                                           \
-      "wait for the block job to finish, or abort it (virsh blockjob --abort)")                    \
-    X(BACKUP, OF_VM, PASSES, BY_PLANNER | BY_SOURCE, "a backup of the VM is in progress",          \
-      "wait for the backup to finish, or abort it (virsh domjobabort)")                            \
+      "wait for the block job to finish (virsh blockjob --info shows its progress)")               \
+    X(BACKUP, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                               \
+      "the VM is being backed up: it has a backup job, a temporary overlay or a local hold",       \
+      "wait for the backup to finish")                                                             \
     X(BLOCKED, OF_VM, FINAL, BY_PLANNER | BY_SOURCE, "the VM has a migration blocker",             \
       "remove the blocker")                                                                        \
     X(MANAGED, OF_VM, PASSES, BY_PLANNER | BY_SOURCE,                                              \

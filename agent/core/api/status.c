@@ -13,7 +13,9 @@
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
+#include "planner/core/model/blocker.h"
 #include "proto/canon.h"
+#include "proto/local_hold.h"
 
 #define NAMED_HOSTS 10 /* in one line */
 
@@ -431,6 +433,44 @@ static void check_failures(const struct api_context *c, json_t *health)
     free(items);
 }
 
+/* Returns a running VM of the host that is being backed up, or NULL. */
+static const Skein__VmDetail *find_backup(const struct view_host *host, struct blocker *ret)
+{
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        if (vm->name == NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
+            continue;
+        for (size_t k = 0; k < vm->n_blockers; k++) {
+            blocker_read(vm->blockers[k], vm->name, ret);
+            if (strcmp(ret->code, "BACKUP") == 0)
+                return vm;
+        }
+    }
+    return NULL;
+}
+
+/* A drain without a deadline becomes overdue only while it waits for a backup. */
+static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, json_t *health)
+{
+    char at[TIME_TEXT_SIZE];
+    struct blocker backup;
+    msec due = sat_add((msec)r->since_ms, BACKUP_WAIT_MS);
+    if (r->has_deadline_ms)
+        due = (msec)r->deadline_ms;
+    if (r->state != SKEIN__HOST_STATE__HOST_DRAINING || due > c->step->now.wall)
+        return;
+    const Skein__VmDetail *vm = find_backup(view_find(c->view, r->host), &backup);
+    time_format(due, at);
+    if (vm != NULL)
+        add_health(health, CHECK_DRAIN_OVERDUE, r->host,
+                   "%s: the drain was due at %s, but still waits for the backup of VM %s: %s",
+                   r->host, at, vm->name, backup.said);
+    else if (r->has_deadline_ms && api_host_vms(c, r->host) > 0)
+        add_health(health, CHECK_DRAIN_OVERDUE, r->host,
+                   "%s: the drain was due at %s, but %zu VMs still run there", r->host, at,
+                   api_host_vms(c, r->host));
+}
+
 static void put_orders(const struct api_context *c, json_t *o, json_t *health)
 {
     char until[TIME_TEXT_SIZE];
@@ -446,16 +486,8 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
                    f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
     }
     check_failures(c, health);
-    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;) {
-        const Skein__HostAdmin *r = hosts[i];
-        if (!r->has_deadline_ms || r->state != SKEIN__HOST_STATE__HOST_DRAINING ||
-            (msec)r->deadline_ms > c->step->now.wall || api_host_vms(c, r->host) == 0)
-            continue;
-        time_format((msec)r->deadline_ms, until);
-        add_health(health, CHECK_DRAIN_OVERDUE, r->host,
-                   "%s: the drain was due at %s, but %zu VMs still run there", r->host, until,
-                   api_host_vms(c, r->host));
-    }
+    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;)
+        check_drain(c, hosts[i], health);
 }
 
 static void put_roll(const struct api_context *c, json_t *o, json_t *health)

@@ -367,8 +367,8 @@ static bool waits_for_job(const struct drive *v)
         for (size_t k = 0; k < ARRAY_SIZE(temporary); k++) {
             if (strcmp(b.code, temporary[k]) != 0)
                 continue;
-            err_set(&why, ERR_UNAVAILABLE, "VM %s on %s cannot be migrated yet: %s (%s)", m->vm,
-                    m->from, b.said, b.code);
+            err_set(&why, ERR_UNAVAILABLE, "VM %s on %s cannot be %s yet: %s (%s)", m->vm, m->from,
+                    plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
             hold_back(v, RECHECK_WAIT, why.msg);
             return true;
         }
@@ -446,6 +446,19 @@ static bool waits_for_link(const struct drive *v)
     return true;
 }
 
+/* A backup script can commit its overlay only to the same disk of the running VM. */
+static bool disturbs_backup(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    if (vm == NULL || (m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)))
+        return false;
+    for (size_t i = 0; i < vm->n_blockers; i++)
+        if (fit_blocker_code(vm->blockers[i]) == FIT_BACKUP)
+            return true;
+    return false;
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -471,6 +484,8 @@ bool leader_validate(const struct drive *v)
             return false;
         }
     }
+    if (disturbs_backup(v) && (leader_action_busy(v) || waits_for_job(v)))
+        return false;
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;
         return true;

@@ -171,7 +171,8 @@ int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to
     m->vms[move.vm].reach = REACH_ANY_SITE; /* as for skein migrate */
     if ((rc = add_refusals(m, &move, findings, err)) < 0)
         return rc;
-    add_lacks(m, &move, findings);
+    if (!is_refused(findings, "BACKUP")) /* a remedy for the overlay could damage the backup */
+        add_lacks(m, &move, findings);
     add_rest(rest, findings);
     return 0;
 }

@@ -1,10 +1,12 @@
 /* skein freeze, unfreeze, hold, except: signed orders that something is left alone, or let off, for
  * a time. */
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/orders/local_hold.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -36,19 +38,28 @@ static const char unfreeze_help[] =
 static const char hold_help[] =
     "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
     "       skein hold [--key FILE] --release VM\n"
-    "       skein hold --list [-o json]\n\n"
+    "       skein hold --list [-o json]\n"
+    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n"
+    "       skein hold --local --release VM\n\n"
     "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
     "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
     "override the hold.\n\n"
     "VM is a name or a UUID. Requires the operator, approver or admin role. Only the user who\n"
-    "created a hold, or an admin, can release it.\n\n" SIGN_HELP
+    "created a hold, or an admin, can release it.\n\n"
+    "A local hold is for backup scripts on the VM's host. It needs access to libvirt, but no key.\n"
+    "No plan overrides a local hold. A VM that got an overlay while it was running waits in the\n"
+    "same way, until the overlay is committed.\n\n" SIGN_HELP
     "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365 days)\n"
     "  --release               end the hold\n"
-    "  --list                  list the active holds\n"
+    "  --list                  list the active holds, without the local ones\n"
+    "  --local                 set or release a local hold\n"
+    "  --ignore-overlays       with --local: let the VM migrate with its current overlays for\n"
+    "                          TIME; use this only if no backup is running\n"
     "  -o json                 print the agent's response\n\n"
     "Examples:\n"
     "  skein hold --key olga.key --for 2h --reason \"vendor is debugging\" db1\n"
-    "  skein hold --key olga.key --release db1\n";
+    "  skein hold --key olga.key --release db1\n"
+    "  skein hold --local --for 4h --reason \"nightly backup\" db1\n";
 
 static const char except_help[] =
     "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
@@ -189,14 +200,47 @@ static json_t *timed(const char *type, const char *end, int64_t seconds)
                        : json_pack("{s:s}", "type", end);
 }
 
+/* seconds is 0 for a release. */
+static int hold_locally(const struct cli *cli, int64_t seconds, const char *reason,
+                        bool ignores_overlays)
+{
+    const char *vm = cli->operands[0];
+    msec until = (args_now() / 1000 + seconds + 1) * 1000;
+    char time[TIME_TEXT_SIZE];
+    struct err err = {0};
+    int rc;
+    if (seconds == 0)
+        rc = local_hold_release(vm, &err);
+    else if (ignores_overlays)
+        rc = local_hold_ignore_overlays(vm, until, &err);
+    else
+        rc = local_hold_set(vm, until, reason, &err);
+    if (rc < 0)
+        return cli_failed(&err);
+    time_format(until, time);
+    _cleanup_json_ json_t *result =
+        json_pack("{s:o?, s:s?}", "vm", json_string(vm), "until", seconds > 0 ? time : NULL);
+    if (cli->format == CLI_JSON)
+        cli_print_json(result);
+    else if (seconds == 0)
+        printf("%s has no local hold any more\n", vm);
+    else if (ignores_overlays)
+        printf("%s can migrate with its current overlays until %s\n", vm, time);
+    else
+        printf("%s is held on this host until %s\n", vm, time);
+    return 0;
+}
+
 int cmd_hold(int argc, char **argv)
 {
     struct sign_args sign = {0};
     const char *time = NULL;
-    bool lists = false, release = false;
+    bool lists = false, release = false, local = false, ignores_overlays = false;
     const struct cli_option options[] = {SIGN_OPTIONS(sign),
                                          {"for", '\0', NULL, &time},
                                          {"release", '\0', &release, NULL},
+                                         {"local", '\0', &local, NULL},
+                                         {"ignore-overlays", '\0', &ignores_overlays, NULL},
                                          {"list", '\0', &lists, NULL},
                                          {0}};
     struct cli cli = {.command = "hold", .help = hold_help, .formats = CLI_JSON};
@@ -206,6 +250,10 @@ int cmd_hold(int argc, char **argv)
     int rc = cli_parse(&cli, argc, argv, options, 0, 1);
     if (rc != CLI_GO)
         return rc;
+    if (ignores_overlays && (!local || time == NULL))
+        return cli_usage(&cli, "--ignore-overlays needs --local and --for TIME");
+    if (local && lists)
+        return cli_usage(&cli, "local holds have no list; skein doctor VM HOST shows a VM's hold");
     if (lists)
         return list(&cli, "/v1/holds", "holds", "vm");
     if (cli.n_operands == 0)
@@ -214,6 +262,8 @@ int cmd_hold(int argc, char **argv)
         return cli_usage(&cli, "specify either --for TIME or --release");
     if (!release && duration_parse("--for", time, HOLD_MAX_S, &seconds, &err) < 0)
         return cli_usage(&cli, "%s", err.msg);
+    if (local)
+        return hold_locally(&cli, seconds, sign.reason, ignores_overlays);
     if ((rc = sign_check(&cli, &sign)) != 0)
         return rc;
     if (order_vm(&cli, &sign, timed("hold", "release", seconds), "/v1/holds", &answer, &err) < 0)

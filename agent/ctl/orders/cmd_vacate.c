@@ -107,6 +107,8 @@ static msec patience(const json_t *record)
     {
         if (strcmp(text_or(one, "code", ""), fit_code_name(FIT_BACK_OFF)) == 0)
             return INT64_MAX; /* its move has failed, and will be tried again */
+        if (strcmp(text_or(one, "code", ""), fit_code_name(FIT_BACKUP)) == 0)
+            return INT64_MAX; /* the backup may end before the timeout */
     }
     return i >= json_array_size(json_object_get(record, "vms")) ? BLOCKED_MS : IDLE_MS;
 }
@@ -133,7 +135,7 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
         if (left != said)
             printf("%s: %zu VMs left\n", host, left);
         fflush(stdout);
-        if (left != said || number_at(record, "moving") > 0)
+        if (left != said || number_at(record, "moving") > 0 || patience(record) == INT64_MAX)
             moved = now;
         said = left;
         if (left == 0 && number_at(record, "moving") == 0)

@@ -6,6 +6,7 @@
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/local_hold.h"
 
 #define STUCK_MS 20000   /* nothing moves, nothing is planned: what stays cannot move for now */
 #define PLANNED_MS 45000 /* for a plan to come */
@@ -21,6 +22,7 @@ struct watch {
     struct plan_follower *follower; /* of it; owned */
     char *said;                     /* last line about the hosts; owned */
     msec idle_since;                /* mono; 0: something goes on */
+    msec backup_since;              /* mono; 0: the drain is not waiting for a backup */
 };
 
 /* ---- what is seen in one look ---- */
@@ -32,6 +34,7 @@ struct seen {
     size_t bound;     /* of those VMs: may not be skipped */
     const char *plan; /* the oldest plan that has not ended: id ... */
     const char *state;
+    const char *backup; /* why one of the VMs waits for its backup; NULL: none does */
 };
 
 /* Is the drain done without this VM, if it cannot move? */
@@ -60,6 +63,11 @@ static void add_record(struct seen *s, json_t *record)
     json_array_foreach(json_object_get(record, "vms"), i, vm)
     {
         s->bound += !may_stay(record, vm);
+    }
+    json_array_foreach(json_object_get(record, "blocked"), i, vm)
+    {
+        if (strcmp(text_or(vm, "code", ""), "BACKUP") == 0)
+            s->backup = text_or(vm, "message", "a VM is being backed up");
     }
     s->taken_back =
         s->taken_back || (strcmp(state, "draining") != 0 && strcmp(state, "maintenance") != 0);
@@ -166,11 +174,33 @@ static void say_seen(struct watch *w, const struct seen *s)
                  SHELL("skein plan approve %s", s->plan));
     else if (s->vms > s->blocked)
         buf_adds(&line, "; planning");
+    else if (s->backup != NULL)
+        buf_addf(&line, "; waiting for a backup (%s)", s->backup);
     say(w, line.data);
     buf_done(&line);
 }
 
 /* ---- is it over? ---- */
+
+/* Adds the backup that the drain has waited for to the error. */
+static int name_backup(const struct seen *s, struct err *err)
+{
+    if (s->backup == NULL)
+        return -(int)err->code;
+    return err_wrap(err, "a backup has not finished (%s)", s->backup);
+}
+
+/* A backup ends by itself, so the command waits longer for it than for another obstacle. */
+static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, msec now)
+{
+    if (s->backup == NULL || s->bound == 0) {
+        w->backup_since = 0;
+        return false;
+    }
+    if (w->backup_since == 0)
+        w->backup_since = now;
+    return now - w->backup_since < MAX(limit, (msec)BACKUP_WAIT_MS);
+}
 
 static int stays(const struct seen *s, struct err *err)
 {
@@ -185,15 +215,16 @@ static int stays(const struct seen *s, struct err *err)
                 buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "vm", "?"));
         }
     }
-    return err_set(err, ERR_CONFLICT,
-                   "%zu VM%s cannot move for now: %.400s. The drain continues, and migrates the "
-                   "remaining VMs when possible; try: skein drain --dry-run",
-                   s->bound, s->bound == 1 ? "" : "s", names.data != NULL ? names.data : "?");
+    err_set(err, ERR_CONFLICT,
+            "%zu VM%s cannot move for now: %.400s. The drain continues, and migrates the "
+            "remaining VMs when possible; try: skein drain --dry-run",
+            s->bound, s->bound == 1 ? "" : "s", names.data != NULL ? names.data : "?");
+    return name_backup(s, err);
 }
 
 /* 1: over, and well; 0: not yet; negative: over otherwise. */
 static int judge(struct watch *w, const struct seen *s, enum drain_until until, msec begun,
-                 struct err *err)
+                 msec limit, struct err *err)
 {
     bool quiet = s->moving == 0 && s->plans == 0;
     msec now = follow_now();
@@ -208,7 +239,8 @@ static int judge(struct watch *w, const struct seen *s, enum drain_until until, 
         w->idle_since = 0;
         return 0;
     }
-    if (w->idle_since == 0)
+    bool is_backing_up = until != DRAIN_PLANNED && waits_for_backup(w, s, limit, now);
+    if (w->idle_since == 0 || is_backing_up)
         w->idle_since = now;
     /* All are known to be blocked; or nothing came of any planning for long. */
     bool known = s->blocked >= s->vms;
@@ -238,12 +270,14 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
                 say_seen(w, &s);
             json_decref(*ret);
             *ret = json_incref(s.records);
-            if ((rc = judge(w, &s, until, begun, err)) != 0)
+            if ((rc = judge(w, &s, until, begun, limit, err)) != 0)
                 return MIN(rc, 0);
         }
-        if (limit > 0 && follow_now() - begun >= limit)
-            return err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues",
-                           s.vms, (long long)limit / 1000);
+        if (limit > 0 && follow_now() - begun >= limit) {
+            err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues", s.vms,
+                    (long long)limit / 1000);
+            return name_backup(&s, err);
+        }
         follow_pause();
     }
 }

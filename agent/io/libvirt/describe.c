@@ -12,6 +12,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -390,6 +391,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     }
     describe_devices(dom, pools, d, libvirt);
     state_describe(dom, text, home, pools, d);
+    backup_describe(dom, text, !pools->far, d->vm);
     needs_done(&n);
 }
 
@@ -439,6 +441,7 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err)
         s.d.vm->manager = xstrdup("Pacemaker");
     pacemaker_done(&p);
     contents_require(s.host, s.d.vm);
+    backup_hide_other_blockers(s.d.vm);
     *ret = s;
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "agent/io/host/image.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -298,7 +299,8 @@ int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move 
         return leftovers_release(lv, call.conn, move, err);
     if (kind == HV_DISK_TIDY && move->how.mode != MIGRATE_STORAGE)
         return disks_discard(call.conn, move->uuid, err);
-    if (libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
+    if (libvirt_domain(call.conn, move->uuid, &dom, err) < 0 ||
+        (kind == HV_DISK_COPY && backup_check(lv, dom, err) < 0))
         return -(int)err->code;
     return call_disk(call.conn, dom, kind, move, ret, err);
 }

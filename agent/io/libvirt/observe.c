@@ -15,6 +15,7 @@
 #include "agent/io/host/host_load.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/definition.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
@@ -566,6 +567,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     }
     contents_require(o->current, vm);
     fill_disks(o, k, vm);
+    backup_hide_other_blockers(vm);
     fill_numbers(k, r, vm);
     return vm;
 }

@@ -122,7 +122,7 @@ static bool snapshot_path_is_shared(const struct host_pools *pools, const char *
     return shared;
 }
 
-static int read_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
+int state_read_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
 {
     virDomainSnapshotPtr *list = NULL;
     int n = virDomainListAllSnapshots(dom, &list, 0);
@@ -150,7 +150,7 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
     if (virDomainSnapshotNum(dom, 0) <= 0)
         return;
     add_item(d->vm, ITEM_SNAPSHOTS);
-    if (read_snapshot_files(dom, &files, &err) < 0) {
+    if (state_read_snapshot_files(dom, &files, &err) < 0) {
         xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "the VM's snapshots cannot be checked (%.80s)",
                         err.msg);
         return;
@@ -382,9 +382,12 @@ void state_describe_job(virDomainPtr dom, Skein__VmDetail *vm)
     if (virDomainGetControlInfo(dom, &control, 0) < 0 || control.state != VIR_DOMAIN_CONTROL_OK ||
         libvirt_seen(dom, &seen, NULL) < 0 || !seen.job || seen.job_name[0] == '\0')
         return;
-    xml_add_blocker(vm, strcmp(seen.job_name, HV_JOB_BACKUP) == 0 ? "BACKUP" : "JOB_RUNS",
-                    "wait for the job to finish, or abort it (virsh domjobabort {vm})",
-                    "a %s job is running", seen.job_name);
+    if (strcmp(seen.job_name, HV_JOB_BACKUP) == 0)
+        xml_add_blocker(vm, "BACKUP", "wait for the backup to finish", "a backup job is running");
+    else
+        xml_add_blocker(vm, "JOB_RUNS",
+                        "wait for the job to finish, or abort it (virsh domjobabort {vm})",
+                        "a %s job is running", seen.job_name);
 }
 
 /* ---- the destination ---- */

@@ -4,6 +4,7 @@
 #ifndef SKEIN_AGENT_IO_LIBVIRT_STATE_H
 #define SKEIN_AGENT_IO_LIBVIRT_STATE_H
 
+#include "agent/io/definition/state.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
@@ -18,6 +19,9 @@ void state_describe(virDomainPtr dom, const char *text, const Skein__HostCapabil
 
 /* Adds a blocker if a job other than a migration is running on the VM. */
 void state_describe_job(virDomainPtr dom, Skein__VmDetail *vm);
+
+/* Adds the files of all snapshots of the VM (see state_snapshot_files()). */
+int state_read_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err);
 
 /* Returns true if the VM has a blocker with this code. */
 bool state_is_blocked_by(const Skein__VmDetail *vm, enum fit_code code);

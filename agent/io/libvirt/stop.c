@@ -1,18 +1,22 @@
 /* libvirt/stop.c - a VM stops where it is: asked to shut down, or saved to disk. */
+#include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/libvirt.h"
 
 /* The domain, if it runs and would be left behind as a definition. */
-static int running_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, struct err *err)
+static int running_domain(const struct libvirt_call *call, const char *uuid, virDomainPtr *ret,
+                          struct err *err)
 {
     struct hv_seen seen;
     _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_domain(conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
+    if (libvirt_domain(call->conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
         return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
                        seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
+    if (backup_check(call->lv, dom, err) < 0) /* the script could not commit its overlay */
+        return -(int)err->code;
     *ret = TAKE_PTR(dom);
     return 0;
 }
@@ -22,7 +26,7 @@ int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
     if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        running_domain(call.conn, uuid, &dom, err) < 0)
+        running_domain(&call, uuid, &dom, err) < 0)
         return -(int)err->code;
     return virDomainShutdown(dom) < 0 ? libvirt_error(err, "asking VM %s to shut down", uuid) : 0;
 }
@@ -32,7 +36,7 @@ int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
     if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        running_domain(call.conn, uuid, &dom, err) < 0)
+        running_domain(&call, uuid, &dom, err) < 0)
         return -(int)err->code;
     return virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0
                ? libvirt_error(err, "saving VM %s", uuid)

@@ -1,7 +1,9 @@
-/* The XML of snapshots, UEFI variables, network filters and networks. */
+/* The XML of snapshots, UEFI variables, network filters, networks and backups. */
 #include "tests/lib/test.h"
 
 #include "agent/io/definition/state.h"
+#include "agent/io/definition/xml_backup.h"
+#include "proto/local_hold.h"
 
 static void assert_nvram(const char *os, const char *expected)
 {
@@ -87,6 +89,78 @@ static void networks_differ_in_isolation_and_vlan_only(void **state _unused_)
     assert_false(networks_agree("<port isolated='yes'/>", ""));
 }
 
+#define NOW ((msec)1893456000000) /* 2030-01-01T00:00:00Z */
+#define DISK(index, rest)                                                                          \
+    "<disk><source file='/top' index='" index "'/><target dev='vda'/>" rest "</disk>"
+#define BELOW(index, rest)                                                                         \
+    "<backingStore index='" index "'><source file='/" index "'/>" rest "</backingStore>"
+#define END "<backingStore/>"
+#define HOLD(attributes) "<s:hold xmlns:s='" LOCAL_HOLD_URI "' " attributes "/>"
+#define IGNORE(until, index)                                                                       \
+    "<s:ignore xmlns:s='" LOCAL_OVERLAYS_URI "' until='" until "' last_index='" index "'/>"
+
+static struct backup_xml parse_backup(const char *metadata, const char *disks)
+{
+    struct backup_xml b;
+    struct err err;
+    _cleanup_(freep) char *xml =
+        xasprintf("<domain><metadata>%s</metadata><devices>%s</devices></domain>", metadata, disks);
+    assert_ok(backup_xml_parse(xml, NOW, &b, &err), &err);
+    return b;
+}
+
+static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
+{
+    static const struct {
+        const char *metadata, *disks;
+        const char *backing; /* of the one overlay that is found; NULL: none is */
+    } cases[] = {
+        {"", DISK("1", END), NULL},
+        {"", DISK("1", BELOW("2", BELOW("3", END))), NULL}, /* a linked clone */
+        {"", DISK("9", BELOW("10", END)), NULL},            /* numbers, not texts */
+        {"", DISK("", BELOW("", END)), NULL},               /* shut off */
+        {"", DISK("2", BELOW("1", END)), "/1"},
+        {"", DISK("3", BELOW("1", BELOW("2", END))), "/1"}, /* a backup of a linked clone */
+        {"", DISK("1", END) DISK("10", BELOW("9", END)), "/9"},
+        {"", DISK("2", BELOW("1", END) "<transient/>"), NULL},
+        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("2", BELOW("1", END)), NULL},
+        {IGNORE("2029-12-31T23:00:00Z", "2"), DISK("2", BELOW("1", END)), "/1"},
+        {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("3", BELOW("2", BELOW("1", END))), "/2"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(backup_xml_done) struct backup_xml b =
+            parse_backup(cases[i].metadata, cases[i].disks);
+        assert_int_equal(b.n_overlays, cases[i].backing != NULL);
+        if (cases[i].backing == NULL)
+            continue;
+        assert_string_equal(b.overlays[0].path, "/top");
+        assert_string_equal(b.overlays[0].backing, cases[i].backing);
+    }
+}
+
+static void a_local_hold_lasts_until_its_time(void **state _unused_)
+{
+    static const struct {
+        const char *metadata;
+        bool is_held;
+    } cases[] = {
+        {"", false},
+        {HOLD("until='2030-01-01T00:00:01Z'"), true},
+        {HOLD("until='2030-01-01T00:00:00Z'"), false},
+        {HOLD("until='soon'"), true},
+        {HOLD(""), true},
+        {"<s:hold xmlns:s='https://example.org/other'/>", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(backup_xml_done) struct backup_xml b = parse_backup(cases[i].metadata, "");
+        assert_int_equal(b.is_held, cases[i].is_held);
+    }
+    _cleanup_(backup_xml_done) struct backup_xml b = parse_backup(HOLD("reason='a; b'"), "");
+    assert_string_equal(b.hold_reason, "a, b");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -94,6 +168,8 @@ int main(void)
         cmocka_unit_test(a_snapshot_needs_its_memory_and_all_writable_layers),
         cmocka_unit_test(a_filter_includes_the_filters_it_refers_to_but_no_uuid),
         cmocka_unit_test(networks_differ_in_isolation_and_vlan_only),
+        cmocka_unit_test(only_an_overlay_that_was_added_later_is_found),
+        cmocka_unit_test(a_local_hold_lasts_until_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

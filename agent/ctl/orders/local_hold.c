@@ -1,0 +1,135 @@
+#include "agent/ctl/orders/local_hold.h"
+
+#include <stdlib.h>
+
+#include "agent/ctl/common/run.h"
+#include "proto/base/process.h"
+#include "proto/base/tidy.h"
+#include "proto/base/util.h"
+#include "proto/local_hold.h"
+
+#define REASON_MAX 200
+#define ARGUMENTS_MAX 16
+#define NO_SUCH_PROGRAM 127 /* the exit status, see run_end() */
+
+/* arguments ends with NULL. ret_out may be NULL. */
+static int virsh(const char *const arguments[], char **ret_out, struct err *err)
+{
+    const char *uri = getenv("LIBVIRT_DEFAULT_URI");
+    const char *argv[ARGUMENTS_MAX] = {"virsh", "-q", "-c", uri != NULL ? uri : "qemu:///system"};
+    _cleanup_(freep) char *errors = NULL;
+    struct run run;
+    for (size_t i = 0; arguments[i] != NULL; i++)
+        argv[4 + i] = arguments[i];
+    if (run_start(argv, NULL, 0, &run, err) < 0)
+        return -(int)err->code;
+    int status = run_end(&run, ret_out, &errors);
+    if (status == NO_SUCH_PROGRAM)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "a local hold needs virsh; install libvirt-clients (RHEL: libvirt-client)");
+    if (status != 0)
+        return err_set(err, ERR_HYPERVISOR, "virsh %s: %s", arguments[0],
+                       process_last_line(errors));
+    return 0;
+}
+
+static int read_definition(const char *vm, char **ret, struct err *err)
+{
+    if (virsh((const char *const[]){"dumpxml", "--domain", vm, NULL}, ret, err) == 0)
+        return 0;
+    if (err->code == ERR_UNSUPPORTED)
+        return -(int)err->code;
+    return err_wrap(err, "cannot find VM %s on this host (skein vms shows its host)", vm);
+}
+
+/* libvirt gives only a running VM an ID, in the first line of its definition. */
+static bool is_running(const char *definition)
+{
+    const char *id = strstr(definition, " id='");
+    return id != NULL && id < strchrnul(definition, '\n');
+}
+
+/* scope is "--live" or "--config". element NULL removes the metadata. */
+static int write_metadata(const char *vm, const char *uri, const char *scope, const char *element,
+                          struct err *err)
+{
+    const char *const set[] = {"metadata", "--domain", vm,      "--uri", uri, scope,
+                               "--key",    "skein",    "--set", element, NULL};
+    const char *const remove[] = {"metadata", "--domain", vm,         "--uri",
+                                  uri,        scope,      "--remove", NULL};
+    return virsh(element != NULL ? set : remove, NULL, err);
+}
+
+/* The persistent definition gets the hold too, so that the hold survives a restart of the VM. */
+static int write_hold(const char *vm, const char *element, struct err *err)
+{
+    _cleanup_(freep) char *definition = NULL;
+    struct err ignored; /* a transient VM has no persistent definition */
+    if (read_definition(vm, &definition, err) < 0)
+        return -(int)err->code;
+    if (!is_running(definition))
+        return write_metadata(vm, LOCAL_HOLD_URI, "--config", element, err);
+    if (write_metadata(vm, LOCAL_HOLD_URI, "--live", element, err) < 0)
+        return err_wrap(err, "cannot change the hold of VM %s, which may be migrating", vm);
+    write_metadata(vm, LOCAL_HOLD_URI, "--config", element, &ignored);
+    return 0;
+}
+
+static void add_attribute(struct buf *b, const char *name, const char *value)
+{
+    buf_addf(b, " %s='", name);
+    for (; *value != '\0'; value++) {
+        if (strchr("<>&'\"", *value) != NULL)
+            buf_addf(b, "&#%d;", *value);
+        else
+            buf_add(b, value, 1);
+    }
+    buf_adds(b, "'");
+}
+
+int local_hold_set(const char *vm, msec until, const char *reason, struct err *err)
+{
+    char time[TIME_TEXT_SIZE];
+    _cleanup_(buf_done) struct buf element = {0};
+    time_format(until, time);
+    buf_addf(&element, "<hold until='%s'", time);
+    if (reason != NULL) {
+        _cleanup_(freep) char *label = text_label(reason, REASON_MAX);
+        add_attribute(&element, "reason", label);
+    }
+    buf_adds(&element, "/>");
+    return write_hold(vm, element.data, err);
+}
+
+int local_hold_release(const char *vm, struct err *err)
+{
+    return write_hold(vm, NULL, err);
+}
+
+/* The highest number that libvirt has given to an image. Controllers have an index too. */
+static unsigned long last_image_index(const char *definition)
+{
+    static const char attribute[] = " index='";
+    unsigned long last = 0;
+    for (const char *at = definition; (at = strstr(at + 1, attribute)) != NULL;) {
+        const char *element = memrchr(definition, '<', (size_t)(at - definition));
+        if (element != NULL && strncmp(element, "<source ", strlen("<source ")) == 0)
+            last = MAX(last, strtoul(at + strlen(attribute), NULL, 10));
+    }
+    return last;
+}
+
+int local_hold_ignore_overlays(const char *vm, msec until, struct err *err)
+{
+    char time[TIME_TEXT_SIZE];
+    _cleanup_(freep) char *definition = NULL;
+    if (read_definition(vm, &definition, err) < 0)
+        return -(int)err->code;
+    if (!is_running(definition))
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is shut off, so its overlays do not count as a backup", vm);
+    time_format(until, time);
+    _cleanup_(freep) char *element =
+        xasprintf("<ignore until='%s' last_index='%lu'/>", time, last_image_index(definition));
+    return write_metadata(vm, LOCAL_OVERLAYS_URI, "--live", element, err);
+}

@@ -1,0 +1,125 @@
+#include "agent/io/definition/xml_backup.h"
+
+#include "agent/io/definition/xml_priv.h"
+#include "proto/base/quantity.h"
+#include "proto/base/tidy.h"
+#include "proto/local_hold.h"
+
+#define REASON_MAX 60 /* bytes; the reason becomes part of a blocker */
+
+static node_t find_metadata(node_t root, const char *uri)
+{
+    node_t metadata = xml_child(root, "metadata");
+    if (metadata == NULL)
+        return NULL;
+    for (node_t n = metadata->children; n != NULL; n = n->next)
+        if (n->type == XML_ELEMENT_NODE && n->ns != NULL &&
+            xml_text_is((const char *)n->ns->href, uri))
+            return n;
+    return NULL;
+}
+
+static bool read_until(node_t element, msec *ret)
+{
+    _xml_text_ text = xml_attr(element, "until");
+    return text != NULL &&
+           quantity_parse_time(text, (struct time_rules){.date_means_end = true}, ret, NULL) == 0;
+}
+
+/* Returns 0 if the attribute is missing. libvirt's numbers start at 1. */
+static uint64_t read_number(node_t element, const char *name)
+{
+    uint64_t number;
+    _xml_text_ text = xml_attr(element, name);
+    if (text == NULL || !xml_number(text, UINT32_MAX, &number))
+        return 0;
+    return number;
+}
+
+/* A script wanted the VM held, so a hold whose time cannot be parsed lasts until its release. */
+static void read_hold(node_t root, msec now, struct backup_xml *ret)
+{
+    node_t hold = find_metadata(root, LOCAL_HOLD_URI);
+    if (hold == NULL)
+        return;
+    if (!read_until(hold, &ret->hold_until))
+        ret->hold_until = TIME_MAX;
+    ret->is_held = ret->hold_until > now;
+    _xml_text_ reason = xml_attr(hold, "reason");
+    if (reason == NULL || reason[0] == '\0')
+        return;
+    ret->hold_reason = text_label(reason, REASON_MAX);
+    for (char *c = ret->hold_reason; (c = strchr(c, ';')) != NULL;)
+        *c = ','; /* a semicolon would begin the blocker's remedy */
+}
+
+static uint64_t last_ignored_index(node_t root, msec now)
+{
+    msec until;
+    node_t ignore = find_metadata(root, LOCAL_OVERLAYS_URI);
+    if (!read_until(ignore, &until) || until <= now)
+        return 0;
+    return read_number(ignore, "last_index");
+}
+
+/* layer is a <disk> or a <backingStore>. */
+static uint64_t index_of(node_t layer)
+{
+    if (xml_is(layer, "disk"))
+        return read_number(xml_child(layer, "source"), "index");
+    return read_number(layer, "index");
+}
+
+static char *path_of(node_t layer)
+{
+    _xml_text_ file = xml_attr(xml_child(layer, "source"), "file");
+    _xml_text_ device = xml_attr(xml_child(layer, "source"), "dev");
+    if (file != NULL)
+        return xstrdup(file);
+    return device != NULL ? xstrdup(device) : NULL;
+}
+
+static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml *ret)
+{
+    _cleanup_(freep) char *target = xml_clean_attr(xml_child(disk, "target"), "dev");
+    /* libvirt itself adds an overlay to a transient disk after QEMU has started. */
+    if (target == NULL || xml_child(disk, "readonly") != NULL ||
+        xml_child(disk, "transient") != NULL)
+        return;
+    for (node_t layer = disk, below; (below = xml_child(layer, "backingStore")) != NULL;
+         layer = below) {
+        uint64_t index = index_of(layer), backing_index = index_of(below);
+        if (backing_index == 0 || index < backing_index || index <= last_ignored ||
+            ret->n_overlays >= XML_ITEMS_MAX)
+            continue;
+        ret->overlays = xrealloc(ret->overlays, ret->n_overlays + 1, sizeof *ret->overlays);
+        ret->overlays[ret->n_overlays++] =
+            (struct backup_overlay){xstrdup(target), path_of(layer), path_of(below)};
+    }
+}
+
+int backup_xml_parse(const char *text, msec now, struct backup_xml *ret, struct err *err)
+{
+    _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
+    if (xml_parse("domain", text, "domain", &doc, err) < 0)
+        return -(int)err->code;
+    node_t root = xmlDocGetRootElement(doc);
+    uint64_t last_ignored = last_ignored_index(root, now);
+    *ret = (struct backup_xml){0};
+    read_hold(root, now, ret);
+    foreach (disk, xml_child(root, "devices"), "disk")
+        read_overlays(disk, last_ignored, ret);
+    return 0;
+}
+
+void backup_xml_done(struct backup_xml *b)
+{
+    for (size_t i = 0; i < b->n_overlays; i++) {
+        free(b->overlays[i].target);
+        free(b->overlays[i].path);
+        free(b->overlays[i].backing);
+    }
+    free(b->overlays);
+    free(b->hold_reason);
+    *b = (struct backup_xml){0};
+}

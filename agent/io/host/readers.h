@@ -1,0 +1,12 @@
+/* readers.h - finds programs that have a disk image open, such as a backup tool. */
+#ifndef SKEIN_AGENT_IO_HOST_READERS_H
+#define SKEIN_AGENT_IO_HOST_READERS_H
+
+#include <stdbool.h>
+
+/* Returns true if a process has the file open. This process and the emulators of VMs do not count.
+ * The function compares paths in /proc, so a file system that hangs does not block it. A file that
+ * was opened through a symbolic link is found only by its real path. */
+bool readers_exist(const char *path);
+
+#endif

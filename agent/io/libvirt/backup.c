@@ -1,0 +1,102 @@
+#include "agent/io/libvirt/backup.h"
+
+#include "agent/core/base/hv_needs.h"
+#include "agent/io/base/clock.h"
+#include "agent/io/definition/xml_backup.h"
+#include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/readers.h"
+#include "agent/io/libvirt/state.h"
+#include "planner/core/constraints/fit.h"
+#include "proto/codec.h"
+
+/* The remedies name no command that changes the VM, because Skein cannot know whether the script is
+ * still running. */
+#define REMEDY "wait for the backup to finish (if none is running, see skein hold --help)"
+
+/* An overlay that belongs to a libvirt snapshot can be permanent, and migrates with the snapshot's
+ * metadata. It counts as a backup only while a program reads the file below it. */
+static bool is_backup(const struct backup_overlay *overlay, const struct state_strings *snapshots,
+                      bool is_local)
+{
+    if (overlay->path == NULL || !hv_has(snapshots->items, snapshots->n, overlay->path))
+        return true;
+    return is_local && overlay->backing != NULL && readers_exist(overlay->backing);
+}
+
+static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct backup_xml *b,
+                                                 bool is_local)
+{
+    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
+    struct err ignored; /* without the list, every overlay counts */
+    if (b->n_overlays > 0)
+        state_read_snapshot_files(dom, &snapshots, &ignored);
+    for (size_t i = 0; i < b->n_overlays; i++)
+        if (is_backup(&b->overlays[i], &snapshots, is_local))
+            return &b->overlays[i];
+    return NULL;
+}
+
+static char *hold_evidence(const struct backup_xml *b)
+{
+    char until[TIME_TEXT_SIZE] = "its release";
+    if (b->hold_until < TIME_MAX)
+        time_format(b->hold_until, until);
+    return xasprintf("the VM has a local hold until %s (%s)", until,
+                     b->hold_reason != NULL ? b->hold_reason : "backup");
+}
+
+/* Returns NULL if nothing indicates a backup. The caller frees the text. */
+static char *find_evidence(virDomainPtr dom, const char *text, bool is_local)
+{
+    _cleanup_(backup_xml_done) struct backup_xml b = {0};
+    struct err ignored; /* a definition that cannot be parsed is a blocker by itself */
+    if (backup_xml_parse(text, clock_wall(), &b, &ignored) < 0)
+        return NULL;
+    if (b.is_held)
+        return hold_evidence(&b);
+    const struct backup_overlay *overlay = find_overlay(dom, &b, is_local);
+    if (overlay == NULL)
+        return NULL;
+    return xasprintf("disk %.32s got an overlay while the VM was running, so a backup may be "
+                     "copying its backing file",
+                     overlay->target);
+}
+
+void backup_describe(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm)
+{
+    if (vm->manager != NULL) /* the manager knows its own snapshots and backups */
+        return;
+    _cleanup_(freep) char *evidence = find_evidence(dom, text, is_local);
+    if (evidence != NULL)
+        xml_add_blocker(vm, "BACKUP", REMEDY, "%s", evidence);
+}
+
+bool backup_hide_other_blockers(Skein__VmDetail *vm)
+{
+    size_t kept = 0;
+    if (vm->manager != NULL || !state_is_blocked_by(vm, FIT_BACKUP))
+        return false;
+    for (size_t i = 0; i < vm->n_blockers; i++) {
+        if (kept == 0 && fit_blocker_code(vm->blockers[i]) == FIT_BACKUP)
+            vm->blockers[kept++] = vm->blockers[i];
+        else
+            free(vm->blockers[i]);
+    }
+    vm->n_blockers = kept;
+    return true;
+}
+
+int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err)
+{
+    char uuid[VIR_UUID_STRING_BUFLEN];
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    if (text == NULL || virDomainGetUUIDString(dom, uuid) < 0)
+        return libvirt_error(err, "cannot read the VM's definition");
+    _cleanup_(freep) char *evidence = find_evidence(dom, text, libvirt_is_local(lv));
+    if (evidence == NULL)
+        return 0;
+    libvirt_forget(lv, uuid, false); /* the leader waits as soon as it sees the blocker */
+    return err_set_cause(err, ERR_UNAVAILABLE, "BACKUP",
+                         "BACKUP: VM \"%s\" must stay as it is: %s; " REMEDY, virDomainGetName(dom),
+                         evidence);
+}

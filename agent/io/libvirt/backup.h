@@ -1,0 +1,22 @@
+/* backup.h - a VM that is being backed up stays on its host.
+ *
+ * A backup script works on one host. If the VM leaves, the script cannot commit its overlay, and
+ * many scripts then delete the overlay that the VM still writes to. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_BACKUP_H
+#define SKEIN_AGENT_IO_LIBVIRT_BACKUP_H
+
+#include "agent/io/libvirt/libvirt.h"
+
+/* Adds the blocker BACKUP if the VM has a local hold or the overlay of a backup. text is the VM's
+ * current definition. is_local: the VM is on this machine. */
+void backup_describe(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm);
+
+/* If the VM is being backed up, removes its other blockers. Their remedies could damage the backup,
+ * and a permanent blocker would allow a drain to shut the VM down. Returns true in that case. */
+bool backup_hide_other_blockers(Skein__VmDetail *vm);
+
+/* Reads the definition again. Returns ERR_UNAVAILABLE, with the cause BACKUP, if the VM has a local
+ * hold or the overlay of a backup. */
+int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err);
+
+#endif
