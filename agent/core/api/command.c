@@ -3,12 +3,14 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
+#include "planner/core/model/blocker.h"
 #include "proto/canon.h"
 
 static const char *known(const char *name)
@@ -149,6 +151,20 @@ static int check_start(const struct api_context *c, const char *name, struct err
     return 0;
 }
 
+/* This comes before the checks of the disks, whose remedies could damage the backup. */
+static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
+{
+    struct blocker b;
+    const char *name = vm->name != NULL ? vm->name : vm->uuid;
+    for (size_t i = 0; i < vm->n_blockers; i++) {
+        blocker_read(vm->blockers[i], name, &b);
+        if (strcmp(b.code, "BACKUP") == 0)
+            return err_set_cause(err, ERR_CONFLICT, "BACKUP",
+                                 "BACKUP: VM %s cannot move now: %s; %s", name, b.said, b.remedy);
+    }
+    return 0;
+}
+
 /* A request for a move is answered at once where it is plain that there will be no plan. */
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
@@ -170,6 +186,8 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --accept-loss yet; upgrade their agents");
+    if (check_no_backup(vm, err) < 0)
+        return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)
         return check_copy(vote, &how, from, err) < 0 ? -(int)err->code
                                                      : check_disks(c, vm, &how, from, from, err);
@@ -187,6 +205,9 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     if (from == to)
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
                        vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);
+    if (how.mode == MIGRATE_OFFLINE &&
+        defined_twice_check_offline(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
+        return -(int)err->code;
     return check_mode(vm, &how, err) < 0 ? -(int)err->code
                                          : check_disks(c, vm, &how, from, to, err);
 }

@@ -9,6 +9,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"
+#include "agent/core/fleet/defined_twice.h"
 #include "agent/core/leader/placement_model.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/place.h"
@@ -245,10 +246,27 @@ static void finish(struct api_placements *p, struct api_context *c, const struct
     reserve_and_answer(p, c, job, answer);
 }
 
+/* Restricts the request to the host on which a VM with several definitions last ran. */
+static int restrict_start(const struct api_context *c, json_t *request, struct place_job *job,
+                          struct err *err)
+{
+    const char *to = json_string_value(json_object_get(request, "host")), *only;
+    if (defined_twice_check_start(c->view, state_ha(c->state), job->base->vms[job->existing].id, to,
+                                  &only, err) < 0)
+        return -(int)err->code;
+    if (only != NULL) {
+        job->only_host = model_find_host(job->base, only);
+        json_object_set_new(request, "host", json_string(only));
+    }
+    return 0;
+}
+
 static int begin_job(struct api_placements *p, struct api_context *c, struct model_base *base,
                      json_t *reserved, struct place_job *job, struct err *err)
 {
     int rc = place_job_init(base, p->queue[0].request, reserved, job, err);
+    if (rc == 0 && job->kind == PLACE_START)
+        rc = restrict_start(c, p->queue[0].request, job, err);
     if (rc < 0 || job->reserve_s == 0)
         return rc;
     if (!p->queue[0].may_reserve)

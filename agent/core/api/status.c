@@ -6,6 +6,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/base/health.h"
+#include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/quorum.h"
 #include "agent/core/fleet/remembered.h"
@@ -17,6 +18,7 @@
 #include "proto/canon.h"
 #include "proto/local_hold.h"
 
+#define NAMED_VMS 10   /* with a finding of their own, if many have the same problem */
 #define NAMED_HOSTS 10 /* in one line */
 
 /* about: the host, plan or policy; a code is said once of each. */
@@ -327,6 +329,42 @@ static void check_copies(const struct api_context *c, json_t *health)
     free(items);
 }
 
+/* Both hosts of a migration have the definition for a moment. */
+static bool is_in_running_plan(const struct api_context *c, const char *uuid)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(c->state, &plans); i-- > 0;)
+        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
+            if (plan_item_live(&plans[i]->items[k]) &&
+                strcmp(plans[i]->items[k].move->uuid, uuid) == 0)
+                return true;
+    return false;
+}
+
+static void check_definitions(const struct api_context *c, json_t *health)
+{
+    _cleanup_(freep) struct defined_twice *items = NULL;
+    size_t total, n = defined_twice_find(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
+    for (const struct defined_twice *d = items; d < items + n; d++) {
+        const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
+        if (is_in_running_plan(c, d->vm->uuid))
+            continue;
+        if (d->is_certain)
+            add_health(health, CHECK_DEFINED_TWICE, vm,
+                       "VM %s %s on %s, and has an outdated definition on %s", vm,
+                       d->vm->state == SKEIN__VM_STATE__VM_STOPPED ? "last ran" : "runs", d->host,
+                       d->other);
+        else
+            add_health(health, CHECK_DEFINED_TWICE, vm,
+                       "VM %s is defined on both %s and %s, and Skein does not start it, because "
+                       "it is not known where the VM last ran",
+                       vm, d->host, d->other);
+    }
+    if (total > NAMED_VMS)
+        add_health(health, CHECK_DEFINED_TWICE, "VM", "%zu more VMs are defined on two hosts",
+                   total - NAMED_VMS);
+}
+
 static void check_plan(const struct plan *plan, json_t *health)
 {
     for (size_t i = 0; i < plan->body->n_moves; i++) {
@@ -553,6 +591,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     api_check_hosts_reports(c, health);
     if (api_leads(c)) {
         check_copies(c, health);
+        check_definitions(c, health);
         put_managed(c, o);
         put_duty(c, o, health);
     }

@@ -77,6 +77,8 @@
       "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @")       \
     X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
       "on each of these hosts, run: skein sensors")                                                \
+    X(DEFINED_TWICE, "warning", "a VM is defined on two hosts",                                    \
+      "on the host with the outdated definition, run: virsh undefine --keep-nvram --keep-tpm @")   \
     X(RUNS_TWICE, "error", "a VM is running on two hosts",                                         \
       "on the host with the unwanted copy, run: virsh destroy @")                                  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \

@@ -618,7 +618,11 @@ bool view_prefers(const Skein__VmDetail *a, const struct view_host *a_host,
                   const Skein__VmDetail *b, const struct view_host *b_host)
 {
     int gain = state_weight(a) - state_weight(b);
-    return gain > 0 || (gain == 0 && a_host->detail_mono > b_host->detail_mono);
+    if (gain != 0)
+        return gain > 0;
+    if (a->last_run_ms != b->last_run_ms)
+        return a->last_run_ms > b->last_run_ms;
+    return a_host->detail_mono > b_host->detail_mono;
 }
 
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,

@@ -72,7 +72,8 @@ const struct view_host *view_at(const struct view *view, size_t i); /* sorted by
 const struct view_host *view_find(const struct view *view, const char *host);
 
 /* The VM's copy that counts: a running one before a paused, crashed or stopped one, then the one
- * seen last. A domain that is only being received never counts. NULL when it is nowhere. */
+ * that ran last, then the one seen last. A domain that is only being received never counts. NULL
+ * when it is nowhere. */
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
                                const struct view_host **ret_host);
 

@@ -6,6 +6,7 @@
  * starts. */
 #include <stdio.h>
 
+#include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/judge.h"
@@ -459,6 +460,16 @@ static bool disturbs_backup(const struct drive *v)
     return false;
 }
 
+/* A start that brings its own definition does not depend on the stored ones. */
+static int check_definitions(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const char *only;
+    if (m->definition_digest != NULL)
+        return 0;
+    return defined_twice_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -479,7 +490,7 @@ bool leader_validate(const struct drive *v)
         struct err why;
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;
-        if (leader_start_check(v, &why) < 0) {
+        if (check_definitions(v, &why) < 0 || leader_start_check(v, &why) < 0) {
             hold_back(v, why.code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
             return false;
         }

@@ -13,6 +13,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/cpu_rate.h"
 #include "agent/io/host/host_load.h"
+#include "agent/io/host/last_run.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/backup.h"
@@ -44,6 +45,7 @@ struct known {
     bool fetch;            /* the XML is out of date */
     unsigned id;           /* libvirt's number of this life; UINT_MAX while not running */
     bool was_running;      /* here: it cannot be incoming any more */
+    bool run_noted;        /* last_run_note() was called in this life */
     bool leaving;          /* a migration began, and has not been seen to end */
     bool autostart, persistent;
     char unreadable[128]; /* why its definition cannot be read; "" */
@@ -84,7 +86,8 @@ struct observer {
     struct host_load load;
     struct counter_rate load_clock; /* paces the sampling of the VMs' loads */
     bool local, samples_load;
-    msec dirty_at; /* of any VM: one at a time */
+    const char *state_dir; /* borrowed from struct libvirt; or NULL */
+    msec dirty_at;         /* of any VM: one at a time */
     msec capability_at, resources_at;
     uint64_t contents_stamp; /* when current was read */
     int64_t huge_pools_kib;  /* when capability was read */
@@ -211,6 +214,7 @@ static void known_forget_absent(struct observer *o)
             continue;
         }
         known_note_ports(o, &o->vms[i]);
+        last_run_forget(o->state_dir, o->vms[i].uuid);
         known_done(&o->vms[i]);
     }
     o->n_vms = kept;
@@ -406,7 +410,7 @@ static void known_refresh(struct observer *o, struct known *k, virDomainPtr dom,
     if (anew) {
         known_note_ports(o, k);
         k->fetch = true;
-        k->was_running = false;
+        k->was_running = k->run_noted = false;
         k->dirty_at = 0;
         k->cpu = (struct cpu_rate){0};
         k->load = (struct vm_load){0};
@@ -537,6 +541,19 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     return vm;
 }
 
+/* A later run begins later, so one note for each run orders the runs on different hosts. */
+static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDetail *vm)
+{
+    bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
+    if (runs && !k->run_noted) {
+        last_run_note(o->state_dir, k->uuid);
+        k->run_noted = true;
+    } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+        vm->last_run_ms = (uint64_t)last_run_read(o->state_dir, k->uuid);
+        vm->has_last_run_ms = vm->last_run_ms > 0;
+    }
+}
+
 static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
                                     const virDomainStatsRecord *r, int state, int reason)
 {
@@ -568,6 +585,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     contents_require(o->current, vm);
     fill_disks(o, k, vm);
     backup_hide_other_blockers(vm);
+    fill_last_run(o, k, vm);
     fill_numbers(k, r, vm);
     return vm;
 }
@@ -694,6 +712,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     detail->summary = xmalloc(sizeof *detail->summary);
     skein__host_summary__init(detail->summary);
     o->local = libvirt_is_local(lv);
+    o->state_dir = lv->state_dir;
     if (o->local)
         host_load_read(&o->load, clock_mono(), detail->summary);
     if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||

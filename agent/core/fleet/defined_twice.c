@@ -1,0 +1,184 @@
+#include "agent/core/fleet/defined_twice.h"
+
+#include "agent/core/fleet/remembered.h"
+#include "proto/base/shell.h"
+
+static bool is_shut_off(const Skein__VmDetail *vm)
+{
+    return vm->has_state && vm->state == SKEIN__VM_STATE__VM_STOPPED;
+}
+
+static const char *label_of(const Skein__VmDetail *vm)
+{
+    return vm->name != NULL ? vm->name : vm->uuid;
+}
+
+/* After a restart by HA, the old host removes its definition by itself. */
+static bool is_superseded(const struct ha *ha, const char *uuid, const char *host)
+{
+    const Skein__VmRecord *record = ha_vm(ha, uuid);
+    return record != NULL && ha_is_superseded(record, host);
+}
+
+/* The hosts' own times rely on their clocks, and an older agent reports no time. The inventory
+ * names a host also for a VM that has never been seen running. Both sources must therefore agree.
+ */
+static bool last_ran_on(const struct ha *ha, const Skein__VmDetail *vm, const char *host)
+{
+    const Skein__VmRecord *record = ha_vm(ha, vm->uuid);
+    return vm->last_run_ms > 0 && (record == NULL || strcmp(record->host, host) == 0);
+}
+
+/* Returns false if only one host has the VM. */
+static bool examine(const struct view *view, const struct ha *ha, const char *uuid,
+                    struct defined_twice *ret)
+{
+    const struct view_host *host;
+    const Skein__VmDetail *vm = view_vm(view, uuid, &host);
+    for (size_t i = 0; vm != NULL && i < view_count(view); i++) {
+        const struct view_host *other = view_at(view, i);
+        const Skein__VmDetail *copy = view_vm_on(view, other->name, uuid);
+        if (other == host || copy == NULL || !is_shut_off(copy) ||
+            is_superseded(ha, uuid, other->name))
+            continue;
+        *ret = (struct defined_twice){vm, host->name, other->name,
+                                      !is_shut_off(vm) || last_ran_on(ha, vm, host->name)};
+        return true;
+    }
+    return false;
+}
+
+/* ---- all VMs ---- */
+
+struct definition {
+    const char *uuid;
+    const struct view_host *host;
+    bool has_twin;
+};
+
+static int by_uuid(const void *a, const void *b)
+{
+    return strcmp(((const struct definition *)a)->uuid, ((const struct definition *)b)->uuid);
+}
+
+static bool is_listed(const struct view_host *host, const Skein__VmDetail *vm)
+{
+    return !host->gone && vm->uuid != NULL && vm->manager == NULL && view_counts(vm) &&
+           !vm->leaving;
+}
+
+/* Sorted by UUID. Most VMs run, so this list is much shorter than the list of all VMs. */
+static struct definition *list_shut_off(const struct view *view, const struct ha *ha, size_t *ret_n)
+{
+    struct definition *list = NULL;
+    size_t n = 0, cap = 0;
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *host = view_at(view, i);
+        for (size_t k = 0; k < host->n_vms; k++) {
+            const Skein__VmDetail *vm = host->vms[k];
+            if (!is_shut_off(vm) || !is_listed(host, vm) || is_superseded(ha, vm->uuid, host->name))
+                continue;
+            ARRAY_RESERVE(list, cap, n + 1);
+            list[n++] = (struct definition){.uuid = vm->uuid, .host = host};
+        }
+    }
+    if (n > 0)
+        qsort(list, n, sizeof *list, by_uuid);
+    *ret_n = n;
+    return list;
+}
+
+/* bsearch() returns the same entry for the same UUID, so each VM is marked once. */
+static void mark_twins(const struct view *view, const struct ha *ha, struct definition *list,
+                       size_t n)
+{
+    for (size_t i = 0; n > 0 && i < view_count(view); i++) {
+        const struct view_host *host = view_at(view, i);
+        for (size_t k = 0; k < host->n_vms; k++) {
+            const Skein__VmDetail *vm = host->vms[k];
+            const struct definition key = {.uuid = vm->uuid};
+            if (!is_listed(host, vm))
+                continue;
+            struct definition *found = bsearch(&key, list, n, sizeof *list, by_uuid);
+            if (found != NULL && found->host != host && !is_superseded(ha, vm->uuid, host->name))
+                found->has_twin = true;
+        }
+    }
+}
+
+size_t defined_twice_find(const struct view *view, const struct ha *ha, size_t max,
+                          struct defined_twice **ret, size_t *ret_total)
+{
+    size_t n, found = 0;
+    _cleanup_(freep) struct definition *list = list_shut_off(view, ha, &n);
+    mark_twins(view, ha, list, n);
+    *ret = xcalloc(max + 1, sizeof **ret);
+    *ret_total = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (!list[i].has_twin)
+            continue;
+        ++*ret_total;
+        if (found < max && examine(view, ha, list[i].uuid, &(*ret)[found]))
+            found++;
+    }
+    return found;
+}
+
+/* ---- a start ---- */
+
+/* A new leader knows the VMs of an unreachable host only from the inventory. */
+static int check_unreachable_home(const struct view *view, const struct ha *ha, const char *uuid,
+                                  struct err *err)
+{
+    const struct view_host *host;
+    const Skein__VmDetail *vm = view_vm(view, uuid, &host);
+    const Skein__VmRecord *record = ha_vm(ha, uuid);
+    if (vm == NULL || record == NULL || record->state != HA_RECORD(STOPPED))
+        return 0;
+    const struct view_host *home = view_find(view, record->host);
+    if (home == NULL || home == host || !remembered_is_away(home))
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "VM %s is defined on %s, but is recorded on %s, which is unreachable; bring %s "
+                   "back, or, if the definition and disks on %s are current, run there: %s",
+                   label_of(vm), host->name, home->name, home->name, host->name,
+                   SHELL("virsh start %s", shell_vm(vm->name, uuid)));
+}
+
+int defined_twice_check_start(const struct view *view, const struct ha *ha, const char *uuid,
+                              const char *to, const char **ret, struct err *err)
+{
+    struct defined_twice d;
+    if (check_unreachable_home(view, ha, uuid, err) < 0)
+        return -(int)err->code;
+    if (!examine(view, ha, uuid, &d) || !is_shut_off(d.vm)) {
+        *ret = NULL;
+        return 0;
+    }
+    const struct shell_line undefine =
+        shell_line("virsh undefine --keep-nvram --keep-tpm %s", shell_vm(d.vm->name, uuid));
+    if (!d.is_certain)
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is defined on both %s and %s, and it is not known where the VM last "
+                       "ran; on the host with the outdated definition, run: %s",
+                       label_of(d.vm), d.host, d.other, undefine.text);
+    if (to != NULL && strcmp(to, d.host) != 0)
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s is defined on both %s and %s, so it starts only on %s, where it last "
+                       "ran; to remove the outdated definition, run on %s: %s",
+                       label_of(d.vm), d.host, d.other, d.host, d.other, undefine.text);
+    *ret = d.host;
+    return 0;
+}
+
+int defined_twice_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
+                                const char *to, struct err *err)
+{
+    struct defined_twice d;
+    if (view_vm_on(view, to, uuid) != NULL || !examine(view, ha, uuid, &d) || !is_shut_off(d.vm))
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "VM %s is defined on both %s and %s; first remove the outdated definition (see "
+                   "skein status)",
+                   label_of(d.vm), d.host, d.other);
+}

@@ -1,0 +1,20 @@
+/* last_run.h - when this host last ran each of its VMs.
+ *
+ * If a VM is defined on several hosts, these times show which definition and disks are current.
+ * Each time is the modification time of an empty file, STATE_DIR/last-run/UUID. A lost file only
+ * makes the time unknown, so errors are ignored. All functions do nothing if state_dir is NULL. */
+#ifndef SKEIN_AGENT_IO_HOST_LAST_RUN_H
+#define SKEIN_AGENT_IO_HOST_LAST_RUN_H
+
+#include "proto/base/units.h"
+
+/* The VM is running now. */
+void last_run_note(const char *state_dir, const char *uuid);
+
+/* Returns the wall clock of the last note, or 0. */
+msec last_run_read(const char *state_dir, const char *uuid);
+
+/* The VM is no longer defined on this host. */
+void last_run_forget(const char *state_dir, const char *uuid);
+
+#endif
