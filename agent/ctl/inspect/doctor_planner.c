@@ -138,6 +138,16 @@ static int add_refusals(const struct model *m, const struct planner_move *move, 
     return rc;
 }
 
+/* During a backup, a remedy such as copying or flattening a disk could damage the backup. */
+static void keep_only_jobs(json_t *findings)
+{
+    for (size_t i = json_array_size(findings); i-- > 0;) {
+        enum fit_code code = fit_code_from_name(text_or(json_array_get(findings, i), "code", ""));
+        if (code != FIT_BACKUP && code != FIT_JOB_RUNS && code != FIT_BLOCK_JOB)
+            json_array_remove(findings, i);
+    }
+}
+
 void doctor_rename(json_t *findings)
 {
     size_t i;
@@ -171,8 +181,9 @@ int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to
     m->vms[move.vm].reach = REACH_ANY_SITE; /* as for skein migrate */
     if ((rc = add_refusals(m, &move, findings, err)) < 0)
         return rc;
-    if (!is_refused(findings, "BACKUP")) /* a remedy for the overlay could damage the backup */
-        add_lacks(m, &move, findings);
+    add_lacks(m, &move, findings);
     add_rest(rest, findings);
+    if (is_refused(findings, "BACKUP"))
+        keep_only_jobs(findings);
     return 0;
 }

@@ -12,6 +12,7 @@
 #include "proto/base/tidy.h"
 #include "proto/base/units.h"
 #include "proto/codec.h"
+#include "proto/local_hold.h"
 
 #define TAGS_MAX 64
 
@@ -193,6 +194,9 @@ static void read_misplaced_holds(struct domain_xml *d, node_t n)
 /* libvirt drops an element without a namespace, but a file for a new VM can still have one. */
 static bool is_meant_for_skein(node_t n)
 {
+    if (n->ns != NULL && (xml_text_is((const char *)n->ns->href, LOCAL_HOLD_URI) ||
+                          xml_text_is((const char *)n->ns->href, LOCAL_OVERLAYS_URI)))
+        return false; /* xml_backup.c reads these */
     if (n->ns != NULL)
         return strcasestr((const char *)n->ns->href, "skein.dev") != NULL ||
                strcasecmp((const char *)n->ns->href, "skein") == 0;
