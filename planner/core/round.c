@@ -2,28 +2,15 @@
 
 #include "planner/core/planner.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define RULE_NAME PLANNER_ROLL_RULE "the destination will itself be drained later"
 /* Outweighs the whole range of a policy's score, which counts as five should rules. */
 #define RULE_WEIGHT 6
 
-static const char *text(const json_t *o, const char *key)
-{
-    const char *value = json_string_value(json_object_get(o, key));
-    return value != NULL ? value : "";
-}
-
-static bool has(const json_t *names, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (strcmp(json_string_value(json_array_get(names, i)), name) == 0)
-            return true;
-    return false;
-}
-
 static const char *id_of(const json_t *vm)
 {
-    return text(vm, text(vm, "uuid")[0] != '\0' ? "uuid" : "name");
+    return text_of(vm, text_of(vm, "uuid")[0] != '\0' ? "uuid" : "name");
 }
 
 static json_t *member(json_t *o, const char *key, json_t *(*make)(void))
@@ -42,14 +29,14 @@ void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus)
         json_object_set_new(limits, "n_plus", json_integer(n_plus));
     json_array_foreach(json_object_get(snapshot, "hosts"), i, one)
     {
-        if (strcmp(text(one, "state"), "draining") == 0)
+        if (strcmp(text_of(one, "state"), "draining") == 0)
             json_array_append(draining, json_object_get(one, "name"));
-        else if (has(waiting, text(one, "name")))
+        else if (json_lists(waiting, text_of(one, "name")))
             json_array_append(avoided, json_object_get(one, "name"));
     }
     json_array_foreach(json_object_get(snapshot, "vms"), i, one)
     {
-        if (has(draining, text(one, "host")))
+        if (json_lists(draining, text_of(one, "host")))
             json_array_append_new(vms, json_string(id_of(one)));
     }
     if (json_array_size(avoided) > 0 && json_array_size(vms) > 0)
@@ -149,7 +136,7 @@ static void read_result(json_t *wave, const struct model *m, const struct planne
     }
     for (int v = 0; v < m->n_vms; v++)
         if (!leaves[v] && m->vms[v].host != MODEL_NONE && vm_takes_resources(&m->vms[v]) &&
-            has(hosts, m->hosts[m->vms[v].host].name))
+            json_lists(hosts, m->hosts[m->vms[v].host].name))
             block_vm(wave, m, r, v);
 }
 
@@ -162,8 +149,9 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
         if (h->voter != TRI_YES)
             continue;
         all++;
-        gone += has(hosts, h->name);
-        there += !has(hosts, h->name) && h->state != HOST_OFFLINE && h->state != HOST_STANDBY;
+        gone += json_lists(hosts, h->name);
+        there +=
+            !json_lists(hosts, h->name) && h->state != HOST_OFFLINE && h->state != HOST_STANDBY;
     }
     return gone == 0 || there > all / 2 || (all <= 2 && there == all - 1);
 }
@@ -181,7 +169,7 @@ static int try_hosts(const json_t *snapshot, const struct round_ask *ask, json_t
     int rc;
     json_array_foreach(json_object_get(doc, "hosts"), i, one)
     {
-        if (has(hosts, text(one, "name")))
+        if (json_lists(hosts, text_of(one, "name")))
             json_object_set_new(one, "state", json_string("draining"));
     }
     round_prefer(doc, ask->waiting, ask->n_plus);
@@ -293,12 +281,13 @@ static void carry_out(json_t *snapshot, json_t *waiting, const json_t *wave)
     {
         json_array_foreach(json_object_get(snapshot, "vms"), k, one)
         {
-            if (strcmp(id_of(one), text(move, "vm")) == 0)
+            if (strcmp(id_of(one), text_of(move, "vm")) == 0)
                 json_object_set(one, "host", json_object_get(move, "to"));
         }
     }
     for (i = json_array_size(waiting); i-- > 0;)
-        if (has(json_object_get(wave, "hosts"), json_string_value(json_array_get(waiting, i))))
+        if (json_lists(json_object_get(wave, "hosts"),
+                       json_string_value(json_array_get(waiting, i))))
             json_array_remove(waiting, i);
 }
 
@@ -307,7 +296,7 @@ static int count_vms(const json_t *snapshot, const json_t *hosts, json_int_t *re
     _cleanup_(model_freep) struct model *m = NULL;
     int rc = parse(snapshot, &m, err);
     for (int i = 0; rc == 0 && i < m->n_hosts; i++)
-        *ret += has(hosts, m->hosts[i].name) ? running(m, &m->hosts[i]) : 0;
+        *ret += json_lists(hosts, m->hosts[i].name) ? running(m, &m->hosts[i]) : 0;
     return rc;
 }
 

@@ -10,17 +10,12 @@
 #include "proto/base/names.h"
 #include "proto/base/quantity.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define SITES_PREFIX "sites."
 #define LINKS_PREFIX "links."
 #define LINK_MAX_MBPS 10000000
 #define ARRIVAL_MS 60000 /* a host reports a VM that has arrived well within this time */
-
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
 
 /* ---- settings ---- */
 
@@ -332,22 +327,13 @@ json_t *sites_drains(const struct state *state, msec wall)
     return drains;
 }
 
-static bool is_source(const json_t *drain, const char *host)
-{
-    const json_t *hosts = json_object_get(drain, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(json_string_value(json_array_get(hosts, i)), host) == 0)
-            return true;
-    return false;
-}
-
 const json_t *sites_drain_of(const json_t *drains, const char *host)
 {
     const char *site;
     json_t *drain;
     json_object_foreach((json_t *)drains, site, drain)
     {
-        if (is_source(drain, host))
+        if (json_lists(json_at(drain, "hosts"), host))
             return drain;
     }
     return NULL;
@@ -430,7 +416,8 @@ int sites_verify_waves(const json_t *drain, const struct state *state, const str
     size_t n = state_plans(state, &plans);
     for (size_t i = 0; i < n; i++) {
         const struct plan *p = plans[i];
-        if (!site_drain_is_wave(p->body) || !is_source(drain, p->body->moves[0].from))
+        if (!site_drain_is_wave(p->body) ||
+            !json_lists(json_at(drain, "hosts"), p->body->moves[0].from))
             continue;
         if (p->changed_at >= since && verify_reports(p, err) < 0)
             return -(int)err->code;

@@ -6,6 +6,7 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/orders/tags.h"
 #include "planner/check/check.h"
+#include "proto/json_read.h"
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
 
@@ -297,19 +298,6 @@ static void hear_nothing(struct leader *d, struct step *s, const struct state *s
     leader_change(d, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
 }
 
-/* Is this VM among them already? One reason each is enough. */
-static bool is_refused(const json_t *refused, const json_t *one)
-{
-    size_t i;
-    const json_t *other;
-    json_array_foreach(refused, i, other)
-    {
-        if (json_equal(json_object_get(other, "vm"), json_object_get(one, "vm")))
-            return true;
-    }
-    return false;
-}
-
 /* " (VM to HOST: why)"; what is about the whole plan stands in its reason mostly. */
 static void add_refusal(struct buf *text, const char *vm, const char *host, const char *message)
 {
@@ -342,7 +330,8 @@ static char *read_nothing(struct question *q, const struct evaluated *answer)
         const char *message = json_string_value(json_object_get(one, "message"));
         if (i == 0)
             add_refusal(&text, vm, host, message != NULL ? message : "refused");
-        if (!is_refused(q->refused, one) && json_array_size(q->refused) < REFUSED_MAX) {
+        if (json_find(q->refused, "vm", text_at(one, "vm")) == NULL &&
+            json_array_size(q->refused) < REFUSED_MAX) {
             q->refused = q->refused != NULL ? q->refused : json_array();
             json_array_append(q->refused, (json_t *)one);
         }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "proto/json_read.h"
 
 #define BROKEN_AFTER 3          /* failures in a row of a version that never answered */
 #define SHADOW_RECORD_MS 300000 /* at least between two records of what a shadow would do */
@@ -218,19 +219,6 @@ void leader_policy_failed(struct step *s, struct evaluator *e, const struct stat
 
 /* ---- shadows ---- */
 
-static bool has_move(const json_t *moves, const json_t *one)
-{
-    size_t i;
-    const json_t *m;
-    json_array_foreach(moves, i, m)
-    {
-        if (json_equal(json_object_get(m, "uuid"), json_object_get(one, "uuid")) &&
-            json_equal(json_object_get(m, "to"), json_object_get(one, "to")))
-            return true;
-    }
-    return false;
-}
-
 static bool same_moves(const json_t *a, const json_t *b)
 {
     size_t i;
@@ -239,7 +227,7 @@ static bool same_moves(const json_t *a, const json_t *b)
         return false;
     json_array_foreach(a, i, m)
     {
-        if (!has_move(b, m))
+        if (json_find_like(b, m, "uuid", "to") == NULL)
             return false;
     }
     return true;

@@ -8,7 +8,7 @@
 
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -17,61 +17,6 @@
 #include "tls/pki/file.h"
 
 #define PUBLIC_KEY_MAX 8192
-
-static const char help[] =
-    "usage: skein cert issue --directory DIR --host NAME [--dns NAME]... [--ip ADDRESS]... --out "
-    "OUT\n"
-    "                  [--qemu-group GROUP | --agent-only] [--days N]\n"
-    "       skein cert issue --directory DIR --person NAME --roles ROLE[,ROLE]... --out OUT\n"
-    "                  [--passphrase-file FILE | --public-key FILE] [--admin NAME]\n"
-    "                  [--admin-passphrase-file FILE] [--days N]\n"
-    "       skein cert issuer --directory DIR --host NAME --out OUT [--days N]\n"
-    "       skein cert list --directory DIR [-o json] [FILE.pem...]\n"
-    "       skein cert revoke --directory DIR SERIAL | FILE.pem... | --host NAME | --person NAME\n"
-    "       skein cert renew-crl --directory DIR\n"
-    "       skein cert rotate --from HOST:PORT [--directory DIR] [--new-keys]\n"
-    "       skein cert rotate-root --directory DIR [--retire]\n"
-    "       skein cert publish --directory DIR\n\n"
-    "Manage the certificates of hosts and users. Except for \"rotate\", DIR is the identity "
-    "directory\n"
-    "(default: from the context). For routine tasks, use skein user and skein host remove.\n\n"
-    "\"issue --host\" creates keys and certificates for the agent (OUT/skein), libvirt (OUT/CA,\n"
-    "OUT/libvirt) and QEMU (OUT/qemu). OUT has the same layout as /etc/pki.\n\n"
-    "\"issue --person\" creates OUT/NAME.pem and OUT/NAME.key, and adds the user to the roster\n"
-    "(DIR/roster.json). The context's admin, or an admin whose key is in DIR/people, signs the\n"
-    "new roster. The user can connect after skein cert publish.\n\n"
-    "\"issuer\" creates an intermediate CA (OUT/issuer.pem, OUT/issuer.key) under the host root "
-    "CA.\n"
-    "An agent uses it to issue certificates to hosts that join with a token; see issuer.cert,\n"
-    "issuer.key and issuer.listen in skein-agent.conf(5). The agent keeps a copy of every\n"
-    "certificate that it issues in its state directory, as issued/HOST.SERIAL.pem. Pass these\n"
-    "files to \"list\" or \"revoke\". A host that has renewed its certificates has several.\n\n"
-    "\"renew-crl\" extends the revocation list by ten years, without revoking anything.\n\n"
-    "\"rotate\" runs on a host. It uses the current certificates in DIR (default: /etc/pki) to\n"
-    "request new ones from an issuer. Afterwards, reload the agent (SIGHUP) and libvirtd. If\n"
-    "issuer.from is set, the agent renews its certificates automatically.\n\n"
-    "  --host, --person NAME          the host or user that the certificate is for\n"
-    "  --dns NAME, --ip ADDRESS       a name or address at which libvirt, QEMU and API clients\n"
-    "                                 reach the host (repeatable)\n"
-    "  --roles ROLES                  one or more of viewer, operator, approver and admin\n"
-    "  --days N                       validity in days (default: 365; for an issuer: 1825)\n"
-    "  --qemu-group GROUP             let this group read QEMU's keys (default: only the owner)\n"
-    "  --agent-only                   create only the agent's key, for a host without libvirt\n"
-    "  --from HOST:PORT               the issuer's address; HOST must be in its certificate\n"
-    "  --new-keys                     also replace the keys (default: keep them)\n"
-    "  --passphrase-file FILE         encrypt the new user's key with the first line of FILE\n"
-    "  --public-key FILE              certify an existing public key (PEM), for example from a\n"
-    "                                 PKCS#11 token\n"
-    "  --admin NAME                   the admin who signs the roster (default: the only admin\n"
-    "                                 with a key in DIR/people)\n"
-    "  --admin-passphrase-file FILE   read that admin's passphrase from FILE (default: prompt)\n\n"
-    "Examples:\n"
-    "  skein cert issue --directory /root/dc1 --host hv1 --dns hv1 --ip 10.77.0.1 --out /tmp/hv1\n"
-    "  skein cert issue --directory /root/dc1 --person bob --roles approver,operator --out "
-    "/tmp/bob\n"
-    "  skein cert issuer --directory /root/dc1 --host hv1 --out /tmp/hv1\n"
-    "  skein cert list --directory /root/dc1 -o json\n"
-    "  skein cert revoke --directory /root/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n";
 
 struct options {
     const char *directory, *host, *person, *roles, *out, *days, *qemu_group;
@@ -82,34 +27,6 @@ struct options {
     char **files; /* operands */
     int n_files;
 };
-
-static int parse(struct cli *cli, int argc, char **argv, int min, int max, struct options *o)
-{
-    const struct cli_option options[] = {
-        {"directory", '\0', NULL, &o->directory},
-        {"host", '\0', NULL, &o->host},
-        {"person", '\0', NULL, &o->person},
-        {"roles", '\0', NULL, &o->roles},
-        {"out", '\0', NULL, &o->out},
-        {"days", '\0', NULL, &o->days},
-        {"qemu-group", '\0', NULL, &o->qemu_group},
-        {"passphrase-file", '\0', NULL, &o->passphrase_file},
-        {"admin", '\0', NULL, &o->admin},
-        {"admin-passphrase-file", '\0', NULL, &o->admin_passphrase_file},
-        {"dns", CLI_MANY, NULL, o->dns},
-        {"ip", CLI_MANY, NULL, o->addresses},
-        {"agent-only", '\0', &o->agent_only, NULL},
-        {"from", '\0', NULL, &o->from},
-        {"public-key", '\0', NULL, &o->public_key},
-        {"new-keys", '\0', &o->new_keys, NULL},
-        {0}};
-    int rc = cli_parse(cli, argc, argv, options, min, max);
-    o->json = cli->format == CLI_JSON;
-    o->cli = cli;
-    o->files = cli->operands;
-    o->n_files = cli->n_operands;
-    return rc;
-}
 
 static size_t count(const char *const *texts)
 {
@@ -370,27 +287,96 @@ static const struct verb {
     {"rotate", "cert rotate", check_rotate, run_rotate, .on_host = true},
 };
 
-static int run_verb(int argc, char **argv)
+static const struct verb *find_verb(const char *name)
+{
+    const struct verb *verb = verbs;
+    while (strcmp(verb->name, name) != 0)
+        verb++;
+    return verb;
+}
+
+static CLI_COMMAND(
+    run_verb, struct options, o,
+    (.name = find_verb(argv[0])->command, .formats = CLI_JSON, .max = find_verb(argv[0])->max_files,
+     .column = 33),
+    "usage: skein cert issue --directory DIR --host NAME [--dns NAME]... [--ip ADDRESS]... --out "
+    "OUT\n"
+    "                  [--qemu-group GROUP | --agent-only] [--days N]\n"
+    "       skein cert issue --directory DIR --person NAME --roles ROLE[,ROLE]... --out OUT\n"
+    "                  [--passphrase-file FILE | --public-key FILE] [--admin NAME]\n"
+    "                  [--admin-passphrase-file FILE] [--days N]\n"
+    "       skein cert issuer --directory DIR --host NAME --out OUT [--days N]\n"
+    "       skein cert list --directory DIR [-o json] [FILE.pem...]\n"
+    "       skein cert revoke --directory DIR SERIAL | FILE.pem... | --host NAME | --person NAME\n"
+    "       skein cert renew-crl --directory DIR\n"
+    "       skein cert rotate --from HOST:PORT [--directory DIR] [--new-keys]\n"
+    "       skein cert rotate-root --directory DIR [--retire]\n"
+    "       skein cert publish --directory DIR\n\n"
+    "Manage the certificates of hosts and users. Except for \"rotate\", DIR is the identity "
+    "directory\n"
+    "(default: from the context). For routine tasks, use skein user and skein host remove.\n\n"
+    "\"issue --host\" creates keys and certificates for the agent (OUT/skein), libvirt (OUT/CA,\n"
+    "OUT/libvirt) and QEMU (OUT/qemu). OUT has the same layout as /etc/pki.\n\n"
+    "\"issue --person\" creates OUT/NAME.pem and OUT/NAME.key, and adds the user to the roster\n"
+    "(DIR/roster.json). The context's admin, or an admin whose key is in DIR/people, signs the\n"
+    "new roster. The user can connect after skein cert publish.\n\n"
+    "\"issuer\" creates an intermediate CA (OUT/issuer.pem, OUT/issuer.key) under the host root "
+    "CA.\n"
+    "An agent uses it to issue certificates to hosts that join with a token; see issuer.cert,\n"
+    "issuer.key and issuer.listen in skein-agent.conf(5). The agent keeps a copy of every\n"
+    "certificate that it issues in its state directory, as issued/HOST.SERIAL.pem. Pass these\n"
+    "files to \"list\" or \"revoke\". A host that has renewed its certificates has several.\n\n"
+    "\"renew-crl\" extends the revocation list by ten years, without revoking anything.\n\n"
+    "\"rotate\" runs on a host. It uses the current certificates in DIR (default: /etc/pki) to\n"
+    "request new ones from an issuer. Afterwards, reload the agent (SIGHUP) and libvirtd. If\n"
+    "issuer.from is set, the agent renews its certificates automatically.\n\n"
+    "  --host, --person NAME          the host or user that the certificate is for\n"
+    "  --dns NAME, --ip ADDRESS       a name or address at which libvirt, QEMU and API clients\n"
+    "                                 reach the host (repeatable)\n",
+    OPTION("--roles ROLES", o.roles, "one or more of viewer, operator, approver and admin"),
+    OPTION("--days N", o.days, "validity in days (default: 365; for an issuer: 1825)"),
+    OPTION("--qemu-group GROUP", o.qemu_group,
+           "let this group read QEMU's keys (default: only the owner)"),
+    OPTION("--agent-only", o.agent_only, "create only the agent's key, for a host without libvirt"),
+    OPTION("--from HOST:PORT", o.from, "the issuer's address; HOST must be in its certificate"),
+    OPTION("--new-keys", o.new_keys, "also replace the keys (default: keep them)"),
+    OPTION("--passphrase-file FILE", o.passphrase_file,
+           "encrypt the new user's key with the first line of FILE"),
+    OPTION("--public-key FILE", o.public_key,
+           "certify an existing public key (PEM), for example from a\n"
+           "PKCS#11 token"),
+    OPTION("--admin NAME", o.admin,
+           "the admin who signs the roster (default: the only admin\n"
+           "with a key in DIR/people)"),
+    OPTION("--admin-passphrase-file FILE", o.admin_passphrase_file,
+           "read that admin's passphrase from FILE (default: prompt)"),
+    OPTION("--directory DIR", o.directory, NULL), OPTION("--host HOST", o.host, NULL),
+    OPTION("--person NAME", o.person, NULL), OPTION("--out DIR", o.out, NULL),
+    OPTION("--dns NAME", o.dns, NULL), OPTION("--ip ADDRESS", o.addresses, NULL),
+    EXAMPLES("  skein cert issue --directory /root/dc1 --host hv1 --dns hv1 --ip 10.77.0.1 --out "
+             "/tmp/hv1\n"
+             "  skein cert issue --directory /root/dc1 --person bob --roles approver,operator "
+             "--out /tmp/bob\n"
+             "  skein cert issuer --directory /root/dc1 --host hv1 --out /tmp/hv1\n"
+             "  skein cert list --directory /root/dc1 -o json\n"
+             "  skein cert revoke --directory /root/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"))
 {
     _cleanup_(authority_done) struct authority a = {0};
-    struct options o = {0};
-    struct err err = {0};
     const struct pki_keys keys = args_root_keys();
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, argv[0]) != 0)
-        verb++;
-    struct cli cli = {.command = verb->command, .help = help, .formats = CLI_JSON};
-    int rc = parse(&cli, argc, argv, 0, verb->max_files, &o);
-    if (rc != CLI_GO)
+    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    int rc;
+    o.json = cli->format == CLI_JSON;
+    o.cli = cli;
+    o.files = cli->operands;
+    o.n_files = cli->n_operands;
+    if (!verb->on_host && (rc = cli_identity_directory(cli, &o.directory)) != 0)
         return rc;
-    if (!verb->on_host && (rc = cli_identity_directory(&cli, &o.directory)) != 0)
-        return rc;
-    if (verb->check != NULL && (rc = verb->check(&cli, &o)) != 0)
+    if (verb->check != NULL && (rc = verb->check(cli, &o)) != 0)
         return rc;
     if ((!verb->on_host &&
-         authority_open(o.directory, verb->keys ? &keys : NULL, args_now(), &a, &err) < 0) ||
-        verb->run(&a, &o, &err) < 0)
-        return cli_failed(&err);
+         authority_open(o.directory, verb->keys ? &keys : NULL, args_now(), &a, err) < 0) ||
+        verb->run(&a, &o, err) < 0)
+        return cli_failed(err);
     return 0;
 }
 
@@ -407,5 +393,5 @@ int cmd_cert(int argc, char **argv)
         {"rotate-root", NULL, cmd_cert_rotate_root},
         {"publish", NULL, cmd_cert_publish},
     };
-    return commands_run("skein cert", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein cert", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -2,9 +2,9 @@
 #include <sys/random.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/listing.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -19,58 +19,27 @@
 
 /* ---- list ---- */
 
-static const char list_help[] =
+static const struct table_column columns[] = {
+    {"TOKEN", .path = "id", .absent = "?"},    {"HOST", .path = "host", .absent = "?"},
+    {"ROLE", .path = "role", .absent = "?"},   {"STATUS", .path = "status", .absent = "?"},
+    {"UNTIL", .path = "until", .absent = "?"}, {"BY", .path = "created.person", .absent = "?"},
+};
+
+static const struct listing token_listing = {"/v1/tokens", "tokens", columns, ARRAY_SIZE(columns),
+                                             NULL};
+
+static CLI_PLAIN_COMMAND(
+    cmd_token_list, (.name = "token list", .formats = CLI_JSON),
     "usage: skein token list [-o table|json] [--socket PATH]\n\n"
     "List the join tokens and their status: open, used, revoked or expired. A token is removed\n"
-    "from the list one week after its expiry time.\n\n"
-    "Examples:\n"
-    "  skein token list\n"
-    "  skein token list -o json | jq '.tokens[] | select(.status == \"open\")'\n";
-
-static void print_tokens(const json_t *tokens)
+    "from the list one week after its expiry time.\n",
+    EXAMPLES("  skein token list\n"
+             "  skein token list -o json | jq '.tokens[] | select(.status == \"open\")'\n"))
 {
-    static const struct table_column columns[] = {{.name = "TOKEN"}, {.name = "HOST"},
-                                                  {.name = "ROLE"},  {.name = "STATUS"},
-                                                  {.name = "UNTIL"}, {.name = "BY"}};
-    size_t i;
-    const json_t *one;
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(tokens, i, one)
-    {
-        table_line(t);
-        table_set(t, 0, text_or(one, "id", "?"));
-        table_set(t, 1, text_or(one, "host", "?"));
-        table_set(t, 2, text_or(one, "role", "?"));
-        table_set(t, 3, text_or(one, "status", "?"));
-        table_set(t, 4, text_or(one, "until", "?"));
-        table_set(t, 5, text_or(one, "created.person", "?"));
-    }
-    table_print(t, stdout);
-}
-
-static int cmd_token_list(int argc, char **argv)
-{
-    return cli_list(argc, argv, "token list", list_help, "/v1/tokens", "tokens", print_tokens);
+    return listing_show(cli, &token_listing);
 }
 
 /* ---- create ---- */
-
-static const char create_help[] =
-    "usage: skein token create --host NAME [OPTION]...\n\n"
-    "Create and print a single-use token with which a host can run skein join. Keep the token\n"
-    "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
-    "--lifetime (at most 7 days). Requires the admin role.\n\n"
-    "  --host NAME             the host that may join\n"
-    "  --role ROLE             host: certificates for the agent, libvirt and QEMU (default);\n"
-    "                          agent: only for the agent, on a host without libvirt\n"
-    "  --dns LIST, --ip LIST   comma-separated names and addresses for the host's certificates\n"
-    "  --replace               allow the new host to replace an existing host of that name\n"
-    "  --root FILE             the host root CA that the new host will trust; people.pem must be\n"
-    "                          in the same directory (default: " ROOT_FILE ")\n" SIGN_HELP
-    "  --dry-run               show the command without signing or sending it\n\n"
-    "Examples:\n"
-    "  skein token create --host hv4 --dns hv4,hv4.lab --ip 10.77.0.4 --key anna.key\n"
-    "  skein token create --host hv4 --lifetime 10m --key anna.key >/run/token\n";
 
 struct create_args {
     struct sign_args sign;
@@ -165,41 +134,50 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     return 0;
 }
 
-static int cmd_token_create(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_token_create, struct create_args, args, (.name = "token create", .formats = CLI_JSON),
+    "usage: skein token create --host NAME [OPTION]...\n\n"
+    "Create and print a single-use token with which a host can run skein join. Keep the token\n"
+    "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
+    "--lifetime (at most 7 days). Requires the admin role.\n\n",
+    OPTION("--host NAME", args.host, "the host that may join"),
+    OPTION("--role ROLE", args.role,
+           "host: certificates for the agent, libvirt and QEMU (default);\n"
+           "agent: only for the agent, on a host without libvirt"),
+    HELP_TEXT("  --dns LIST, --ip LIST   comma-separated names and addresses for the host's "
+              "certificates\n"),
+    OPTION("--replace", args.replace,
+           "allow the new host to replace an existing host of that name"),
+    OPTION("--root FILE", args.root,
+           "the host root CA that the new host will trust; people.pem must be\n"
+           "in the same directory (default: " ROOT_FILE ")"),
+    SIGNING_OPTIONS(args.sign),
+    OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
+    OPTION("--dns NAME", args.dns, NULL), OPTION("--ip ADDRESS", args.ip, NULL),
+    EXAMPLES("  skein token create --host hv4 --dns hv4,hv4.lab --ip 10.77.0.4 --key anna.key\n"
+             "  skein token create --host hv4 --lifetime 10m --key anna.key >/run/token\n"))
 {
-    struct create_args args = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         {"host", '\0', NULL, &args.host},
-                                         {"role", '\0', NULL, &args.role},
-                                         {"dns", '\0', NULL, &args.dns},
-                                         {"ip", '\0', NULL, &args.ip},
-                                         {"root", '\0', NULL, &args.root},
-                                         {"replace", '\0', &args.replace, NULL},
-                                         {"dry-run", '\0', &args.dry_run, NULL},
-                                         {0}};
-    struct cli cli = {.command = "token create", .help = create_help, .formats = CLI_JSON};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO || (!args.dry_run && (rc = sign_check(&cli, &args.sign)) != 0))
+    int rc;
+    if ((!args.dry_run && (rc = sign_check(cli, &args.sign)) != 0))
         return rc;
     if (args.host == NULL)
-        return cli_usage(&cli, "--host is missing");
-    return create(&cli, &args, &err) < 0 ? cli_failed(&err) : 0;
+        return cli_usage(cli, "--host is missing");
+    return create(cli, &args, err) < 0 ? cli_failed(err) : 0;
 }
 
 /* ---- revoke ---- */
 
-static const char revoke_help[] =
+static CLI_COMMAND(
+    cmd_token_revoke, struct sign_args, sign,
+    (.name = "token revoke", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein token revoke [--key FILE] [--cert FILE] [--reason TEXT] TOKEN\n\n"
     "Revoke an unused join token. TOKEN is the ID from skein token list. Requires the admin "
-    "role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein token revoke --key anna.key --reason \"sent to the wrong room\" 1f0c93ab55d2\n";
-
-static int cmd_token_revoke(int argc, char **argv)
+    "role.\n\n",
+    SIGNED_BY(sign),
+    EXAMPLES(
+        "  skein token revoke --key anna.key --reason \"sent to the wrong room\" 1f0c93ab55d2\n"))
 {
-    return sign_by_name(argc, argv, "token revoke", revoke_help, "/v1/tokens", "token-revoke",
-                        "token", NULL);
+    return sign_by_name(cli, &sign, "/v1/tokens", "token-revoke", "token", NULL);
 }
 
 int cmd_token(int argc, char **argv)

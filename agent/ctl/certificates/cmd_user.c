@@ -4,9 +4,9 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -14,36 +14,6 @@
 #include "tls/pki/file.h"
 
 #define PEM_MAX 65536
-
-static const char help[] =
-    "usage: skein user list [-o json|name]\n"
-    "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
-    "       skein user set --roles ROLES [OPTION]... NAME\n"
-    "       skein user renew [--out DIR] [OPTION]... [NAME]\n"
-    "       skein user remove [OPTION]... NAME\n"
-    "       skein user recover [OPTION]... [NAME]\n\n"
-    "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
-    "command returns. All commands except \"list\" require the identity directory.\n\n"
-    "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
-    "user installs it with skein context import.\n\n"
-    "\"renew\" issues a new certificate for the user's existing key, also after the old one has\n"
-    "expired. Automatic policies keep running. Without NAME, it renews your own certificate.\n\n"
-    "\"recover\" gives an admin a new key if the old key is lost. The user root CA signs the\n"
-    "roster in place of the lost key, and every host records that in its audit log.\n\n"
-    "  --roles ROLES               one or more of viewer, operator, approver and admin, separated\n"
-    "                              by commas (default: viewer)\n"
-    "  --out DIR                   write the user's files to DIR (default: ./NAME-CLUSTER)\n"
-    "  --days N                    the certificate's validity in days (default: 365)\n"
-    "  --new-passphrase-file FILE  encrypt the new key with the first line of FILE\n"
-    "  --public-key FILE           certify this public key (PEM) instead of creating a key\n"
-    "  --directory DIR             the identity directory (default: from the context)\n"
-    "  --key FILE, --cert FILE     your admin key and certificate (default: from the context)\n"
-    "  --passphrase-file FILE      read the passphrase of your key from FILE (default: prompt)\n\n"
-    "Examples:\n"
-    "  skein user add --roles operator,approver bob\n"
-    "  skein user renew\n"
-    "  skein user remove bob\n"
-    "  skein user recover --directory /media/usb/skein-identity admin\n";
 
 struct job {
     struct cli cli;
@@ -414,45 +384,72 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
     return verb->run(j, err);
 }
 
-static int run_verb(int argc, char **argv)
+static const struct verb *find_verb(const char *name)
 {
     const struct verb *verb = verbs;
-    while (strcmp(verb->name, argv[0]) != 0)
+    while (strcmp(verb->name, name) != 0)
         verb++;
-    struct job j = {.cli = {.command = verb->command,
-                            .help = help,
-                            .formats = verb->run == NULL ? CLI_JSON | CLI_NAME : CLI_JSON}};
-    const struct cli_option options[] = {
-        {"roles", '\0', NULL, &j.roles_text},
-        {"out", '\0', NULL, &j.out},
-        {"days", '\0', NULL, &j.days_text},
-        {"new-passphrase-file", '\0', NULL, &j.new_passphrase_file},
-        {"public-key", '\0', NULL, &j.public_key},
-        {"directory", '\0', NULL, &j.directory},
-        {"key", '\0', NULL, &j.sign.key},
-        {"cert", '\0', NULL, &j.sign.certificate},
-        {"passphrase-file", '\0', NULL, &j.sign.passphrase_file},
-        {0}};
-    struct err err = {0};
-    int rc = cli_parse(&j.cli, argc, argv, options, verb->min, verb->max);
-    if (rc != CLI_GO)
-        return rc;
+    return verb;
+}
+
+static CLI_COMMAND(
+    run_verb, struct job, j,
+    (.name = find_verb(argv[0])->command,
+     .formats = find_verb(argv[0])->run == NULL ? CLI_JSON | CLI_NAME : CLI_JSON,
+     .min = find_verb(argv[0])->min, .max = find_verb(argv[0])->max),
+    "usage: skein user list [-o json|name]\n"
+    "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
+    "       skein user set --roles ROLES [OPTION]... NAME\n"
+    "       skein user renew [--out DIR] [OPTION]... [NAME]\n"
+    "       skein user remove [OPTION]... NAME\n"
+    "       skein user recover [OPTION]... [NAME]\n\n"
+    "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
+    "command returns. All commands except \"list\" require the identity directory.\n\n"
+    "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
+    "user installs it with skein context import.\n\n"
+    "\"renew\" issues a new certificate for the user's existing key, also after the old one has\n"
+    "expired. Automatic policies keep running. Without NAME, it renews your own certificate.\n\n"
+    "\"recover\" gives an admin a new key if the old key is lost. The user root CA signs the\n"
+    "roster in place of the lost key, and every host records that in its audit log.\n\n",
+    OPTION("--roles ROLES", j.roles_text,
+           "one or more of viewer, operator, approver and admin, separated\n"
+           "by commas (default: viewer)"),
+    OPTION("--out DIR", j.out, "write the user's files to DIR (default: ./NAME-CLUSTER)"),
+    OPTION("--days N", j.days_text, "the certificate's validity in days (default: 365)"),
+    OPTION("--new-passphrase-file FILE", j.new_passphrase_file,
+           "encrypt the new key with the first line of FILE"),
+    OPTION("--public-key FILE", j.public_key,
+           "certify this public key (PEM) instead of creating a key"),
+    OPTION("--directory DIR", j.directory, "the identity directory (default: from the context)"),
+    HELP_TEXT("  --key FILE, --cert FILE     your admin key and certificate (default: from the "
+              "context)\n"),
+    OPTION("--passphrase-file FILE", j.sign.passphrase_file,
+           "read the passphrase of your key from FILE (default: prompt)"),
+    OPTION("--key FILE", j.sign.key, NULL), OPTION("--cert FILE", j.sign.certificate, NULL),
+    EXAMPLES("  skein user add --roles operator,approver bob\n"
+             "  skein user renew\n"
+             "  skein user remove bob\n"
+             "  skein user recover --directory /media/usb/skein-identity admin\n"))
+{
+    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    int rc;
+    j.cli = *cli;
     if (verb->run == NULL) {
         if (j.directory == NULL && j.cli.context != NULL)
             j.directory = text_at(j.cli.context->doc, "identity_directory");
-        return user_list(&j.cli, j.directory, &err) < 0 ? cli_failed(&err) : 0;
+        return user_list(&j.cli, j.directory, err) < 0 ? cli_failed(err) : 0;
     }
     j.name = j.cli.n_operands > 0 ? j.cli.operands[0] : NULL;
     if ((rc = check_options(&j, verb)) != 0)
         return rc;
     j.to = j.cli.format == CLI_JSON ? stderr : stdout;
     j.result = json_object();
-    rc = change(&j, verb, &err);
+    rc = change(&j, verb, err);
     if (rc == 0 && j.cli.format == CLI_JSON)
         cli_print_json(j.result);
     json_decref(j.result);
     authority_done(&j.a);
-    return rc < 0 ? cli_failed(&err) : 0;
+    return rc < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_user(int argc, char **argv)
@@ -461,5 +458,5 @@ int cmd_user(int argc, char **argv)
         {"list", NULL, run_verb},  {"add", NULL, run_verb},    {"set", NULL, run_verb},
         {"renew", NULL, run_verb}, {"remove", NULL, run_verb}, {"recover", NULL, run_verb},
     };
-    return commands_run("skein user", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein user", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -117,6 +117,8 @@ int cli_begin(struct cli *cli, const struct cli_settings *settings, const struct
                         .local = settings->local};
     int rc = cli_parse(cli, argc, argv, p.options, settings->min, settings->max);
     cli->help = NULL;
+    for (const struct cli_option *o = p.options; o->name != NULL; o++)
+        cli->n_options += o->set != NULL ? *o->set : *o->text != NULL;
     if (rc == CLI_GO)
         rc = read_numbers(cli, &p);
     if (rc == CLI_GO && signer != NULL && sign_check(cli, signer) != 0)

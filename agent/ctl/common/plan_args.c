@@ -11,13 +11,6 @@
 
 #define DEADLINE_MAX_S (30 * 86400)
 
-/* What wants reading before it counts. */
-struct texts {
-    const char *seed, *at, *lua_ms, *n_plus, *max_moves, *deadline, *vcpus, *memory, *most;
-    const char *params[CLI_MANY_MAX + 1], *drain[CLI_MANY_MAX + 1], *domains[CLI_MANY_MAX + 1];
-    const char *fail[CLI_MANY_MAX + 1], *add[CLI_MANY_MAX + 1], *rules[CLI_MANY_MAX + 1];
-};
-
 static int add_name(const struct plan_args *a, struct plan_names *list, const char *word)
 {
     if (word[0] == '\0')
@@ -48,7 +41,7 @@ static int take_names(struct plan_args *a, struct plan_names *list, const char *
     return rc;
 }
 
-static int take_lists(struct plan_args *a, const struct texts *t)
+static int take_lists(struct plan_args *a, const struct plan_texts *t)
 {
     int rc = 0;
     a->names = json_array();
@@ -82,7 +75,7 @@ static int read_memory(const struct cli *cli, const char *text, int64_t *ret)
     return rc;
 }
 
-static int take_numbers(struct plan_args *a, const struct texts *t)
+static int take_numbers(struct plan_args *a, const struct plan_texts *t)
 {
     const struct cli *cli = &a->cli;
     int rc;
@@ -99,49 +92,15 @@ static int take_numbers(struct plan_args *a, const struct texts *t)
     return take_deadline(a, t->deadline);
 }
 
-static bool is_taken(const char *const *take, const char *name)
+int plan_args_read(struct plan_args *a, const struct cli *cli)
 {
-    while (*take != NULL && strcmp(*take, name) != 0)
-        take++;
-    return *take != NULL;
-}
-
-int plan_args_parse(struct plan_args *a, int argc, char **argv, const char *const *take)
-{
-    struct texts t = {0};
-    const struct cli_option known[] = {{"snapshot", '\0', NULL, &a->snapshot},
-                                       {"policy", '\0', NULL, &a->policy},
-                                       {"seed", '\0', NULL, &t.seed},
-                                       {"at", '\0', NULL, &t.at},
-                                       {"lua-ms", '\0', NULL, &t.lua_ms},
-                                       {"param", CLI_MANY, NULL, t.params},
-                                       {"mode", '\0', NULL, &a->mode},
-                                       {"drain", CLI_MANY, NULL, t.drain},
-                                       {"drain-domain", CLI_MANY, NULL, t.domains},
-                                       {"fail", CLI_MANY, NULL, t.fail},
-                                       {"add-host", CLI_MANY, NULL, t.add},
-                                       {"remove-rule", CLI_MANY, NULL, t.rules},
-                                       {"save-snapshot", '\0', NULL, &a->save},
-                                       {"copy-storage", '\0', &a->copy_storage, NULL},
-                                       {"standby", '\0', &a->standby, NULL},
-                                       {"n-plus", '\0', NULL, &t.n_plus},
-                                       {"max-moves", '\0', NULL, &t.max_moves},
-                                       {"deadline", '\0', NULL, &t.deadline},
-                                       {"vcpus", '\0', NULL, &t.vcpus},
-                                       {"memory-mib", '\0', NULL, &t.memory},
-                                       {"like", '\0', NULL, &a->like},
-                                       {"most", '\0', NULL, &t.most}};
-    struct cli_option options[ARRAY_SIZE(known) + 1] = {0};
-    for (size_t i = 0, n = 0; i < ARRAY_SIZE(known); i++)
-        if (is_taken(take, known[i].name))
-            options[n++] = known[i];
+    a->cli = *cli;
+    a->json = cli->format == CLI_JSON;
     a->n_plus = a->vcpus = a->memory_mib = a->most = QUANTITY_UNKNOWN;
-    a->cli.formats = CLI_JSON;
-    int rc = cli_parse(&a->cli, argc, argv, options, 0, INT_MAX);
-    if (rc != CLI_GO || (rc = take_lists(a, &t)) != 0 || (rc = take_numbers(a, &t)) != 0)
+    int rc;
+    if ((rc = take_lists(a, &a->texts)) != 0 || (rc = take_numbers(a, &a->texts)) != 0)
         return rc;
-    a->json = a->cli.format == CLI_JSON;
-    return a->snapshot != NULL ? CLI_GO : cli_usage(&a->cli, "--snapshot is missing");
+    return a->snapshot != NULL ? 0 : cli_usage(cli, "--snapshot is missing");
 }
 
 void plan_args_done(struct plan_args *a)

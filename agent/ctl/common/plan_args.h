@@ -23,8 +23,16 @@ struct plan_names {
     int n;
 };
 
+/* The options that plan_args_read() converts, as they were typed. */
+struct plan_texts {
+    const char *seed, *at, *lua_ms, *n_plus, *max_moves, *deadline, *vcpus, *memory, *most;
+    const char *params[CLI_MANY_MAX + 1], *drain[CLI_MANY_MAX + 1], *domains[CLI_MANY_MAX + 1];
+    const char *fail[CLI_MANY_MAX + 1], *add[CLI_MANY_MAX + 1], *rules[CLI_MANY_MAX + 1];
+};
+
 struct plan_args {
-    struct cli cli; /* command and help; the rest is filled */
+    struct cli cli;
+    struct plan_texts texts;
     const char *snapshot, *policy, *save, *mode, *like;
     struct plan_names drain, domains, fail, add, rules;
     bool json, copy_storage, standby, has_seed, has_at;
@@ -37,8 +45,9 @@ struct plan_args {
     const char *typed_params[CLI_MANY_MAX + 1];
 };
 
-/* take: the long options that the command knows, NULL-terminated. CLI_GO, or the exit status. */
-int plan_args_parse(struct plan_args *a, int argc, char **argv, const char *const *take);
+/* Completes the options that the command's declaration has stored. Returns 0, or the exit status.
+ */
+int plan_args_read(struct plan_args *a, const struct cli *cli);
 void plan_args_done(struct plan_args *a);
 
 /* Where --policy did not name it, the first operand does. */

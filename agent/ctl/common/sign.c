@@ -217,25 +217,19 @@ int sign_command(const struct cli *cli, const struct sign_args *args, json_t *co
     return sign_post(cli, signer, command, path, ret, err);
 }
 
-int sign_by_name(int argc, char **argv, const char *command, const char *help, const char *path,
+int sign_by_name(const struct cli *cli, const struct sign_args *args, const char *path,
                  const char *type, const char *key, const char *done)
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = command, .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
     struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    json_t *order = json_pack("{s:s, s:s}", "type", type, key, cli.operands[0]);
+    json_t *order = json_pack("{s:s, s:s}", "type", type, key, cli->operands[0]);
     if (order == NULL)
-        return cli_usage(&cli, "the name is not valid UTF-8 text");
-    if (sign_command(&cli, &sign, order, path, &answer, &err) < 0)
+        return cli_usage(cli, "the name is not valid UTF-8 text");
+    if (sign_command(cli, args, order, path, &answer, &err) < 0)
         return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else if (done != NULL)
-        printf("%s %s %s.\n", done, key, cli.operands[0]);
+        printf("%s %s %s.\n", done, key, cli->operands[0]);
     return 0;
 }

@@ -64,9 +64,9 @@ int sign_post(const struct cli *cli, const struct signer *signer, json_t *comman
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
                  const char *path, json_t **ret, struct err *err);
 
-/* A command that signs {"type": TYPE, KEY: its operand}. On success, it prints "DONE KEY OPERAND."
+/* Signs {"type": TYPE, KEY: the operand}. On success, it prints "DONE KEY OPERAND."
  * unless done is NULL, or with -o json the agent's answer. Returns the exit status. */
-int sign_by_name(int argc, char **argv, const char *command, const char *help, const char *path,
+int sign_by_name(const struct cli *cli, const struct sign_args *args, const char *path,
                  const char *type, const char *key, const char *done);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/show/text.h"
@@ -20,36 +20,13 @@
 
 #define PASSWORD_MAX 4096
 
-#define PLACE_HELP                                                                                 \
-    "  --on FENCER,...         make the change on these hosts over SSH, each given as\n"           \
-    "                          [USER@]HOST[:PORT] (default: on this host)\n"                       \
-    "  --directory DIR         the agent's fence.directory (default: " FENCE_DIRECTORY ")\n"       \
-    "  -o json                 print the result as JSON\n"
-
-static const char add_help[] =
-    "usage: skein fence add [--name NAME] [--password-file FILE] [--on FENCER,...]\n"
-    "                       HOST AGENT OPTION=VALUE...\n\n"
-    "Add a device that can power off HOST, such as its BMC or a PDU outlet. A device with the\n"
-    "same name is replaced. Skein tries a host's devices in the order in which you add them.\n\n"
-    "AGENT is a program from the package fence-agents, and its manual page lists the options\n"
-    "under STDIN PARAMETERS. The command queries the power status once, and saves the device\n"
-    "only if that works. Add every device on at least two fencers, which are the voters by\n"
-    "default, and then run skein fence drill. Requires root.\n\n"
-    "  --name NAME             the device's name (default: the agent's name without fence_)\n"
-    "  --password-file FILE    read the password from FILE, or with - from standard input\n"
-    "                          (default: prompt on a terminal)\n"
-    "  --options-file FILE     read more OPTION=VALUE lines from FILE, such as other secrets\n"
-    "  --no-check              save the device without querying it\n" PLACE_HELP "\n"
-    "Examples:\n"
-    "  skein fence add --on hv1,hv2 hv3 fence_ipmilan ip=192.0.2.13 username=fencer lanplus=1\n"
-    "  skein fence add --name pdu hv3 fence_apc ip=192.0.2.50 plug=7,8 username=apc ssh=1\n";
-
-static const char remove_help[] =
-    "usage: skein fence remove [--on FENCER,...] HOST [NAME]\n\n"
-    "Remove a fence device of HOST, or all of its devices. After the last fencer has removed a\n"
-    "device, the device needs a new drill to be used again. Requires root.\n\n" PLACE_HELP "\n"
-    "Examples:\n"
-    "  skein fence remove --on hv1,hv2 hv3 pdu\n";
+#define PLACE_OPTIONS(c)                                                                           \
+    OPTION("--on FENCER,...", (c).on,                                                              \
+           "make the change on these hosts over SSH, each given as\n"                              \
+           "[USER@]HOST[:PORT] (default: on this host)"),                                          \
+        OPTION_OR("--directory DIR", (c).directory, FENCE_DIRECTORY,                               \
+                  "the agent's fence.directory (default: " FENCE_DIRECTORY ")"),                   \
+        HELP_ENTRY("-o json", "print the result as JSON")
 
 struct change {
     const char *host, *name, *directory, *on;
@@ -339,18 +316,18 @@ static int check_names(const struct cli *cli, const struct change *c)
     return 0;
 }
 
-int cmd_fence_remove(int argc, char **argv)
+CLI_COMMAND(
+    cmd_fence_remove, struct change, c,
+    (.name = "fence remove", .formats = CLI_JSON, .min = 1, .max = 2, .column = 26),
+    "usage: skein fence remove [--on FENCER,...] HOST [NAME]\n\n"
+    "Remove a fence device of HOST, or all of its devices. After the last fencer has removed a\n"
+    "device, the device needs a new drill to be used again. Requires root.\n\n",
+    PLACE_OPTIONS(c), EXAMPLES("  skein fence remove --on hv1,hv2 hv3 pdu\n"))
 {
-    struct change c = {.directory = FENCE_DIRECTORY};
-    const struct cli_option options[] = {
-        {"on", '\0', NULL, &c.on}, {"directory", '\0', NULL, &c.directory}, {0}};
-    struct cli cli = {.command = "fence remove", .help = remove_help, .formats = CLI_JSON};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 2);
-    if (rc != CLI_GO)
-        return rc;
-    c.host = cli.operands[0];
-    c.name = cli.n_operands > 1 ? cli.operands[1] : NULL;
-    return (rc = check_names(&cli, &c)) != 0 ? rc : make_change(&cli, &c);
+    int rc;
+    c.host = cli->operands[0];
+    c.name = cli->n_operands > 1 ? cli->operands[1] : NULL;
+    return (rc = check_names(cli, &c)) != 0 ? rc : make_change(cli, &c);
 }
 
 static int set_argument(struct fence_device *device, const char *argument, struct err *err)
@@ -418,30 +395,43 @@ static const char *default_name(const char *agent)
     return fence_name_is_valid(name) ? name : "device";
 }
 
-int cmd_fence_add(int argc, char **argv)
+struct add_args {
+    struct change c;
+    const char *options_file, *password_file;
+};
+
+CLI_COMMAND(
+    cmd_fence_add, struct add_args, a,
+    (.name = "fence add", .formats = CLI_JSON, .min = 2, .max = 2 + FENCE_OPTIONS_MAX,
+     .column = 26),
+    "usage: skein fence add [--name NAME] [--password-file FILE] [--on FENCER,...]\n"
+    "                       HOST AGENT OPTION=VALUE...\n\n"
+    "Add a device that can power off HOST, such as its BMC or a PDU outlet. A device with the\n"
+    "same name is replaced. Skein tries a host's devices in the order in which you add them.\n\n"
+    "AGENT is a program from the package fence-agents, and its manual page lists the options\n"
+    "under STDIN PARAMETERS. The command queries the power status once, and saves the device\n"
+    "only if that works. Add every device on at least two fencers, which are the voters by\n"
+    "default, and then run skein fence drill. Requires root.\n\n",
+    OPTION("--name NAME", a.c.name, "the device's name (default: the agent's name without fence_)"),
+    OPTION("--password-file FILE", a.password_file,
+           "read the password from FILE, or with - from standard input\n"
+           "(default: prompt on a terminal)"),
+    OPTION("--options-file FILE", a.options_file,
+           "read more OPTION=VALUE lines from FILE, such as other secrets"),
+    OPTION("--no-check", a.c.no_check, "save the device without querying it"), PLACE_OPTIONS(a.c),
+    EXAMPLES(
+        "  skein fence add --on hv1,hv2 hv3 fence_ipmilan ip=192.0.2.13 username=fencer lanplus=1\n"
+        "  skein fence add --name pdu hv3 fence_apc ip=192.0.2.50 plug=7,8 username=apc ssh=1\n"))
 {
-    struct change c = {.directory = FENCE_DIRECTORY};
-    const char *options_file = NULL, *password_file = NULL;
-    const struct cli_option options[] = {{"name", '\0', NULL, &c.name},
-                                         {"password-file", '\0', NULL, &password_file},
-                                         {"options-file", '\0', NULL, &options_file},
-                                         {"no-check", '\0', &c.no_check, NULL},
-                                         {"on", '\0', NULL, &c.on},
-                                         {"directory", '\0', NULL, &c.directory},
-                                         {0}};
-    struct cli cli = {.command = "fence add", .help = add_help, .formats = CLI_JSON};
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 2, 2 + FENCE_OPTIONS_MAX);
-    if (rc != CLI_GO)
+    int rc;
+    a.c.host = cli->operands[0];
+    if (a.c.name == NULL)
+        a.c.name = default_name(cli->operands[1]);
+    if ((rc = check_names(cli, &a.c)) != 0)
         return rc;
-    c.host = cli.operands[0];
-    if (c.name == NULL)
-        c.name = default_name(cli.operands[1]);
-    if ((rc = check_names(&cli, &c)) != 0)
-        return rc;
-    if (read_device(&cli, c.name, options_file, password_file, &devices, &err) < 0)
-        return cli_failed(&err);
-    c.device = &devices.items[0];
-    return make_change(&cli, &c);
+    if (read_device(cli, a.c.name, a.options_file, a.password_file, &devices, err) < 0)
+        return cli_failed(err);
+    a.c.device = &devices.items[0];
+    return make_change(cli, &a.c);
 }

@@ -6,23 +6,12 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/inspect/status_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein top [--sort cpu|memory|heat|name] [--every SECONDS] [--times N] [-o table|json]\n"
-    "                 [--socket PATH]\n\n"
-    "Show the cluster status and the busiest hosts and VMs, refreshed every two seconds. Press c,\n"
-    "m, h or n to sort by CPU, memory, temperature or name, and q to quit. If the output is not a\n"
-    "terminal, it is printed once, or N times with --times.\n\n"
-    "Examples:\n"
-    "  skein top\n"
-    "  skein top --sort heat --every 10\n"
-    "  skein top --times 60 -o json >minute.json\n";
 
 #define ELSEWHERE_LINES 20 /* of hosts, and of VMs, where no screen bounds them */
 
@@ -177,31 +166,37 @@ static int take_order(const struct cli *cli, const char *text, enum fleet_order 
                : cli_usage(cli, "--sort \"%.20s\": must be cpu, memory, heat or name", text);
 }
 
-int cmd_top(int argc, char **argv)
+struct top_args {
+    const char *sort, *every, *times;
+};
+
+CLI_COMMAND(
+    cmd_top, struct top_args, a, (.name = "top", .formats = CLI_JSON),
+    "usage: skein top [--sort cpu|memory|heat|name] [--every SECONDS] [--times N] [-o table|json]\n"
+    "                 [--socket PATH]\n\n"
+    "Show the cluster status and the busiest hosts and VMs, refreshed every two seconds. Press c,\n"
+    "m, h or n to sort by CPU, memory, temperature or name, and q to quit. If the output is not a\n"
+    "terminal, it is printed once, or N times with --times.\n",
+    OPTION("--sort ORDER", a.sort, NULL), OPTION("--every SECONDS", a.every, NULL),
+    OPTION("--times N", a.times, NULL),
+    EXAMPLES("  skein top\n"
+             "  skein top --sort heat --every 10\n"
+             "  skein top --times 60 -o json >minute.json\n"))
 {
-    const char *sort = NULL, *every = NULL, *times = NULL;
-    const struct cli_option options[] = {{"sort", '\0', NULL, &sort},
-                                         {"every", '\0', NULL, &every},
-                                         {"times", '\0', NULL, &times},
-                                         {0}};
-    struct top t = {.cli = {.command = "top", .help = help, .formats = CLI_JSON},
-                    .order = FLEET_BY_CPU};
+    struct top t = {.cli = *cli, .order = FLEET_BY_CPU};
     int64_t seconds = 2;
-    struct err err = {0};
-    int rc = cli_parse(&t.cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
+    int rc;
     t.screen = t.cli.format == CLI_TABLE && isatty(STDOUT_FILENO) && isatty(STDIN_FILENO);
     t.times = t.screen ? QUANTITY_UNKNOWN : 1;
-    if ((rc = take_order(&t.cli, sort, &t.order)) != 0 ||
-        (rc = take_number(&t.cli, "every", every, &seconds)) != 0 ||
-        (rc = take_number(&t.cli, "times", times, &t.times)) != 0)
+    if ((rc = take_order(&t.cli, a.sort, &t.order)) != 0 ||
+        (rc = take_number(&t.cli, "every", a.every, &seconds)) != 0 ||
+        (rc = take_number(&t.cli, "times", a.times, &t.times)) != 0)
         return rc;
     t.every_ms = (int)MIN(seconds, 86400) * 1000;
     if (t.screen)
         enter_screen();
-    rc = run(&t, &err);
+    rc = run(&t, err);
     if (t.screen)
         leave_screen();
-    return rc < 0 ? cli_failed(&err) : 0;
+    return rc < 0 ? cli_failed(err) : 0;
 }

@@ -1,9 +1,8 @@
 /* skein config: cluster-wide settings. The agents know the keys and check the values. */
 #include <unistd.h>
 
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -18,35 +17,25 @@
 
 /* ---- show and get ---- */
 
-static const char show_help[] =
-    "usage: skein config show [-o table|json] [--socket PATH]\n\n"
-    "List the cluster-wide settings, and the hosts on which a setting differs. The source of a\n"
-    "value is the cluster, the leader's agent.conf, or the default. Secrets are hidden.\n\n"
-    "Examples:\n"
-    "  skein config show\n"
-    "  skein config show -o json | jq '.settings[] | select(.source == \"cluster\")'\n";
+static char *value_cell(const json_t *setting)
+{
+    const char *value = text_of(setting, "value");
+    return xstrdup(value[0] != '\0' ? value : "-");
+}
+
+static const struct table_column columns[] = {
+    {"KEY", .path = "key", .absent = "?"},
+    {"VALUE", .cell = value_cell, .wrap = true},
+    {"SOURCE", .path = "source", .absent = "?"},
+    {"SINCE", .path = "since"},
+    {"BY", .path = "person"},
+};
 
 static void print_settings(const json_t *doc)
 {
-    static const struct table_column columns[] = {{.name = "KEY"},
-                                                  {.name = "VALUE", .wrap = true},
-                                                  {.name = "SOURCE"},
-                                                  {.name = "SINCE"},
-                                                  {.name = "BY"}};
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     const json_t *one;
     size_t i;
-    json_array_foreach(json_object_get(doc, "settings"), i, one)
-    {
-        const char *value = text_or(one, "value", "");
-        table_line(t);
-        table_set(t, 0, text_or(one, "key", "?"));
-        table_set(t, 1, value[0] != '\0' ? value : "-");
-        table_set(t, 2, text_or(one, "source", "?"));
-        table_set(t, 3, text_or(one, "since", "-"));
-        table_set(t, 4, text_or(one, "person", "-"));
-    }
-    table_print(t, stdout);
+    table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "settings"), false);
     json_array_foreach(json_object_get(doc, "differences"), i, one)
         printf("%swarning: %s is \"%s\" on %s, but \"%s\" on the leader %s\n", i == 0 ? "\n" : "",
                text_or(one, "key", "?"), text_or(one, "value", "?"), text_or(one, "host", "?"),
@@ -62,30 +51,23 @@ static int read_settings(const struct cli *cli, json_t **ret, struct err *err)
     return rc;
 }
 
-static int cmd_config_show(int argc, char **argv)
+static CLI_PLAIN_COMMAND(
+    cmd_config_show, (.name = "config show", .formats = CLI_JSON),
+    "usage: skein config show [-o table|json] [--socket PATH]\n\n"
+    "List the cluster-wide settings, and the hosts on which a setting differs. The source of a\n"
+    "value is the cluster, the leader's agent.conf, or the default. Secrets are hidden.\n",
+    EXAMPLES("  skein config show\n"
+             "  skein config show -o json | jq '.settings[] | select(.source == \"cluster\")'\n"))
 {
-    struct cli cli = {.command = "config show", .help = show_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, NULL, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (read_settings(&cli, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (read_settings(cli, &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
         print_settings(doc);
     return 0;
 }
-
-static const char get_help[] =
-    "usage: skein config get [-o table|json] [--socket PATH] KEY\n\n"
-    "Print the value of a cluster-wide setting. Secrets are hidden. For notices.to and\n"
-    "report.export, print one line for each receiver.\n\n"
-    "Examples:\n"
-    "  skein config get limits.total\n"
-    "  skein config get notices.to\n";
 
 /* Is key the setting itself, or one of its receivers? */
 static bool belongs_to(const char *key, const char *setting)
@@ -108,30 +90,31 @@ static int unknown_key(const json_t *settings, const char *key, struct err *err)
                    "there is no setting \"%s\"; for a list, run: skein config show", key);
 }
 
-static int cmd_config_get(int argc, char **argv)
+static CLI_PLAIN_COMMAND(
+    cmd_config_get, (.name = "config get", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein config get [-o table|json] [--socket PATH] KEY\n\n"
+    "Print the value of a cluster-wide setting. Secrets are hidden. For notices.to and\n"
+    "report.export, print one line for each receiver.\n",
+    EXAMPLES("  skein config get limits.total\n"
+             "  skein config get notices.to\n"))
 {
-    struct cli cli = {.command = "config get", .help = get_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL, *found = json_pack("{s:[]}", "settings");
     json_t *list = json_object_get(found, "settings"), *one;
-    struct err err = {0};
     size_t i;
-    int rc = cli_parse(&cli, argc, argv, NULL, 1, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (read_settings(&cli, &doc, &err) < 0)
-        return cli_failed(&err);
+    if (read_settings(cli, &doc, err) < 0)
+        return cli_failed(err);
     json_array_foreach(json_object_get(doc, "settings"), i, one)
     {
-        if (belongs_to(text_or(one, "key", ""), cli.operands[0]))
+        if (belongs_to(text_or(one, "key", ""), cli->operands[0]))
             json_array_append(list, one);
     }
     if (json_array_size(list) == 0) {
-        unknown_key(json_object_get(doc, "settings"), cli.operands[0], &err);
-        return cli_failed(&err);
+        unknown_key(json_object_get(doc, "settings"), cli->operands[0], err);
+        return cli_failed(err);
     }
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         cli_print_json(found);
-    for (i = 0; cli.format != CLI_JSON && i < json_array_size(list); i++)
+    for (i = 0; cli->format != CLI_JSON && i < json_array_size(list); i++)
         puts(text_or(json_array_get(list, i), "value", ""));
     return 0;
 }
@@ -159,13 +142,6 @@ static size_t report_test(const struct cli *cli, const json_t *answer)
     return failed;
 }
 
-static const char test_help[] =
-    "usage: skein config test [OPTION]...\n\n"
-    "Send a test notification to every receiver, from the agent that this command connects to.\n"
-    "Requires the operator or admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein config test\n";
-
 /* Waits until the agent has the settings that the leader has. */
 static int test_all(const struct cli *cli, const struct sign_args *sign, json_t **ret,
                     struct err *err)
@@ -189,27 +165,25 @@ static int test_all(const struct cli *cli, const struct sign_args *sign, json_t 
     return rc;
 }
 
-static int cmd_config_test(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_config_test, struct sign_args, sign, (.name = "config test", .formats = CLI_JSON),
+    "usage: skein config test [OPTION]...\n\n"
+    "Send a test notification to every receiver, from the agent that this command connects to.\n"
+    "Requires the operator or admin role.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein config test\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "config test", .help = test_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (test_all(&cli, &sign, &answer, &err) < 0)
-        return cli_failed(&err);
+    if (test_all(cli, &sign, &answer, err) < 0)
+        return cli_failed(err);
     if (json_array_size(json_object_get(answer, "receivers")) == 0) {
         err_set(
-            &err, ERR_NOT_FOUND,
+            err, ERR_NOT_FOUND,
             "no receiver is configured; to add one, run: skein config set notices.to slack:URL");
-        return cli_failed(&err);
+        return cli_failed(err);
     }
-    if (cli.format == CLI_JSON)
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
-    return report_test(&cli, answer) > 0;
+    return report_test(cli, answer) > 0;
 }
 
 /* ---- set and unset ---- */
@@ -224,19 +198,6 @@ static bool sets_receiver(json_t *values)
             return true;
     }
     return false;
-}
-
-/* The setting with exactly this key, or NULL. */
-static const json_t *setting_in(const json_t *doc, const char *key)
-{
-    const json_t *one;
-    size_t i;
-    json_array_foreach(json_object_get(doc, "settings"), i, one)
-    {
-        if (strcmp(text_or(one, "key", ""), key) == 0)
-            return one;
-    }
-    return NULL;
 }
 
 static void print_change(const char *key, const json_t *was, const json_t *is)
@@ -284,7 +245,8 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         cli_print_json(answer);
     } else if (cli_get(cli, "/v1/config", &after, err) == 0) {
         json_object_foreach(values, key, value)
-            print_change(key, setting_in(before, key), setting_in(after, key));
+            print_change(key, json_find(json_at(before, "settings"), "key", key),
+                         json_find(json_at(after, "settings"), "key", key));
     }
     return 0;
 }
@@ -358,7 +320,14 @@ static int read_values(const struct cli *cli, json_t *values, struct err *err)
     return 0;
 }
 
-static const char set_help[] =
+struct set_args {
+    struct sign_args sign;
+    bool no_test;
+};
+
+static CLI_COMMAND(
+    cmd_config_set, struct set_args, a,
+    (.name = "config set", .formats = CLI_JSON, .min = 1, .max = OPERANDS_MAX),
     "usage: skein config set [OPTION]... KEY VALUE [KEY VALUE]...\n\n"
     "Change settings on all current and future hosts, without a restart. A cluster setting\n"
     "overrides agent.conf, but receivers are used in addition to those in agent.conf.\n"
@@ -366,52 +335,32 @@ static const char set_help[] =
     "secret out of the shell history. Requires the admin role.\n\n"
     "The key notices.to holds one receiver, and each key notices.to.NAME holds another:\n"
     "slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, or a URL that accepts JSON.\n"
-    "A receiver is stored only if it accepts a test notification.\n\n"
-    "  --no-test               store a receiver without sending a test notification\n" SIGN_HELP
-    "\n"
-    "Examples:\n"
-    "  skein config set notices.to slack:https://hooks.slack.com/services/T0/B0/XXXX\n"
-    "  skein config set notices.to.oncall - <webhook.txt\n"
-    "  skein config set limits.total 10 plans.lifetime_s 4h\n";
-
-static int cmd_config_set(int argc, char **argv)
+    "A receiver is stored only if it accepts a test notification.\n\n",
+    OPTION("--no-test", a.no_test, "store a receiver without sending a test notification"),
+    SIGNED_BY(a.sign),
+    EXAMPLES("  skein config set notices.to slack:https://hooks.slack.com/services/T0/B0/XXXX\n"
+             "  skein config set notices.to.oncall - <webhook.txt\n"
+             "  skein config set limits.total 10 plans.lifetime_s 4h\n"))
 {
-    struct sign_args sign = {0};
-    bool no_test = false;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {"no-test", '\0', &no_test, NULL}, {0}};
-    struct cli cli = {.command = "config set", .help = set_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *values = json_object();
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, OPERANDS_MAX);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (read_values(&cli, values, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    return change(&cli, &sign, values, !no_test, &err) < 0 ? cli_failed(&err) : 0;
+    if (read_values(cli, values, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    return change(cli, &a.sign, values, !a.no_test, err) < 0 ? cli_failed(err) : 0;
 }
 
-static const char unset_help[] =
+static CLI_COMMAND(
+    cmd_config_unset, struct sign_args, sign,
+    (.name = "config unset", .formats = CLI_JSON, .min = 1, .max = OPERANDS_MAX),
     "usage: skein config unset [OPTION]... KEY...\n\n"
     "Remove cluster settings. Each host then uses the value in its agent.conf, or the default.\n"
-    "Requires the admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein config unset notices.to.oncall\n";
-
-static int cmd_config_unset(int argc, char **argv)
+    "Requires the admin role.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein config unset notices.to.oncall\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "config unset", .help = unset_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *values = json_object();
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, OPERANDS_MAX);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    for (int i = 0; i < cli.n_operands; i++)
-        if (json_object_set_new(values, cli.operands[i], json_null()) < 0)
-            return cli_usage(&cli, "a key is not valid UTF-8");
-    return change(&cli, &sign, values, false, &err) < 0 ? cli_failed(&err) : 0;
+    for (int i = 0; i < cli->n_operands; i++)
+        if (json_object_set_new(values, cli->operands[i], json_null()) < 0)
+            return cli_usage(cli, "a key is not valid UTF-8");
+    return change(cli, &sign, values, false, err) < 0 ? cli_failed(err) : 0;
 }
 
 int cmd_config(int argc, char **argv)

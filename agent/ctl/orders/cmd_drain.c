@@ -1,9 +1,8 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -16,58 +15,6 @@
 
 #define DEADLINE_MAX_S (30 * 86400)
 #define CONCURRENCY_MAX 1000
-
-static const char help[] =
-    "usage: skein drain [--wait[=SECONDS]] [OPTION]... HOST...\n"
-    "       skein drain --domain DOMAIN [OPTION]...\n"
-    "       skein drain --dry-run HOST...\n"
-    "       skein drain --follow HOST...\n"
-    "       skein drain --list [-o json]\n"
-    "       skein drain --site SITE --to-site SITE [--dry-run] [OPTION]...\n"
-    "       skein drain --site SITE --follow | --report | --pause\n\n"
-    "Migrate all VMs off the hosts, and stop placing VMs on them. The command first lists the VMs\n"
-    "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"
-    "except with --dry-run, --follow and --list.\n\n" SELF_APPROVAL_HELP
-    "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
-    "skein cordon. If you drain a host again, the new options replace all earlier "
-    "ones.\n\n" SIGN_HELP
-    "  --domain DOMAIN         drain every host in this failure domain, such as dc1/room2/rack7\n"
-    "  --concurrency N         run at most N migrations of this drain at a time\n"
-    "  --deadline TIME         raise a health warning if the drain takes longer than TIME\n"
-    "  --fallback WHAT         what to do with VMs that cannot migrate: wait until they can (the\n"
-    "                          default), skip them, or shutdown or suspend (to disk) after all\n"
-    "                          migrations\n"
-    "  --fallback VM=WHAT      override the fallback for one VM (repeatable)\n"
-    "  --include-shut-off      also migrate the VMs that are shut off, for example to retire the\n"
-    "                          hosts; each gets its own plan. By default, these VMs stay and are\n"
-    "                          listed\n"
-    "  --dry-run               show which VMs can migrate, without starting a drain\n"
-    "  --wait[=SECONDS]        wait until no remaining VM can migrate; the exit status is 0 only\n"
-    "                          if the hosts are empty, apart from skipped VMs\n"
-    "  --follow                wait for a drain that is already in progress\n"
-    "  --list                  list the hosts that are cordoned, draining or in maintenance.\n"
-    "                          STUCK counts the VMs that cannot migrate, and MOVED those that\n"
-    "                          skein restore will migrate back\n"
-    "  -o json                 print the final state of the hosts, or the preview of a dry run\n\n"
-    "With --site, move all VMs and their local disks to another site, in waves. The signature of\n"
-    "an admin approves all waves for 30 days. To resume a drain, start it again.\n"
-    "  --site SITE             the site to drain\n"
-    "  --to-site SITE          the site that receives the VMs\n"
-    "  --wave-size N           move up to N VMs in each wave (default: 10)\n"
-    "  --together TAG          move VMs with the same value of this tag in one wave\n"
-    "  --page FILE             also write the forecast or the report as an HTML page\n"
-    "  --report                compare the predictions with the results so far\n"
-    "  --pause                 start no further migration, or end a finished drain; requires the\n"
-    "                          approver or admin role\n\n"
-    "Examples:\n"
-    "  skein drain --dry-run hv3\n"
-    "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
-    "  skein drain --follow hv3\n"
-    "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
-    "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n"
-    "  skein drain --key olga.key --include-shut-off --wait hv3\n"
-    "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
-    "  skein drain --key admin.key --site ams --to-site fra --together app --wait\n";
 
 struct drain_args {
     struct sign_args sign;
@@ -263,37 +210,76 @@ static int drain_site(const struct cli *cli, struct drain_args *a)
     return site_drain_run(cli, &a->site, &a->sign, &a->wait);
 }
 
-int cmd_drain(int argc, char **argv)
+CLI_COMMAND(
+    cmd_drain, struct drain_args, a, (.name = "drain", .formats = CLI_JSON, .max = HOST_ORDER_MAX),
+    "usage: skein drain [--wait[=SECONDS]] [OPTION]... HOST...\n"
+    "       skein drain --domain DOMAIN [OPTION]...\n"
+    "       skein drain --dry-run HOST...\n"
+    "       skein drain --follow HOST...\n"
+    "       skein drain --list [-o json]\n"
+    "       skein drain --site SITE --to-site SITE [--dry-run] [OPTION]...\n"
+    "       skein drain --site SITE --follow | --report | --pause\n\n"
+    "Migrate all VMs off the hosts, and stop placing VMs on them. The command first lists the VMs\n"
+    "that cannot migrate; these VMs do not delay the others. Requires the operator or admin role,\n"
+    "except with --dry-run, --follow and --list.\n\n" SELF_APPROVAL_HELP
+    "A drain continues across agent restarts and leader changes, until you run skein restore or\n"
+    "skein cordon. If you drain a host again, the new options replace all earlier ones.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--domain DOMAIN", a.domain,
+           "drain every host in this failure domain, such as dc1/room2/rack7"),
+    OPTION("--concurrency N", a.concurrency, "run at most N migrations of this drain at a time"),
+    OPTION("--deadline TIME", a.deadline,
+           "raise a health warning if the drain takes longer than TIME"),
+    OPTION("--fallback WHAT", a.fallbacks.texts,
+           "what to do with VMs that cannot migrate: wait until they can (the\n"
+           "default), skip them, or shutdown or suspend (to disk) after all\n"
+           "migrations"),
+    HELP_ENTRY("--fallback VM=WHAT", "override the fallback for one VM (repeatable)"),
+    OPTION("--include-shut-off", a.include_shut_off,
+           "also migrate the VMs that are shut off, for example to retire the\n"
+           "hosts; each gets its own plan. By default, these VMs stay and are\n"
+           "listed"),
+    OPTION("--dry-run", a.dry_run, "show which VMs can migrate, without starting a drain"),
+    OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
+                 "wait until no remaining VM can migrate; the exit status is 0 only\n"
+                 "if the hosts are empty, apart from skipped VMs"),
+    OPTION("--follow", a.follow, "wait for a drain that is already in progress"),
+    OPTION("--list", a.list,
+           "list the hosts that are cordoned, draining or in maintenance.\n"
+           "STUCK counts the VMs that cannot migrate, and MOVED those that\n"
+           "skein restore will migrate back"),
+    HELP_ENTRY("-o json", "print the final state of the hosts, or the preview of a dry run"),
+    HELP_TEXT("\n"
+              "With --site, move all VMs and their local disks to another site, in waves. The "
+              "signature of\n"
+              "an admin approves all waves for 30 days. To resume a drain, start it again.\n"),
+    OPTION("--site SITE", a.site.site, "the site to drain"),
+    OPTION("--to-site SITE", a.site.to_site, "the site that receives the VMs"),
+    OPTION("--wave-size N", a.site.wave_size, "move up to N VMs in each wave (default: 10)"),
+    OPTION("--together TAG", a.site.together,
+           "move VMs with the same value of this tag in one wave"),
+    OPTION("--page FILE", a.site.page, "also write the forecast or the report as an HTML page"),
+    OPTION("--report", a.site.report, "compare the predictions with the results so far"),
+    OPTION("--pause", a.site.pause,
+           "start no further migration, or end a finished drain; requires the\n"
+           "approver or admin role"),
+    EXAMPLES("  skein drain --dry-run hv3\n"
+             "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
+             "  skein drain --follow hv3\n"
+             "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
+             "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n"
+             "  skein drain --key olga.key --include-shut-off --wait hv3\n"
+             "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
+             "  skein drain --key admin.key --site ams --to-site fra --together app --wait\n"))
 {
-    struct drain_args a = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(a.sign),
-                                         WAIT_OPTION(a.wait),
-                                         {"domain", '\0', NULL, &a.domain},
-                                         {"concurrency", '\0', NULL, &a.concurrency},
-                                         {"deadline", '\0', NULL, &a.deadline},
-                                         {"fallback", CLI_MANY, NULL, a.fallbacks.texts},
-                                         {"dry-run", '\0', &a.dry_run, NULL},
-                                         {"include-shut-off", '\0', &a.include_shut_off, NULL},
-                                         {"follow", '\0', &a.follow, NULL},
-                                         {"list", '\0', &a.list, NULL},
-                                         {"site", '\0', NULL, &a.site.site},
-                                         {"to-site", '\0', NULL, &a.site.to_site},
-                                         {"wave-size", '\0', NULL, &a.site.wave_size},
-                                         {"together", '\0', NULL, &a.site.together},
-                                         {"page", '\0', NULL, &a.site.page},
-                                         {"report", '\0', &a.site.report, NULL},
-                                         {"pause", '\0', &a.site.pause, NULL},
-                                         {0}};
-    struct cli cli = {.command = "drain", .help = help, .formats = CLI_JSON};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, HOST_ORDER_MAX);
-    if (rc == CLI_GO && concerns_site(&a.site))
-        return drain_site(&cli, &a);
-    if (rc != CLI_GO || (rc = check_args(&cli, &a)) != 0 || (rc = wait_check(&cli, &a.wait)) != 0 ||
-        (!a.dry_run && !a.follow && !a.list && (rc = sign_check(&cli, &a.sign)) != 0))
+    if (concerns_site(&a.site))
+        return drain_site(cli, &a);
+    int rc;
+    if ((rc = check_args(cli, &a)) != 0 || (rc = wait_check(cli, &a.wait)) != 0 ||
+        (!a.dry_run && !a.follow && !a.list && (rc = sign_check(cli, &a.sign)) != 0))
         return rc;
     a.wait.given = a.wait.given || a.follow;
-    rc = a.list ? drain_list(&cli, &err) : drain(&cli, &a, &err);
+    rc = a.list ? drain_list(cli, err) : drain(cli, &a, err);
     drain_fallbacks_done(&a.fallbacks);
-    return rc < 0 ? cli_failed(&err) : 0;
+    return rc < 0 ? cli_failed(err) : 0;
 }

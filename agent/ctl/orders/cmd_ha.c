@@ -2,9 +2,9 @@
  */
 #include <unistd.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
@@ -78,25 +78,6 @@ static char *names_of(const json_t *ha, bool is_protected)
 
 /* ---- enable, disable ---- */
 
-static const char enable_help[] =
-    "usage: skein ha enable [--tag KEY[=VALUE]]... [--fencers HOST,...] [--fence-timeout TIME]\n"
-    "                       [--fences-per-hour N] [--power-on]\n\n"
-    "Restart the VMs of a failed host on other hosts. A VM is restarted only after there is proof\n"
-    "that its host is off: from a fence device, from the host itself after a reboot, or from you\n"
-    "(skein ha confirm). Each agent installs a libvirt hook, the start gate, which lets a\n"
-    "protected VM start only while a quorum of voters is reachable.\n\n"
-    "Requires the admin role and three voters. The setting lasts until you disable it, or until\n"
-    "your key leaves the roster. Running the command again replaces all options.\n\n"
-    "  --tag KEY[=VALUE]       protect only the VMs with one of these tags (default: all VMs)\n"
-    "  --fencers HOST,...      the hosts that may use fence devices (default: the voters)\n"
-    "  --fence-timeout TIME    how long a running host must be unreachable before it is powered\n"
-    "                          off (default: 7s)\n"
-    "  --fences-per-hour N     how many running hosts may be powered off per hour (default: 1)\n"
-    "  --power-on              power a fenced host on again\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha enable\n"
-    "  skein ha enable --tag tier=gold --tag ha --yes\n";
-
 static const char enable_warning[] =
     "Skein will restart the selected VMs when their host is proven to be off.\n"
     "Protected VMs cannot be started while the voters have no quorum. Running VMs keep running.\n"
@@ -142,62 +123,68 @@ static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
     }
 }
 
-static int cmd_enable(int argc, char **argv)
+struct enable_args {
+    struct sign_args sign;
+    const char *tags[CLI_MANY_MAX + 1], *fencers, *timeout, *per_hour;
+    bool power_on;
+};
+
+static CLI_COMMAND(
+    cmd_enable, struct enable_args, a, (.name = "ha enable", .formats = CLI_JSON),
+    "usage: skein ha enable [--tag KEY[=VALUE]]... [--fencers HOST,...] [--fence-timeout TIME]\n"
+    "                       [--fences-per-hour N] [--power-on]\n\n"
+    "Restart the VMs of a failed host on other hosts. A VM is restarted only after there is proof\n"
+    "that its host is off: from a fence device, from the host itself after a reboot, or from you\n"
+    "(skein ha confirm). Each agent installs a libvirt hook, the start gate, which lets a\n"
+    "protected VM start only while a quorum of voters is reachable.\n\n"
+    "Requires the admin role and three voters. The setting lasts until you disable it, or until\n"
+    "your key leaves the roster. Running the command again replaces all options.\n\n",
+    OPTION("--tag KEY[=VALUE]", a.tags,
+           "protect only the VMs with one of these tags (default: all VMs)"),
+    OPTION("--fencers HOST,...", a.fencers,
+           "the hosts that may use fence devices (default: the voters)"),
+    OPTION("--fence-timeout TIME", a.timeout,
+           "how long a running host must be unreachable before it is powered\n"
+           "off (default: 7s)"),
+    OPTION("--fences-per-hour N", a.per_hour,
+           "how many running hosts may be powered off per hour (default: 1)"),
+    OPTION("--power-on", a.power_on, "power a fenced host on again"), SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein ha enable\n"
+             "  skein ha enable --tag tier=gold --tag ha --yes\n"))
 {
-    struct sign_args sign = {0};
-    const char *tags[CLI_MANY_MAX + 1] = {0}, *fencers = NULL, *timeout = NULL, *per_hour = NULL;
-    bool power_on = false;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign),
-                                         {"tag", CLI_MANY, NULL, tags},
-                                         {"fencers", '\0', NULL, &fencers},
-                                         {"fence-timeout", '\0', NULL, &timeout},
-                                         {"fences-per-hour", '\0', NULL, &per_hour},
-                                         {"power-on", '\0', &power_on, NULL},
-                                         {0}};
-    struct cli cli = {.command = "ha enable", .help = enable_help, .formats = CLI_JSON};
-    struct err err = {0};
     int64_t seconds = 0;
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
+    int rc;
     _cleanup_json_ json_t *ha = NULL;
     _cleanup_json_ json_t *command =
         json_pack("{s:s, s:b, s:[], s:[], s:b}", "type", "ha-enable", "until_revoked", true, "tags",
-                  "fencers", "power_on", power_on);
-    for (size_t i = 0; tags[i] != NULL; i++)
-        if (tag_list_read(tags[i], json_object_get(command, "tags"), &err) < 0)
-            return cli_usage(&cli, "--tag: %s", err.msg);
-    json_object_set_new(command, "fencers", host_list_read(fencers));
-    if (timeout != NULL &&
-        duration_parse("--fence-timeout", timeout, FENCE_TIMEOUT_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (timeout != NULL)
+                  "fencers", "power_on", a.power_on);
+    for (size_t i = 0; a.tags[i] != NULL; i++)
+        if (tag_list_read(a.tags[i], json_object_get(command, "tags"), err) < 0)
+            return cli_usage(cli, "--tag: %s", err->msg);
+    json_object_set_new(command, "fencers", host_list_read(a.fencers));
+    if (a.timeout != NULL &&
+        duration_parse("--fence-timeout", a.timeout, FENCE_TIMEOUT_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.timeout != NULL)
         json_object_set_new(command, "fence_timeout_s", json_integer(seconds));
-    if ((per_hour != NULL && (rc = parse_per_hour(&cli, per_hour, command)) != 0) ||
-        (rc = sign_check(&cli, &sign)) != 0)
+    if ((a.per_hour != NULL && (rc = parse_per_hour(cli, a.per_hour, command)) != 0) ||
+        (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (ha_fetch(&cli, "-", &ha, &err) < 0) /* no host has this name, so no VMs are listed */
-        return cli_failed(&err);
+    if (ha_fetch(cli, "-", &ha, err) < 0) /* no host has this name, so no VMs are listed */
+        return cli_failed(err);
     text_tidy_json(&ha);
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(ha);
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
-    warn_of_unused_tags(&cli, json_object_get(command, "tags"));
-    if ((rc = ask(&cli, &sign, enable_warning)) != 0)
+    warn_of_unused_tags(cli, json_object_get(command, "tags"));
+    if ((rc = ask(cli, &a.sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
-        tags[0] != NULL ? "the VMs with the selected tags" : "all VMs");
-    return submit(&cli, &sign, TAKE_PTR(command), done);
+        a.tags[0] != NULL ? "the VMs with the selected tags" : "all VMs");
+    return submit(cli, &a.sign, TAKE_PTR(command), done);
 }
-
-static const char disable_help[] =
-    "usage: skein ha disable\n\n"
-    "Stop restarting VMs, and remove the start gate from all hosts. Running VMs are not affected,\n"
-    "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha disable --reason \"moving to another data centre\"\n";
 
 /* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */
 static void warn_of_lost_hosts(const json_t *ha)
@@ -214,34 +201,23 @@ static void warn_of_lost_hosts(const json_t *ha)
     }
 }
 
-static int cmd_disable(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_disable, struct sign_args, sign, (.name = "ha disable", .formats = CLI_JSON),
+    "usage: skein ha disable\n\n"
+    "Stop restarting VMs, and remove the start gate from all hosts. Running VMs are not affected,\n"
+    "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "ha disable", .help = disable_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *ha = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (ha_fetch(&cli, NULL, &ha, &err) < 0)
-        return cli_failed(&err);
+    if (ha_fetch(cli, NULL, &ha, err) < 0)
+        return cli_failed(err);
     text_tidy_json(&ha);
     warn_of_lost_hosts(ha);
-    return submit(&cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
+    return submit(cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
                   "High availability is disabled.");
 }
 
 /* ---- confirm, forget ---- */
-
-static const char confirm_help[] =
-    "usage: skein ha confirm HOST\n\n"
-    "Confirm that a lost host is powered off, so that Skein restarts its protected VMs on other\n"
-    "hosts. Check the host's power first. If the host is still running, its VMs then run twice "
-    "and\n"
-    "can corrupt their disks. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha confirm --reason \"power supply failed\" hv2\n";
 
 static int check_confirmable(const json_t *ha, const json_t *h, struct err *err)
 {
@@ -263,22 +239,24 @@ static int check_confirmable(const json_t *ha, const json_t *h, struct err *err)
     return 0;
 }
 
-static int cmd_confirm(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_confirm, struct sign_args, sign,
+    (.name = "ha confirm", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein ha confirm HOST\n\n"
+    "Confirm that a lost host is powered off, so that Skein restarts its protected VMs on other\n"
+    "hosts. Check the host's power first. If the host is still running, its VMs then run twice "
+    "and\n"
+    "can corrupt their disks. Requires the operator or admin role.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein ha confirm --reason \"power supply failed\" hv2\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "ha confirm", .help = confirm_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *ha = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    const char *host = cli.operands[0];
-    if (fetch_host(&cli, host, &ha, &err) < 0)
-        return cli_failed(&err);
+    int rc;
+    const char *host = cli->operands[0];
+    if (fetch_host(cli, host, &ha, err) < 0)
+        return cli_failed(err);
     const json_t *h = json_array_get(json_object_get(ha, "hosts"), 0);
-    if (check_confirmable(ha, h, &err) < 0)
-        return cli_failed(&err);
+    if (check_confirmable(ha, h, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *restarted = names_of(ha, true), *left = names_of(ha, false);
     _cleanup_(freep) char *since = ha_lost_since_text(h);
     _cleanup_(freep) char *question =
@@ -292,70 +270,40 @@ static int cmd_confirm(int argc, char **argv)
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
                   restarted, left, host, host);
-    if ((rc = ask(&cli, &sign, question)) != 0)
+    if ((rc = ask(cli, &sign, question)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
                                             host, restarted);
-    return submit(&cli, &sign,
+    return submit(cli, &sign,
                   json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
                             json_object_get(h, "loss")),
                   done);
 }
 
-static const char forget_help[] =
+static CLI_COMMAND(
+    cmd_forget, struct sign_args, sign,
+    (.name = "ha forget", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein ha forget HOST\n\n"
     "Delete the VMs of a host that will not return from the inventory, with their stored\n"
-    "definitions. No disk is deleted. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha forget --reason \"scrapped\" hv2\n";
-
-static int cmd_forget(int argc, char **argv)
+    "definitions. No disk is deleted. Requires the operator or admin role.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein ha forget --reason \"scrapped\" hv2\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "ha forget", .help = forget_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *ha = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (fetch_host(&cli, cli.operands[0], &ha, &err) < 0)
-        return cli_failed(&err);
+    int rc;
+    if (fetch_host(cli, cli->operands[0], &ha, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *question =
         xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
-                  json_array_size(json_object_get(ha, "vms")), cli.operands[0]);
-    if ((rc = ask(&cli, &sign, question)) != 0)
+                  json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
+    if ((rc = ask(cli, &sign, question)) != 0)
         return rc;
-    return submit(&cli, &sign,
-                  json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli.operands[0]),
+    return submit(cli, &sign,
+                  json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]),
                   "The host's VMs were deleted from the inventory.");
 }
 
 /* ---- restart, acknowledge ---- */
-
-static const char restart_help[] =
-    "usage: skein ha restart VM...\n"
-    "       skein ha restart --host HOST\n\n"
-    "Start protected VMs that Skein does not restart automatically: a VM that has crashed, a VM\n"
-    "that was interrupted repeatedly, or a VM that was shut off when its host failed. Skein "
-    "chooses\n"
-    "the host. Requires the operator or admin role.\n\n"
-    "  --host HOST             all VMs of this host that are down\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha restart db1\n";
-
-static const char acknowledge_help[] =
-    "usage: skein ha acknowledge VM...\n"
-    "       skein ha acknowledge --host HOST\n\n"
-    "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
-    "restarts them. Their definitions stay in the inventory. This also works while high\n"
-    "availability is disabled. Requires the operator or admin role.\n\n"
-    "  --host HOST             all VMs of this host that are down or in an unknown state;\n"
-    "                          protected VMs first need proof that the host is off\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein ha acknowledge test1 test2\n"
-    "  skein ha acknowledge --host hv2\n";
 
 static bool is_affected(const json_t *vm, bool restart)
 {
@@ -393,71 +341,84 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
     return 0;
 }
 
-static int sign_for_vms(int argc, char **argv, bool restart)
+struct vms_args {
+    struct sign_args sign;
+    const char *host;
+};
+
+static int sign_for_vms(struct cli *cli, struct vms_args *a, bool restart, struct err *err)
 {
-    struct sign_args sign = {0};
-    const char *host = NULL;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {"host", '\0', NULL, &host}, {0}};
-    struct cli cli = {.command = restart ? "ha restart" : "ha acknowledge",
-                      .help = restart ? restart_help : acknowledge_help,
-                      .formats = CLI_JSON};
+    const char *host = a->host;
     _cleanup_json_ json_t *uuids = json_array();
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, VMS_PER_COMMAND);
-    if (rc != CLI_GO)
+    if ((host == NULL) == (cli->n_operands == 0))
+        return cli_usage(cli, "name either VMs or a host (--host)");
+    int rc = sign_check(cli, &a->sign);
+    if (rc != 0)
         return rc;
-    if ((host == NULL) == (cli.n_operands == 0))
-        return cli_usage(&cli, "name either VMs or a host (--host)");
-    if ((rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (select_vms(&cli, host, restart, uuids, &err) < 0)
-        return cli_failed(&err);
+    if (select_vms(cli, host, restart, uuids, err) < 0)
+        return cli_failed(err);
     size_t n = json_array_size(uuids);
     _cleanup_(freep) char *done = xasprintf(
         "%zu VM%s %s.%s", n, n == 1 ? "" : "s", restart ? "will be started" : "recorded as stopped",
         host != NULL && n == VMS_PER_COMMAND ? " Repeat the command for the rest." : "");
     return submit(
-        &cli, &sign,
+        cli, &a->sign,
         json_pack("{s:s, s:O}", "type", restart ? "ha-restart" : "ha-acknowledge", "uuids", uuids),
         done);
 }
 
-static int cmd_restart(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_restart, struct vms_args, a,
+    (.name = "ha restart", .formats = CLI_JSON, .max = VMS_PER_COMMAND),
+    "usage: skein ha restart VM...\n"
+    "       skein ha restart --host HOST\n\n"
+    "Start protected VMs that Skein does not restart automatically: a VM that has crashed, a VM\n"
+    "that was interrupted repeatedly, or a VM that was shut off when its host failed. Skein "
+    "chooses\n"
+    "the host. Requires the operator or admin role.\n\n",
+    OPTION("--host HOST", a.host, "all VMs of this host that are down"), SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein ha restart db1\n"))
 {
-    return sign_for_vms(argc, argv, true);
+    return sign_for_vms(cli, &a, true, err);
 }
 
-static int cmd_acknowledge(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_acknowledge, struct vms_args, a,
+    (.name = "ha acknowledge", .formats = CLI_JSON, .max = VMS_PER_COMMAND),
+    "usage: skein ha acknowledge VM...\n"
+    "       skein ha acknowledge --host HOST\n\n"
+    "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
+    "restarts them. Their definitions stay in the inventory. This also works while high\n"
+    "availability is disabled. Requires the operator or admin role.\n\n",
+    OPTION("--host HOST", a.host,
+           "all VMs of this host that are down or in an unknown state;\n"
+           "protected VMs first need proof that the host is off"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein ha acknowledge test1 test2\n"
+             "  skein ha acknowledge --host hv2\n"))
 {
-    return sign_for_vms(argc, argv, false);
+    return sign_for_vms(cli, &a, false, err);
 }
 
 /* ---- definition ---- */
 
-static const char definition_help[] =
+static CLI_PLAIN_COMMAND(
+    cmd_definition, (.name = "ha definition", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein ha definition [-o json] VM\n\n"
     "Print the libvirt XML of a VM, as its host last reported it to the voters. This also works\n"
     "while the host is down and while high availability is disabled. The XML contains no console\n"
-    "password. Before you start the VM on another host, make sure that its old host is off.\n\n"
-    "Examples:\n"
-    "  skein ha definition db1 > db1.xml\n";
-
-static int cmd_definition(int argc, char **argv)
+    "password. Before you start the VM on another host, make sure that its old host is off.\n",
+    EXAMPLES("  skein ha definition db1 > db1.xml\n"))
 {
-    struct cli cli = {.command = "ha definition", .help = definition_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *ha = NULL, *doc = NULL;
     const json_t *vm;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, NULL, 1, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (ha_fetch(&cli, NULL, &ha, &err) < 0 ||
-        vm_find(json_object_get(ha, "vms"), cli.operands[0], &vm, &err) < 0)
-        return cli_failed(&err);
+    if (ha_fetch(cli, NULL, &ha, err) < 0 ||
+        vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/definition", text_or(vm, "uuid", "?"));
-    if (cli_call(&cli, path, NULL, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON) {
+    if (cli_call(cli, path, NULL, &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;
     }

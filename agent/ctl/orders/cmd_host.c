@@ -1,8 +1,7 @@
 /* skein cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c drains.) */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -11,53 +10,12 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-static const char cordon_help[] =
-    "usage: skein cordon [--key FILE] [--reason TEXT] HOST...\n\n"
-    "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
-    "progress. Requires the operator or admin role.\n\n" SIGN_HELP
-    "  --dry-run               show the command without signing or sending it\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein cordon --key olga.key --reason \"testing a new kernel\" hv3\n";
-
-static const char uncordon_help[] =
-    "usage: skein uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
-    "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
-    "restore instead. Requires the operator or admin role.\n\n" SIGN_HELP
-    "  --dry-run               show the command without signing or sending it\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein uncordon --key olga.key hv3\n";
-
-static const char maintenance_help[] =
-    "usage: skein maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
-    "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
-    "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
-    "first. Requires the operator or admin role.\n\n" SIGN_HELP
-    "  --force                 continue even if VMs are running; they are migrated as in a drain\n"
-    "  --dry-run               show the command without signing or sending it\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n";
-
-static const char restore_help[] =
-    "usage: skein restore [--key FILE] [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
-    "Return hosts to service after a drain or maintenance, and migrate the drained VMs back.\n"
-    "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP SIGN_HELP
-    "  --wait[=SECONDS]        wait until the VMs are back, at most SECONDS\n"
-    "  --no-return             leave the drained VMs on their current hosts\n"
-    "  --dry-run               show the command without signing or sending it\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein restore --key olga.key hv3\n"
-    "  skein restore --key olga.key --no-return hv3 hv4\n";
-
 static const struct order {
-    const char *type, *help, *done;
-} orders[] = {{"cordon", cordon_help, "cordoned"},
-              {"uncordon", uncordon_help, "up"},
-              {"maintenance", maintenance_help, "in maintenance"},
-              {"restore", restore_help, "up"}};
+    const char *type, *done;
+} orders[] = {{"cordon", "cordoned"},
+              {"uncordon", "up"},
+              {"maintenance", "in maintenance"},
+              {"restore", "up"}};
 
 json_t *host_order(const char *type, char *const *hosts, size_t n)
 {
@@ -147,72 +105,106 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     return approval.enabled || wait->given ? restore_follow(&approval, &hosts, wait, err) : 0;
 }
 
-static int give(const struct order *order, int argc, char **argv)
+struct order_args {
+    struct sign_args sign;
+    struct wait_args wait;
+    bool force, no_return, dry_run;
+};
+
+static int give(struct cli *cli, const struct order *order, struct order_args *a, struct err *err)
 {
-    struct sign_args sign = {0};
-    struct wait_args wait = {0};
-    bool force = false, no_return = false, dry_run = false;
     bool maintenance = strcmp(order->type, "maintenance") == 0,
          restore = strcmp(order->type, "restore") == 0;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign),
-        {"dry-run", '\0', &dry_run, NULL},
-        {maintenance ? "force"
-         : restore   ? "no-return"
-                     : NULL,
-         '\0', maintenance ? &force : &no_return, NULL},
-        {restore ? "wait" : NULL, '\0', &wait.given, &wait.seconds},
-        {0}};
-    struct cli cli = {.command = order->type, .help = order->help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, HOST_ORDER_MAX);
-    if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 ||
-        (rc = dry_run ? sign_check_values(&cli, &sign) : sign_check(&cli, &sign)) != 0)
+    int rc;
+    if ((rc = wait_check(cli, &a->wait)) != 0 ||
+        (rc = a->dry_run ? sign_check_values(cli, &a->sign) : sign_check(cli, &a->sign)) != 0)
         return rc;
-    json_t *command = host_order(order->type, cli.operands, (size_t)cli.n_operands);
-    if (no_return && command != NULL)
+    json_t *command = host_order(order->type, cli->operands, (size_t)cli->n_operands);
+    if (a->no_return && command != NULL)
         json_object_set_new(command, "no_return", json_true());
     _cleanup_json_ json_t *shut_off = NULL;
-    if ((dry_run && subject_check_hosts(&cli, json_object_get(command, "hosts"), &err) < 0) ||
-        (maintenance && check_empty(&cli, force || dry_run, &shut_off, &err) < 0)) {
+    if ((a->dry_run && subject_check_hosts(cli, json_object_get(command, "hosts"), err) < 0) ||
+        (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0)) {
         json_decref(command);
-        return cli_failed(&err);
+        return cli_failed(err);
     }
-    if (dry_run) {
+    if (a->dry_run) {
         host_order_dry_run(command);
         shut_off_print(stdout, shut_off);
         json_decref(command);
         return 0;
     }
-    if (restore && !no_return && command != NULL)
-        return restore_and_return(&cli, &sign, &wait, command, &err) < 0 ? cli_failed(&err) : 0;
-    if (host_order_sign(&cli, &sign, command, &answer, &err) < 0)
-        return cli_failed(&err);
+    if (restore && !a->no_return && command != NULL)
+        return restore_and_return(cli, &a->sign, &a->wait, command, err) < 0 ? cli_failed(err) : 0;
+    if (host_order_sign(cli, &a->sign, command, &answer, err) < 0)
+        return cli_failed(err);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
-    say_done(&cli, order, answer);
-    if (cli.format != CLI_JSON)
+    say_done(cli, order, answer);
+    if (cli->format != CLI_JSON)
         shut_off_print(stdout, shut_off);
     return 0;
 }
 
-int cmd_cordon(int argc, char **argv)
+CLI_COMMAND(
+    cmd_cordon, struct order_args, a,
+    (.name = "cordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein cordon [--key FILE] [--reason TEXT] HOST...\n\n"
+    "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
+    "progress. Requires the operator or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein cordon --key olga.key --reason \"testing a new kernel\" hv3\n"))
 {
-    return give(&orders[0], argc, argv);
+    return give(cli, &orders[0], &a, err);
 }
 
-int cmd_uncordon(int argc, char **argv)
+CLI_COMMAND(
+    cmd_uncordon, struct order_args, a,
+    (.name = "uncordon", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
+    "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
+    "restore instead. Requires the operator or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein uncordon --key olga.key hv3\n"))
 {
-    return give(&orders[1], argc, argv);
+    return give(cli, &orders[1], &a, err);
 }
 
-int cmd_maintenance(int argc, char **argv)
+CLI_COMMAND(
+    cmd_maintenance, struct order_args, a,
+    (.name = "maintenance", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
+    "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
+    "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
+    "first. Requires the operator or admin role.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--force", a.force, "continue even if VMs are running; they are migrated as in a drain"),
+    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n"))
 {
-    return give(&orders[2], argc, argv);
+    return give(cli, &orders[2], &a, err);
 }
 
-int cmd_restore(int argc, char **argv)
+CLI_COMMAND(
+    cmd_restore, struct order_args, a,
+    (.name = "restore", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
+    "usage: skein restore [--key FILE] [--reason TEXT] [--no-return] [--wait[=SECONDS]] HOST...\n\n"
+    "Return hosts to service after a drain or maintenance, and migrate the drained VMs back.\n"
+    "Requires the operator or admin role.\n\n" SELF_APPROVAL_HELP,
+    SIGNING_OPTIONS(a.sign),
+    OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
+                 "wait until the VMs are back, at most SECONDS"),
+    OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
+    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein restore --key olga.key hv3\n"
+             "  skein restore --key olga.key --no-return hv3 hv4\n"))
 {
-    return give(&orders[3], argc, argv);
+    return give(cli, &orders[3], &a, err);
 }

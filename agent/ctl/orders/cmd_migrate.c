@@ -5,10 +5,9 @@
 #include <string.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
@@ -18,52 +17,6 @@
 #include "planner/core/model/migration.h"
 #include "proto/base/names.h"
 #include "proto/canon.h"
-
-static const char help[] =
-    "usage: skein migrate [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
-    "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
-    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
-    "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
-    "       skein migrate [...] --storage DISK=POOL VM\n"
-    "\n"
-    "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
-    "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
-    "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
-    "running VM is reserved on that host until the plan ends.\n"
-    "\n" SELF_APPROVAL_HELP
-    "The planner chooses how to migrate the VM, unless you give one of these options:\n"
-    "  --mode MODE             precopy; postcopy: switch to post-copy if pre-copy does not\n"
-    "                          converge; postcopy-after-precopy: switch after the first pass;\n"
-    "                          offline: migrate a VM that is shut off. Post-copy requires\n"
-    "                          postcopy_allowed in the VM's metadata\n"
-    "  --xbzrle                compress pages that are sent more than once\n"
-    "  --parallel N            use N connections\n"
-    "  --no-auto-converge      do not throttle the guest's CPUs\n"
-    "  --bandwidth MIB         limit the bandwidth to MIB MiB/s\n"
-    "  --downtime MS           limit the downtime to MS milliseconds; the VM's own limit also\n"
-    "                          applies\n"
-    "  --deadline TIME         abort the migration after TIME (30s, 5m, 2h), and do not start it\n"
-    "                          if it is predicted to take longer\n"
-    "  --copy-storage[=WHICH]  copy the VM's local disks: all (default) or incremental\n"
-    "  --disks LIST            copy only these disks, for example vda,vdb\n"
-    "  --no-tls                send the VM's memory unencrypted; requires an admin's exception\n"
-    "  --accept-loss LIST      migrate although these items are lost, for example snapshots;\n"
-    "                          a refusal names the item. The plan shows the list to the approver\n"
-    "  --storage DISK=POOL     move one disk of a running VM to another storage pool on the same\n"
-    "                          host; the old file is deleted if nothing else uses it\n"
-    "Incompatible options are refused.\n"
-    "\n" SIGN_HELP WAIT_HELP
-    "  -o json                 print the agent's response, or with --wait the finished plan\n"
-    "\n"
-    "Examples:\n"
-    "  skein migrate --key olga.key web1 hv3\n"
-    "  skein migrate --key olga.key --reason \"noisy neighbour\" --wait web1 hv3\n"
-    "  skein migrate --key olga.key --mode postcopy db1 hv3\n"
-    "  skein migrate --key olga.key --bandwidth 50 --downtime 100 db1 hv3\n"
-    "  skein migrate --key olga.key --deadline 5m --wait db1 hv3\n"
-    "  skein migrate --key olga.key --copy-storage --disks vdb web1 hv3\n"
-    "  skein migrate --key olga.key --copy-storage --accept-loss snapshots web1 hv3\n"
-    "  skein migrate --key olga.key --storage vda=ceph-ssd --wait web1\n";
 
 struct how_args {
     const char *mode, *parallel, *bandwidth, *downtime, *deadline, *storage, *disks, *place;
@@ -210,54 +163,87 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
     return rc;
 }
 
-int cmd_migrate(int argc, char **argv)
+struct migrate_args {
+    struct sign_args sign;
+    struct wait_args wait;
+    struct how_args args;
+};
+
+CLI_COMMAND(
+    cmd_migrate, struct migrate_args, a,
+    (.name = "migrate", .formats = CLI_JSON, .min = 1, .max = 2),
+    "usage: skein migrate [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
+    "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
+    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
+    "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
+    "       skein migrate [...] --storage DISK=POOL VM\n\n"
+    "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
+    "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
+    "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
+    "running VM is reserved on that host until the plan ends.\n\n" SELF_APPROVAL_HELP
+    "The planner chooses how to migrate the VM, unless you give one of these options:\n",
+    OPTION("--mode MODE", a.args.mode,
+           "precopy; postcopy: switch to post-copy if pre-copy does not\n"
+           "converge; postcopy-after-precopy: switch after the first pass;\n"
+           "offline: migrate a VM that is shut off. Post-copy requires\n"
+           "postcopy_allowed in the VM's metadata"),
+    OPTION("--xbzrle", a.args.xbzrle, "compress pages that are sent more than once"),
+    OPTION("--parallel N", a.args.parallel, "use N connections"),
+    OPTION("--no-auto-converge", a.args.steady, "do not throttle the guest's CPUs"),
+    OPTION("--bandwidth MIB", a.args.bandwidth, "limit the bandwidth to MIB MiB/s"),
+    OPTION("--downtime MS", a.args.downtime,
+           "limit the downtime to MS milliseconds; the VM's own limit also\n"
+           "applies"),
+    OPTION("--deadline TIME", a.args.deadline,
+           "abort the migration after TIME (30s, 5m, 2h), and do not start it\n"
+           "if it is predicted to take longer"),
+    OPTION_MAYBE("--copy-storage[=WHICH]", a.args.copies, a.args.storage,
+                 "copy the VM's local disks: all (default) or incremental"),
+    OPTION("--disks LIST", a.args.disks, "copy only these disks, for example vda,vdb"),
+    OPTION("--no-tls", a.args.plain,
+           "send the VM's memory unencrypted; requires an admin's exception"),
+    OPTION("--accept-loss LIST", a.args.losses,
+           "migrate although these items are lost, for example snapshots;\n"
+           "a refusal names the item. The plan shows the list to the approver"),
+    OPTION("--storage DISK=POOL", a.args.place,
+           "move one disk of a running VM to another storage pool on the same\n"
+           "host; the old file is deleted if nothing else uses it"),
+    HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
+    OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein migrate --key olga.key web1 hv3\n"
+             "  skein migrate --key olga.key --reason \"noisy neighbour\" --wait web1 hv3\n"
+             "  skein migrate --key olga.key --mode postcopy db1 hv3\n"
+             "  skein migrate --key olga.key --bandwidth 50 --downtime 100 db1 hv3\n"
+             "  skein migrate --key olga.key --deadline 5m --wait db1 hv3\n"
+             "  skein migrate --key olga.key --copy-storage --disks vdb web1 hv3\n"
+             "  skein migrate --key olga.key --copy-storage --accept-loss snapshots web1 hv3\n"
+             "  skein migrate --key olga.key --storage vda=ceph-ssd --wait web1\n"))
 {
-    struct sign_args sign = {0};
-    struct wait_args wait = {0};
-    struct how_args args = {0};
     struct migration_choice how;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign),
-        WAIT_OPTION(wait),
-        {"mode", '\0', NULL, &args.mode},
-        {"xbzrle", '\0', &args.xbzrle, NULL},
-        {"parallel", '\0', NULL, &args.parallel},
-        {"no-auto-converge", '\0', &args.steady, NULL},
-        {"bandwidth", '\0', NULL, &args.bandwidth},
-        {"downtime", '\0', NULL, &args.downtime},
-        {"deadline", '\0', NULL, &args.deadline},
-        {"copy-storage", '\0', &args.copies, &args.storage},
-        {"disks", '\0', NULL, &args.disks},
-        {"no-tls", '\0', &args.plain, NULL},
-        {"storage", '\0', NULL, &args.place},
-        {"accept-loss", '\0', NULL, &args.losses},
-        {0},
-    };
-    struct cli cli = {.command = "migrate", .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 2);
-    if (rc != CLI_GO || (rc = wait_check(&cli, &wait)) != 0 || (rc = sign_check(&cli, &sign)) != 0)
+    int rc;
+    if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (how_read(&args, &how, &err) < 0 || losses_read(args.losses, &how, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (cli.n_operands > 1 && cli.operands[1][0] == '\0')
-        return cli_usage(&cli, "the destination is empty; omit it to let Skein choose a host");
-    if (cli.n_operands > 1 && args.place != NULL)
-        return cli_usage(&cli,
+    if (how_read(&a.args, &how, err) < 0 || losses_read(a.args.losses, &how, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (cli->n_operands > 1 && cli->operands[1][0] == '\0')
+        return cli_usage(cli, "the destination is empty; omit it to let Skein choose a host");
+    if (cli->n_operands > 1 && a.args.place != NULL)
+        return cli_usage(cli,
                          "--storage keeps the VM on its host, so do not specify a destination");
-    if (cli.n_operands == 1 && args.place == NULL && how.accepted != 0)
-        return cli_usage(&cli, "the destination host is missing, and --accept-loss requires one");
-    _cleanup_json_ json_t *parameters = way_given(&args) || args.place != NULL || how.accepted != 0
-                                            ? migration_request(&how)
-                                            : NULL;
+    if (cli->n_operands == 1 && a.args.place == NULL && how.accepted != 0)
+        return cli_usage(cli, "the destination host is missing, and --accept-loss requires one");
+    _cleanup_json_ json_t *parameters =
+        way_given(&a.args) || a.args.place != NULL || how.accepted != 0 ? migration_request(&how)
+                                                                        : NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(&cli, &sign, parameters, &how, &signer, &answer, &err) < 0) {
-        const char *to = cli.n_operands > 1 ? cli.operands[1] : "";
-        if (wait.given && wait.seconds == NULL && isdigit((unsigned char)to[0]))
+    if (request(cli, &a.sign, parameters, &how, &signer, &answer, err) < 0) {
+        const char *to = cli->n_operands > 1 ? cli->operands[1] : "";
+        if (a.wait.given && a.wait.seconds == NULL && isdigit((unsigned char)to[0]))
             fputs("hint: to limit the wait, write --wait=SECONDS\n", stderr);
-        return cli_failed(&err);
+        return cli_failed(err);
     }
-    struct self_approval approval = self_approval_open(&cli, signer, &sign, &wait);
-    return self_approve_request(&approval, answer, &wait);
+    struct self_approval approval = self_approval_open(cli, signer, &a.sign, &a.wait);
+    return self_approve_request(&approval, answer, &a.wait);
 }

@@ -1,8 +1,8 @@
 /* skein order: standing orders, which approve the plans of one exact policy within bounds. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/listing.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -12,59 +12,29 @@
 
 /* ---- list ---- */
 
-static const char list_help[] =
-    "usage: skein order list [-o table|json] [--socket PATH]\n\n"
-    "List the active standing orders. A standing order approves the plans of one policy\n"
-    "automatically. The list shows each order's limits, its expiry time and the admin who signed\n"
-    "it. If an order covers nothing, the reason is printed below the table.\n\n"
-    "Examples:\n"
-    "  skein order list\n"
-    "  skein order list -o json | jq -r '.orders[].id'\n";
-
-static char *joined(const json_t *list, const char *none)
+static char *until_cell(const json_t *order)
 {
-    struct buf b = {0};
-    size_t i;
-    const json_t *item;
-    json_array_foreach(list, i, item)
-        buf_addf(&b, "%s%s", i > 0 ? ", " : "", json_string_value(item));
-    if (i == 0)
-        buf_adds(&b, none);
-    return buf_take(&b);
+    return xstrdup(flag_at(order, "until_revoked") ? "no expiry"
+                                                   : text_or(order, "expires_at", "?"));
 }
 
-static void print_orders(const json_t *orders)
+static const struct table_column columns[] = {
+    {"ID", .path = "id", .absent = "?"},
+    {"NAME", .path = "name", .absent = "?"},
+    {"POLICY", .path = "policy", .absent = "?"},
+    {"MOVES/H", .path = "moves_per_hour", .unit = CELL_NUMBER},
+    {"HOSTS", .path = "hosts", .unit = CELL_LIST, .absent = "all"},
+    {"WINDOWS", .path = "windows", .unit = CELL_LIST, .absent = "always"},
+    {"UNTIL", .cell = until_cell},
+    {"BY", .path = "person", .absent = "?"},
+    {"ALERTS FROM", .path = "alerts_from"},
+};
+
+static void warn_of_problems(const json_t *doc)
 {
-    static const struct table_column columns[] = {
-        {.name = "ID"},         {.name = "NAME"},
-        {.name = "POLICY"},     {.name = "MOVES/H", .right = true},
-        {.name = "HOSTS"},      {.name = "WINDOWS"},
-        {.name = "UNTIL"},      {.name = "BY"},
-        {.name = "ALERTS FROM"}};
     size_t i;
     const json_t *o;
-    char moves[TEXT_SIZE];
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(orders, i, o)
-    {
-        _cleanup_(freep) char *hosts = joined(json_object_get(o, "hosts"), "all");
-        _cleanup_(freep) char *windows = joined(json_object_get(o, "windows"), "always");
-        table_line(t);
-        table_set(t, 0, text_or(o, "id", "?"));
-        table_set(t, 1, text_or(o, "name", "?"));
-        table_set(t, 2, text_or(o, "policy", "?"));
-        table_set(t, 3, text_number(number_at(o, "moves_per_hour"), moves));
-        table_set(t, 4, hosts);
-        table_set(t, 5, windows);
-        table_set(t, 6,
-                  json_is_true(json_object_get(o, "until_revoked"))
-                      ? "no expiry"
-                      : text_or(o, "expires_at", "?"));
-        table_set(t, 7, text_or(o, "person", "?"));
-        table_set(t, 8, text_or(o, "alerts_from", "-"));
-    }
-    table_print(t, stdout);
-    json_array_foreach(orders, i, o)
+    json_array_foreach(json_at(doc, "orders"), i, o)
     {
         if (text_at(o, "problem") != NULL)
             printf("\nwarning: standing order %s for %s covers nothing: %s\n",
@@ -72,39 +42,28 @@ static void print_orders(const json_t *orders)
     }
 }
 
-static int cmd_order_list(int argc, char **argv)
+static const struct listing order_listing = {"/v1/orders", "orders", columns, ARRAY_SIZE(columns),
+                                             warn_of_problems};
+
+static CLI_PLAIN_COMMAND(
+    cmd_order_list, (.name = "order list", .formats = CLI_JSON),
+    "usage: skein order list [-o table|json] [--socket PATH]\n\n"
+    "List the active standing orders. A standing order approves the plans of one policy\n"
+    "automatically. The list shows each order's limits, its expiry time and the admin who signed\n"
+    "it. If an order covers nothing, the reason is printed below the table.\n",
+    EXAMPLES("  skein order list\n"
+             "  skein order list -o json | jq -r '.orders[].id'\n"))
 {
-    return cli_list(argc, argv, "order list", list_help, "/v1/orders", "orders", print_orders);
+    return listing_show(cli, &order_listing);
 }
 
 /* ---- add ---- */
-
-static const char add_help[] =
-    "usage: skein order add --policy-file POLICY --moves-per-hour N [OPTION]...\n\n"
-    "Make a policy automatic for a limited time. A standing order approves the plans of one exact\n"
-    "version of a policy in advance, within the limits that you set. Every agent verifies the "
-    "order\n"
-    "and counts the migrations itself. Requires the admin role.\n\n"
-    "A standing order expires after --lifetime, which defaults to 30 days for this command (at\n"
-    "most 31 days). For automation that does not expire, use skein policy auto.\n"
-    "If you change the policy, you must add a new standing order.\n"
-    "An order with --alerts-from and without an hourly limit approves no plans.\n\n"
-    "  --policy-file POLICY    a policy's name, which means the active version, or a source file,\n"
-    "                          which must match the active version or the shadow version\n"
-    "  --param NAME=VALUE      cover the policy version that has this parameter (repeatable)\n"
-    "  --name NAME             the name of the order (default: the policy's name)\n"
-    "  --classes LIST          approve only plans of these comma-separated "
-    "classes\n" ORDER_LIMITS_HELP SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein order add --policy-file thermal_relief --moves-per-hour 20 --key admin.key\n"
-    "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"
-    "  skein order add --policy-file night.lua --moves-per-hour 60 --windows \"22:00-05:00\" \\\n"
-    "      --lifetime 7d --key admin.key --reason \"CHG-4711\"\n";
 
 struct order_args {
     struct sign_args sign;
     struct order_limits limits;
     const char *policy_file, *name, *classes;
+    struct policy_params typed; /* the texts of --param */
     const struct policy_params *params;
 };
 
@@ -190,34 +149,48 @@ static int command_of(const struct cli *cli, const struct order_args *args, json
     return 0;
 }
 
-static int cmd_order_add(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_order_add, struct order_args, args, (.name = "order add", .formats = CLI_JSON),
+    "usage: skein order add --policy-file POLICY --moves-per-hour N [OPTION]...\n\n"
+    "Make a policy automatic for a limited time. A standing order approves the plans of one exact\n"
+    "version of a policy in advance, within the limits that you set. Every agent verifies the "
+    "order\n"
+    "and counts the migrations itself. Requires the admin role.\n\n"
+    "A standing order expires after --lifetime, which defaults to 30 days for this command (at\n"
+    "most 31 days). For automation that does not expire, use skein policy auto.\n"
+    "If you change the policy, you must add a new standing order.\n"
+    "An order with --alerts-from and without an hourly limit approves no plans.\n\n",
+    OPTION("--policy-file POLICY", args.policy_file,
+           "a policy's name, which means the active version, or a source file,\n"
+           "which must match the active version or the shadow version"),
+    OPTION("--param NAME=VALUE", args.typed.texts,
+           "cover the policy version that has this parameter (repeatable)"),
+    OPTION("--name NAME", args.name, "the name of the order (default: the policy's name)"),
+    OPTION("--classes LIST", args.classes, "approve only plans of these comma-separated classes"),
+    OPTION_GROUP(ORDER_LIMITS_HELP, ORDER_LIMITS_OPTIONS(args.limits)), SIGNING_OPTIONS(args.sign),
+    EXAMPLES(
+        "  skein order add --policy-file thermal_relief --moves-per-hour 20 --key admin.key\n"
+        "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"
+        "  skein order add --policy-file night.lua --moves-per-hour 60 --windows \"22:00-05:00\" "
+        "\\\n"
+        "      --lifetime 7d --key admin.key --reason \"CHG-4711\"\n"))
 {
-    _cleanup_(policy_params_done) struct policy_params params = {0};
-    struct order_args args = {.sign = {.lifetime_max = 31 * 86400, .lifetime_default = 30 * 86400},
-                              .params = &params};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         {"policy-file", '\0', NULL, &args.policy_file},
-                                         {"param", CLI_MANY, NULL, params.texts},
-                                         ORDER_LIMITS_OPTIONS(args.limits),
-                                         {"name", '\0', NULL, &args.name},
-                                         {"classes", '\0', NULL, &args.classes},
-                                         {0}};
-    struct cli cli = {.command = "order add", .help = add_help, .formats = CLI_JSON};
+    _cleanup_(policy_params_done) struct policy_params params = args.typed;
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
+    args.sign.lifetime_max = 31 * 86400;
+    args.sign.lifetime_default = 30 * 86400;
+    args.params = &params;
+    int rc;
     if (args.policy_file == NULL || (args.limits.moves == NULL && args.limits.alerts_from == NULL))
-        return cli_usage(&cli, "--%s is missing",
+        return cli_usage(cli, "--%s is missing",
                          args.policy_file == NULL ? "policy-file" : "moves-per-hour");
-    if ((rc = policy_params_take(&cli, &params)) != 0 || (rc = sign_check(&cli, &args.sign)) != 0)
+    if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (command_of(&cli, &args, &command, &err) < 0 ||
-        sign_command(&cli, &args.sign, command, "/v1/orders", &answer, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (command_of(cli, &args, &command, err) < 0 ||
+        sign_command(cli, &args.sign, command, "/v1/orders", &answer, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
         printf("%.12s\n", text_or(answer, "order", "?"));
@@ -226,28 +199,23 @@ static int cmd_order_add(int argc, char **argv)
 
 /* ---- remove ---- */
 
-static const char remove_help[] =
+static CLI_COMMAND(
+    cmd_order_remove, struct sign_args, sign,
+    (.name = "order remove", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein order remove [--key FILE] [--cert FILE] [--reason TEXT] ORDER\n\n"
     "Remove a standing order. The plans that it approved lose their approval and start no further\n"
-    "migrations. Requires the approver or admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein order remove --key admin.key 9c1b7d103f2a\n";
-
-static int cmd_order_remove(int argc, char **argv)
+    "migrations. Requires the approver or admin role.\n\n",
+    SIGNING_OPTIONS(sign), EXAMPLES("  skein order remove --key admin.key 9c1b7d103f2a\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "order remove", .help = remove_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = cli_id(&cli, "a standing order", cli.operands[0])) != 0 ||
-        (rc = sign_check(&cli, &sign)) != 0)
+    int rc;
+    if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||
+        (rc = sign_check(cli, &sign)) != 0)
         return rc;
-    json_t *command = json_pack("{s:s, s:s}", "type", "order-remove", "order", cli.operands[0]);
-    if (sign_command(&cli, &sign, command, "/v1/orders", &answer, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    json_t *command = json_pack("{s:s, s:s}", "type", "order-remove", "order", cli->operands[0]);
+    if (sign_command(cli, &sign, command, "/v1/orders", &answer, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     return 0;
 }

@@ -1,5 +1,6 @@
 /* skein roll: hosts are emptied in turn, and each runs a program, under one signature. */
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/windows.h"
@@ -16,38 +17,6 @@
 #define DAY_S 86400
 
 /* ---- start ---- */
-
-static const char start_help[] =
-    "usage: skein roll start --program NAME [--wait[=SECONDS]] [OPTION]... [HOST]...\n"
-    "       skein roll start --dry-run [OPTION]... [HOST]...\n\n"
-    "Start a rolling update to patch or reboot hosts. Each host in turn is drained, runs a\n"
-    "program, and returns to service when it is healthy. The update stops if a host fails or\n"
-    "stays unreachable. Without HOST, it covers all hosts that are up or cordoned.\n\n"
-    "Requires the admin role, because your signature approves all the drains. For this command,\n"
-    "the lifetime of the signature defaults to 1 day, or 8 days with --windows (at most 31 "
-    "days).\n\n"
-    "  --program NAME          run /etc/skein/hooks/roll/NAME, which root must install on each\n"
-    "                          host; it may reboot the host. If NAME.needed exists and exits with\n"
-    "                          77, the host is skipped. If NAME.well exists, it must exit with 0\n"
-    "                          before the host accepts VMs\n"
-    "  --domain DOMAIN         update the hosts of this failure domain\n"
-    "  --parallel N            update up to N hosts of one failure domain at a time, if capacity\n"
-    "                          allows (default: 1)\n"
-    "  --n-plus N              keep enough capacity for N more hosts to fail (default: 0)\n"
-    "  --windows LIST          start drains and programs only within these time windows,\n"
-    "                          such as \"sun 01:00-05:00 Europe/Berlin\" (default: UTC)\n"
-    "  --timeout TIME          the time limit for a drain, and separately for the program and the\n"
-    "                          health check (default: 1h)\n"
-    "  --away TIME             how long a host may be unreachable (default: 15m)\n"
-    "  --settle TIME           how long a host must stay healthy (default: 10s)\n"
-    "  --dry-run               print the forecast without starting the update\n"
-    "  --force                 start even if some hosts cannot be drained now; they go last\n"
-    "  --wait[=SECONDS]        follow the update; the exit status is 0 only if it "
-    "completes\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein roll start --dry-run --n-plus 1\n"
-    "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key admin.key\n"
-    "  skein roll start --program firmware --timeout 3h --away 1h --wait --key admin.key hv1 hv2\n";
 
 struct start_args {
     struct sign_args sign;
@@ -184,67 +153,82 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
     return 0;
 }
 
-static int cmd_roll_start(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_roll_start, struct start_args, a,
+    (.name = "roll start", .formats = CLI_JSON, .max = HOSTS_MAX),
+    "usage: skein roll start --program NAME [--wait[=SECONDS]] [OPTION]... [HOST]...\n"
+    "       skein roll start --dry-run [OPTION]... [HOST]...\n\n"
+    "Start a rolling update to patch or reboot hosts. Each host in turn is drained, runs a\n"
+    "program, and returns to service when it is healthy. The update stops if a host fails or\n"
+    "stays unreachable. Without HOST, it covers all hosts that are up or cordoned.\n\n"
+    "Requires the admin role, because your signature approves all the drains. For this command,\n"
+    "the lifetime of the signature defaults to 1 day, or 8 days with --windows (at most 31 "
+    "days).\n\n",
+    OPTION("--program NAME", a.program,
+           "run /etc/skein/hooks/roll/NAME, which root must install on each\n"
+           "host; it may reboot the host. If NAME.needed exists and exits with\n"
+           "77, the host is skipped. If NAME.well exists, it must exit with 0\n"
+           "before the host accepts VMs"),
+    OPTION("--domain DOMAIN", a.domain, "update the hosts of this failure domain"),
+    OPTION("--parallel N", a.parallel,
+           "update up to N hosts of one failure domain at a time, if capacity\n"
+           "allows (default: 1)"),
+    OPTION("--n-plus N", a.n_plus, "keep enough capacity for N more hosts to fail (default: 0)"),
+    OPTION("--windows LIST", a.windows,
+           "start drains and programs only within these time windows,\n"
+           "such as \"sun 01:00-05:00 Europe/Berlin\" (default: UTC)"),
+    OPTION("--timeout TIME", a.timeout,
+           "the time limit for a drain, and separately for the program and the\n"
+           "health check (default: 1h)"),
+    OPTION("--away TIME", a.away, "how long a host may be unreachable (default: 15m)"),
+    OPTION("--settle TIME", a.settle, "how long a host must stay healthy (default: 10s)"),
+    OPTION("--dry-run", a.dry_run, "print the forecast without starting the update"),
+    OPTION("--force", a.force, "start even if some hosts cannot be drained now; they go last"),
+    OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
+                 "follow the update; the exit status is 0 only if it completes"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein roll start --dry-run --n-plus 1\n"
+             "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key "
+             "admin.key\n"
+             "  skein roll start --program firmware --timeout 3h --away 1h --wait --key admin.key "
+             "hv1 hv2\n"))
 {
-    struct start_args a = {.sign.lifetime_max = 31 * DAY_S};
-    const struct cli_option options[] = {SIGN_OPTIONS(a.sign),
-                                         WAIT_OPTION(a.wait),
-                                         {"program", '\0', NULL, &a.program},
-                                         {"domain", '\0', NULL, &a.domain},
-                                         {"parallel", '\0', NULL, &a.parallel},
-                                         {"n-plus", '\0', NULL, &a.n_plus},
-                                         {"windows", '\0', NULL, &a.windows},
-                                         {"timeout", '\0', NULL, &a.timeout},
-                                         {"away", '\0', NULL, &a.away},
-                                         {"settle", '\0', NULL, &a.settle},
-                                         {"dry-run", '\0', &a.dry_run, NULL},
-                                         {"force", '\0', &a.force, NULL},
-                                         {0}};
-    struct cli cli = {.command = "roll start", .help = start_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *command = json_pack("{s:s}", "type", "roll");
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, HOSTS_MAX);
-    if (rc != CLI_GO || (rc = wait_check(&cli, &a.wait)) != 0)
+    a.sign.lifetime_max = 31 * DAY_S;
+    int rc = wait_check(cli, &a.wait);
+    if (rc != 0)
         return rc;
     if (a.program == NULL && !a.dry_run)
         return cli_usage(
-            &cli, "--program is missing: specify the name of a program in /etc/skein/hooks/roll");
-    if (a.domain != NULL && cli.n_operands > 0)
-        return cli_usage(&cli, "specify either hosts or --domain, not both");
-    if (put_terms(&a, command, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
+            cli, "--program is missing: specify the name of a program in /etc/skein/hooks/roll");
+    if (a.domain != NULL && cli->n_operands > 0)
+        return cli_usage(cli, "specify either hosts or --domain, not both");
+    if (put_terms(&a, command, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     a.sign.lifetime_default = (a.windows != NULL ? 8 : 1) * DAY_S;
-    if (!a.dry_run && (rc = sign_check(&cli, &a.sign)) != 0)
+    if (!a.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    return start(&cli, &a, command, &err) < 0 ? cli_failed(&err) : 0;
+    return start(cli, &a, command, err) < 0 ? cli_failed(err) : 0;
 }
 
 /* ---- show ---- */
 
-static const char show_help[] =
+static CLI_COMMAND(
+    cmd_roll_show, bool, follow, (.name = "roll show", .formats = CLI_JSON, .column = 26),
     "usage: skein roll show [--follow] [-o json]\n\n"
-    "Show the state of the latest rolling update and the progress of each host.\n\n"
-    "  -f, --follow            follow the update until it ends or stops; the exit status is 0\n"
-    "                          only if it completes\n\n"
-    "Examples:\n"
-    "  skein roll show\n"
-    "  skein roll show -o json | jq -r '.roll.hosts[] | select(.failed) | .host'\n";
-
-static int cmd_roll_show(int argc, char **argv)
+    "Show the state of the latest rolling update and the progress of each host.\n\n",
+    OPTION("-f, --follow", follow,
+           "follow the update until it ends or stops; the exit status is 0\n"
+           "only if it completes"),
+    EXAMPLES("  skein roll show\n"
+             "  skein roll show -o json | jq -r '.roll.hosts[] | select(.failed) | .host'\n"))
 {
-    bool follow = false;
-    const struct cli_option options[] = {{"follow", 'f', &follow, NULL}, {0}};
-    struct cli cli = {.command = "roll show", .help = show_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
     if (follow)
-        return roll_follow(&cli, 0, &err) < 0 ? cli_failed(&err) : 0;
-    if (cli_get(&cli, "/v1/roll", &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+        return roll_follow(cli, 0, err) < 0 ? cli_failed(err) : 0;
+    if (cli_get(cli, "/v1/roll", &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (json_is_object(json_object_get(doc, "roll")))
         roll_print(stdout, json_object_get(doc, "roll"));
@@ -255,72 +239,63 @@ static int cmd_roll_show(int argc, char **argv)
 
 /* ---- pause, resume, cancel ---- */
 
-static const char pause_help[] =
-    "usage: skein roll pause [OPTION]...\n\n"
-    "Pause the rolling update, so that no further host starts. A host that is being drained\n"
-    "returns to service. A program that is already running is allowed to finish.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein roll pause --key olga.key --reason \"storage is slow\"\n";
-
-static const char resume_help[] =
-    "usage: skein roll resume [--skip] [OPTION]...\n\n"
-    "Resume a paused or stopped rolling update. A program that failed runs again. If a host timed\n"
-    "out, its timeout restarts, but its program does not run a second time.\n\n"
-    "  --skip                  skip the host that failed; if its program had started, the host\n"
-    "                          stays drained until you run skein restore\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein roll resume --key olga.key\n"
-    "  skein roll resume --skip --key olga.key --reason \"hv4 needs a new mainboard\"\n";
-
-static const char cancel_help[] =
-    "usage: skein roll cancel [OPTION]...\n\n"
-    "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
-    "whose program failed stays drained until you run skein restore.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein roll cancel --key olga.key\n";
-
-static int steer(int argc, char **argv, const char *help)
+static int steer(const struct cli *cli, const struct sign_args *sign, const char *type, bool skip,
+                 struct err *err)
 {
-    struct sign_args sign = {0};
-    bool skip = false;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {help == resume_help ? "skip" : NULL, '\0', &skip, NULL}, {0}};
-    _cleanup_(freep) char *name = xasprintf("roll %s", argv[0]),
-                          *type = xasprintf("roll-%s", argv[0]);
-    struct cli cli = {.command = name, .help = help, .formats = CLI_JSON};
     _cleanup_json_ json_t *before = NULL, *answer = NULL, *after = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (cli_get(&cli, "/v1/roll", &before, &err) == 0 && text_at(before, "roll.id") == NULL)
-        err_set(&err, ERR_NOT_FOUND, "no rolling update has been started");
+    if (cli_get(cli, "/v1/roll", &before, err) == 0 && text_at(before, "roll.id") == NULL)
+        err_set(err, ERR_NOT_FOUND, "no rolling update has been started");
     if (text_at(before, "roll.id") == NULL)
-        return cli_failed(&err);
+        return cli_failed(err);
     json_t *command = json_pack("{s:s, s:s, s:o*}", "type", type, "roll",
                                 text_at(before, "roll.id"), "skip", skip ? json_true() : NULL);
-    if (sign_command(&cli, &sign, command, "/v1/roll", &answer, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (sign_command(cli, sign, command, "/v1/roll", &answer, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
-    else if (cli_get(&cli, "/v1/roll", &after, &err) == 0)
+    else if (cli_get(cli, "/v1/roll", &after, err) == 0)
         roll_print(stdout, json_object_get(after, "roll"));
     return 0;
 }
 
-static int cmd_roll_pause(int argc, char **argv)
+struct resume_args {
+    struct sign_args sign;
+    bool skip;
+};
+
+static CLI_COMMAND(
+    cmd_roll_pause, struct sign_args, sign, (.name = "roll pause", .formats = CLI_JSON),
+    "usage: skein roll pause [OPTION]...\n\n"
+    "Pause the rolling update, so that no further host starts. A host that is being drained\n"
+    "returns to service. A program that is already running is allowed to finish.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein roll pause --key olga.key --reason \"storage is slow\"\n"))
 {
-    return steer(argc, argv, pause_help);
+    return steer(cli, &sign, "roll-pause", false, err);
 }
 
-static int cmd_roll_resume(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_roll_resume, struct resume_args, a, (.name = "roll resume", .formats = CLI_JSON),
+    "usage: skein roll resume [--skip] [OPTION]...\n\n"
+    "Resume a paused or stopped rolling update. A program that failed runs again. If a host timed\n"
+    "out, its timeout restarts, but its program does not run a second time.\n\n",
+    OPTION("--skip", a.skip,
+           "skip the host that failed; if its program had started, the host\n"
+           "stays drained until you run skein restore"),
+    SIGNED_BY(a.sign),
+    EXAMPLES("  skein roll resume --key olga.key\n"
+             "  skein roll resume --skip --key olga.key --reason \"hv4 needs a new mainboard\"\n"))
 {
-    return steer(argc, argv, resume_help);
+    return steer(cli, &a.sign, "roll-resume", a.skip, err);
 }
 
-static int cmd_roll_cancel(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_roll_cancel, struct sign_args, sign, (.name = "roll cancel", .formats = CLI_JSON),
+    "usage: skein roll cancel [OPTION]...\n\n"
+    "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
+    "whose program failed stays drained until you run skein restore.\n\n",
+    SIGNED_BY(sign), EXAMPLES("  skein roll cancel --key olga.key\n"))
 {
-    return steer(argc, argv, cancel_help);
+    return steer(cli, &sign, "roll-cancel", false, err);
 }
 
 int cmd_roll(int argc, char **argv)

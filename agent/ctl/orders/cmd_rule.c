@@ -1,9 +1,9 @@
 /* skein rule: the rules that hold for every plan: which VMs go together, apart, where. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
-#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/host_order.h"
@@ -14,14 +14,6 @@
 #include "proto/canon.h"
 
 /* ---- list ---- */
-
-static const char list_help[] =
-    "usage: skein rule list [-o table|json] [--socket PATH]\n\n"
-    "List the placement rules and the users who added them. Placement rules keep VMs together,\n"
-    "apart, or on certain hosts.\n\n"
-    "Examples:\n"
-    "  skein rule list\n"
-    "  skein rule list -o json | jq '.rules[].rule'\n";
 
 /* "web1, web2", "role=web", and where */
 static char *about(const json_t *one)
@@ -64,71 +56,30 @@ static char *about(const json_t *one)
     return b.data != NULL ? buf_take(&b) : xstrdup("-");
 }
 
-static void print_rules(const json_t *rules)
-{
-    static const struct table_column columns[] = {
-        {.name = "NAME"},  {.name = "TYPE"}, {.name = "ENFORCEMENT"}, {.name = "VMS", .wrap = true},
-        {.name = "SINCE"}, {.name = "BY"}};
-    size_t i;
-    const json_t *one;
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(rules, i, one)
-    {
-        _cleanup_(freep) char *vms = about(one);
-        table_line(t);
-        table_set(t, 0, text_or(one, "name", "?"));
-        table_set(t, 1, text_or(one, "rule.type", "?"));
-        table_set(t, 2, text_or(one, "rule.enforcement", "must"));
-        table_set(t, 3, vms);
-        table_set(t, 4, text_or(one, "since", "?"));
-        table_set(t, 5, text_or(one, "person", "?"));
-    }
-    table_print(t, stdout);
-}
+static const struct table_column columns[] = {
+    {"NAME", .path = "name", .absent = "?"},
+    {"TYPE", .path = "rule.type", .absent = "?"},
+    {"ENFORCEMENT", .path = "rule.enforcement", .absent = "must"},
+    {"VMS", .cell = about, .wrap = true},
+    {"SINCE", .path = "since", .absent = "?"},
+    {"BY", .path = "person", .absent = "?"},
+};
 
-static int cmd_rule_list(int argc, char **argv)
+static const struct listing rule_listing = {"/v1/rules", "rules", columns, ARRAY_SIZE(columns),
+                                            NULL};
+
+static CLI_PLAIN_COMMAND(
+    cmd_rule_list, (.name = "rule list", .formats = CLI_JSON),
+    "usage: skein rule list [-o table|json] [--socket PATH]\n\n"
+    "List the placement rules and the users who added them. Placement rules keep VMs together,\n"
+    "apart, or on certain hosts.\n",
+    EXAMPLES("  skein rule list\n"
+             "  skein rule list -o json | jq '.rules[].rule'\n"))
 {
-    return cli_list(argc, argv, "rule list", list_help, "/v1/rules", "rules", print_rules);
+    return listing_show(cli, &rule_listing);
 }
 
 /* ---- add ---- */
-
-static const char add_help[] =
-    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) [OPTION]... NAME\n\n"
-    "Add a placement rule, which applies to all later plans. Adding a rule does not migrate the\n"
-    "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
-    "operator or admin role.\n\n"
-    "  --type TYPE             anti-affinity, affinity, run-on, not-on, spread, at-most,\n"
-    "                          exclusive, keep, separate (two groups share no host), or\n"
-    "                          depends-on (the first VM shares a host with one of the others)\n"
-    "  --vms LIST              comma-separated VM names or UUIDs; the rule stores the UUIDs\n"
-    "  --select TAGS           all VMs with these tags, such as \"role=web,tier=front\"\n"
-    "  --without KEYS          only VMs that have none of these tags; --select is optional\n"
-    "  --each owner|tag:KEY    apply the rule separately to the VMs of each owner, or of each\n"
-    "                          value of the tag; --select is optional\n"
-    "  --apart-from TAGS       for separate: the second group, all VMs with these tags\n"
-    "  --hosts LIST            for run-on and not-on: the hosts\n"
-    "  --select-hosts TAGS     for run-on and not-on: all current and future hosts with these\n"
-    "                          tags\n"
-    "  --hosts-without KEYS    for run-on and not-on: only hosts that have none of these tags\n"
-    "  --should                make the rule a preference that plans may violate (default: the\n"
-    "                          rule is mandatory)\n"
-    "  --weight N              the weight of a preference (default: 1)\n"
-    "  --scope SCOPE           apply the rule per host or per failure_domain\n"
-    "  --level N               compare only the first N parts of failure domains (default: all)\n"
-    "  --minimum N             for spread: use at least N failure domains or hosts\n"
-    "  --maximum N             for at-most: use at most N hosts or failure domains, for example\n"
-    "                          because of licences\n" SIGN_HELP
-    "  --dry-run               show the command without signing or sending it\n\n"
-    "Examples:\n"
-    "  skein rule add --type anti-affinity --vms db1,db2 --key olga.key db-apart\n"
-    "  skein rule add --type spread --select role=web --minimum 2 --key olga.key web-spread\n"
-    "  skein rule add --type at-most --select os=windows --maximum 2 --key olga.key licences\n"
-    "  skein rule add --type anti-affinity --each tag:service --key olga.key replicas\n"
-    "  skein rule add --type separate --select env=prod --apart-from env=test --key olga.key envs\n"
-    "  skein rule add --type not-on --without gpu --select-hosts gpu=yes --key olga.key gpus\n"
-    "  skein rule add --type run-on --vms lic1 --hosts hv1,hv2 --key olga.key licensed\n"
-    "  skein rule add --type run-on --select db=ora --select-hosts ora=yes --key olga.key ora\n";
 
 struct rule_args {
     struct sign_args sign;
@@ -245,67 +196,94 @@ static int check_args(const struct cli *cli, const struct rule_args *a)
     return 0;
 }
 
-static int cmd_rule_add(int argc, char **argv)
+static CLI_COMMAND(
+    cmd_rule_add, struct rule_args, args,
+    (.name = "rule add", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) [OPTION]... NAME\n\n"
+    "Add a placement rule, which applies to all later plans. Adding a rule does not migrate the\n"
+    "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
+    "operator or admin role.\n\n",
+    OPTION("--type TYPE", args.type,
+           "anti-affinity, affinity, run-on, not-on, spread, at-most,\n"
+           "exclusive, keep, separate (two groups share no host), or\n"
+           "depends-on (the first VM shares a host with one of the others)"),
+    OPTION("--vms LIST", args.vms, "comma-separated VM names or UUIDs; the rule stores the UUIDs"),
+    OPTION("--select TAGS", args.select,
+           "all VMs with these tags, such as \"role=web,tier=front\""),
+    OPTION("--without KEYS", args.without,
+           "only VMs that have none of these tags; --select is optional"),
+    OPTION("--each owner|tag:KEY", args.each,
+           "apply the rule separately to the VMs of each owner, or of each\n"
+           "value of the tag; --select is optional"),
+    OPTION("--apart-from TAGS", args.apart_from,
+           "for separate: the second group, all VMs with these tags"),
+    OPTION("--hosts LIST", args.hosts, "for run-on and not-on: the hosts"),
+    OPTION("--select-hosts TAGS", args.select_hosts,
+           "for run-on and not-on: all current and future hosts with these\n"
+           "tags"),
+    OPTION("--hosts-without KEYS", args.hosts_without,
+           "for run-on and not-on: only hosts that have none of these tags"),
+    OPTION("--should", args.should,
+           "make the rule a preference that plans may violate (default: the\n"
+           "rule is mandatory)"),
+    OPTION("--weight N", args.weight, "the weight of a preference (default: 1)"),
+    OPTION("--scope SCOPE", args.scope, "apply the rule per host or per failure_domain"),
+    OPTION("--level N", args.level,
+           "compare only the first N parts of failure domains (default: all)"),
+    OPTION("--minimum N", args.minimum, "for spread: use at least N failure domains or hosts"),
+    OPTION("--maximum N", args.maximum,
+           "for at-most: use at most N hosts or failure domains, for example\n"
+           "because of licences"),
+    SIGNING_OPTIONS(args.sign),
+    OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
+    EXAMPLES(
+        "  skein rule add --type anti-affinity --vms db1,db2 --key olga.key db-apart\n"
+        "  skein rule add --type spread --select role=web --minimum 2 --key olga.key web-spread\n"
+        "  skein rule add --type at-most --select os=windows --maximum 2 --key olga.key licences\n"
+        "  skein rule add --type anti-affinity --each tag:service --key olga.key replicas\n"
+        "  skein rule add --type separate --select env=prod --apart-from env=test --key olga.key "
+        "envs\n"
+        "  skein rule add --type not-on --without gpu --select-hosts gpu=yes --key olga.key gpus\n"
+        "  skein rule add --type run-on --vms lic1 --hosts hv1,hv2 --key olga.key licensed\n"
+        "  skein rule add --type run-on --select db=ora --select-hosts ora=yes --key olga.key "
+        "ora\n"))
 {
-    struct rule_args args = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(args.sign),
-                                         {"type", '\0', NULL, &args.type},
-                                         {"vms", '\0', NULL, &args.vms},
-                                         {"select", '\0', NULL, &args.select},
-                                         {"hosts", '\0', NULL, &args.hosts},
-                                         {"select-hosts", '\0', NULL, &args.select_hosts},
-                                         {"without", '\0', NULL, &args.without},
-                                         {"hosts-without", '\0', NULL, &args.hosts_without},
-                                         {"each", '\0', NULL, &args.each},
-                                         {"apart-from", '\0', NULL, &args.apart_from},
-                                         {"should", '\0', &args.should, NULL},
-                                         {"weight", '\0', NULL, &args.weight},
-                                         {"scope", '\0', NULL, &args.scope},
-                                         {"level", '\0', NULL, &args.level},
-                                         {"minimum", '\0', NULL, &args.minimum},
-                                         {"maximum", '\0', NULL, &args.maximum},
-                                         {"dry-run", '\0', &args.dry_run, NULL},
-                                         {0}};
-    struct cli cli = {.command = "rule add", .help = add_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 1, 1);
-    if (rc != CLI_GO || (rc = check_args(&cli, &args)) != 0 ||
-        (rc = args.dry_run ? sign_check_values(&cli, &args.sign) : sign_check(&cli, &args.sign)) !=
-            0)
+    int rc;
+    if ((rc = check_args(cli, &args)) != 0 ||
+        (rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (rule_of(&cli, &args, &command, &err) < 0)
-        return cli_failed(&err);
+    if (rule_of(cli, &args, &command, err) < 0)
+        return cli_failed(err);
     if (args.dry_run) {
-        rc = subject_check_hosts(&cli, json_at(command, "rule.hosts"), &err);
+        rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
         if (rc == 0)
             host_order_dry_run(command);
         json_decref(command);
-        return rc < 0 ? cli_failed(&err) : 0;
+        return rc < 0 ? cli_failed(err) : 0;
     }
-    if (sign_command(&cli, &args.sign, command, "/v1/rules", &answer, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
+    if (sign_command(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
-        printf("Added rule %s.\n", cli.operands[0]);
-    finding_warn(&cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", cli.operands[0]);
+        printf("Added rule %s.\n", cli->operands[0]);
+    finding_warn(cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", cli->operands[0]);
     return 0;
 }
 
 /* ---- remove ---- */
 
-static const char remove_help[] =
+static CLI_COMMAND(
+    cmd_rule_remove, struct sign_args, sign,
+    (.name = "rule remove", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
-    "Remove a placement rule. Requires the operator or admin role.\n\n" SIGN_HELP "\n"
-    "Examples:\n"
-    "  skein rule remove --key olga.key --reason \"one database now\" db-apart\n";
-
-static int cmd_rule_remove(int argc, char **argv)
+    "Remove a placement rule. Requires the operator or admin role.\n\n",
+    SIGNED_BY(sign),
+    EXAMPLES("  skein rule remove --key olga.key --reason \"one database now\" db-apart\n"))
 {
-    return sign_by_name(argc, argv, "rule remove", remove_help, "/v1/rules", "rule-remove", "rule",
-                        "Removed");
+    return sign_by_name(cli, &sign, "/v1/rules", "rule-remove", "rule", "Removed");
 }
 
 int cmd_rule(int argc, char **argv)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/plan/placement.h"
@@ -17,59 +18,6 @@
 
 #define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
 #define URI_DEFAULT "qemu+ssh://{host}/system"
-
-static const char help[] =
-    "usage: skein place --vcpus N --memory-mib N [--tag KEY=VALUE]... [OPTION]...\n"
-    "       skein place --like VM [OPTION]...\n"
-    "       skein place --xml FILE [OPTION]...\n"
-    "       skein place VM\n"
-    "       skein place --list | --release ID|VM\n"
-    "\n"
-    "Choose the best host for a new VM, or for the existing VM that you name. The choice obeys\n"
-    "compatibility, capacity, placement rules, the N+1 reserve, temperatures and the active\n"
-    "policies. The command changes no VM, but reserves the capacity until the VM starts or the\n"
-    "reservation expires. A running VM gets a reservation only with --reserve. The exit status is\n"
-    "1 if no host can take the VM.\n"
-    "\n"
-    "  --vcpus N            the number of vCPUs\n"
-    "  --memory-mib N       the memory in MiB\n"
-    "  --tag KEY=VALUE      a tag that rules and policies see; may be repeated, or a list\n"
-    "                       such as role=db,env=prod\n"
-    "  --owner NAME         the VM's owner, which rules and policies see\n"
-    "  --like VM            copy the size, tags and requirements of this VM\n"
-    "  --xml FILE           read the VM from libvirt domain XML (-: standard input)\n"
-    "  --name NAME          the new VM's name. If that VM exists, its host is returned. If it is\n"
-    "                       reserved, it keeps its reservation, and its host if it still fits.\n"
-    "                       A group is named NAME-1, NAME-2 and so on\n"
-    "  --network NAME       require this network or bridge; may be repeated\n"
-    "  --pool NAME          require this storage pool; may be repeated\n"
-    "  --count N            place N identical VMs jointly: all or none (at most 256)\n"
-    "  --n-plus K           keep capacity for K host failures (default: as the cluster requires)\n"
-    "  --reserve TIME       how long the capacity is reserved (default: 60s, at most 30m)\n"
-    "  --dry-run            reserve nothing\n"
-    "  --list               list the current reservations\n"
-    "  --release ID|VM      end a reservation early, by its ID or by the name of its VM or group\n"
-    "  --ignore-policies    do not consult the policies\n"
-    "  --snapshot FILE      use this snapshot instead of the running cluster (-: standard input);\n"
-    "                       skein status --save FILE saves one\n"
-    "  --policy FILE        with --snapshot: also consult this policy; may be repeated\n"
-    "  --at TIME            with --snapshot: consult the policies as of TIME, such as\n"
-    "                       2026-11-22T01:30:00Z (default: the snapshot's time)\n"
-    "  --uri-template TEXT  the libvirt URI of a host (SKEIN_URI_TEMPLATE; default:\n"
-    "                       " URI_DEFAULT ")\n"
-    "  --terraform          act as a Terraform external data source: read the options as a JSON\n"
-    "                       object from standard input, and print {host, hosts, uri}\n"
-    "  -o FORMAT            name or uri: one line for each VM; wide: list all hosts;\n"
-    "                       json: {host, uri, hosts, reservation, ranking, rejected, warnings}\n"
-    "\n"
-    "In the table, CPU and MEMORY are the host's expected load with the VM.\n"
-    "\n"
-    "Examples:\n"
-    "  skein place --vcpus 4 --memory-mib 8192 --tag role=db --dry-run\n"
-    "  skein place --like web1 --count 3 -o name\n"
-    "  skein place --xml web9.xml -o uri\n"
-    "  skein place --release web9\n"
-    "  skein place --snapshot now.json --like db1 --policy thermal_relief -o json\n";
 
 struct place_args {
     const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
@@ -250,21 +198,11 @@ static char *uri_of(const char *template, const char *host)
     return xasprintf("%.*s%s%s", (int)(at - template), template, host, at + strlen("{host}"));
 }
 
-static char *joined_hosts(const json_t *answer, const char *separator)
-{
-    const json_t *hosts = json_at(answer, "hosts");
-    struct buf text = {0};
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        buf_addf(&text, "%s%s", i > 0 ? separator : "",
-                 json_string_value(json_array_get(hosts, i)));
-    return buf_take(&text);
-}
-
 static void print_summary(const json_t *answer, const char *name)
 {
     _cleanup_json_ json_t *tidy = json_deep_copy(answer);
     text_tidy_json(&tidy);
-    _cleanup_(freep) char *hosts = joined_hosts(tidy, ", ");
+    _cleanup_(freep) char *hosts = json_join(json_at(tidy, "hosts"), ", ");
     size_t n = json_array_size(json_at(tidy, "hosts"));
     int64_t seconds = number_at(tidy, "reserved_seconds");
     if (strcmp(text_or(tidy, "kind", ""), "exists") == 0)
@@ -286,7 +224,7 @@ static void print_for_scripts(const struct cli *cli, const struct place_args *a,
 {
     const json_t *hosts = json_at(answer, "hosts");
     if (a->terraform) {
-        _cleanup_(freep) char *all = joined_hosts(answer, ",");
+        _cleanup_(freep) char *all = json_join(json_at(answer, "hosts"), ",");
         _cleanup_json_ json_t *result =
             json_pack("{s:s, s:s, s:s}", "host", text_at(answer, "host"), "uri",
                       text_at(answer, "uri"), "hosts", all);
@@ -320,78 +258,99 @@ static int show(const struct cli *cli, const struct place_args *a, json_t *answe
     return rc;
 }
 
-static bool is_given(const struct cli_option *option)
+static int manage_reservations(const struct cli *cli, const struct place_args *a)
 {
-    return option->set != NULL ? *option->set : *option->text != NULL;
-}
-
-static int manage_reservations(const struct cli *cli, const struct place_args *a,
-                               const struct cli_option *options)
-{
-    int given = cli->n_operands + (cli->format == CLI_URI);
-    for (; options->name != NULL; options++)
-        given += is_given(options);
-    if (given > 1)
+    if (cli->n_operands + cli->n_options + (cli->format == CLI_URI) > 1)
         return cli_usage(cli, "%s cannot be combined with a VM, another option or -o uri",
                          a->list ? "--list" : "--release");
     return a->list ? reservations_command_list(cli) : reservations_command_release(cli, a->release);
 }
 
-int cmd_place(int argc, char **argv)
+CLI_COMMAND(
+    cmd_place, struct place_args, a,
+    (.name = "place", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI, .max = 1),
+    "usage: skein place --vcpus N --memory-mib N [--tag KEY=VALUE]... [OPTION]...\n"
+    "       skein place --like VM [OPTION]...\n"
+    "       skein place --xml FILE [OPTION]...\n"
+    "       skein place VM\n"
+    "       skein place --list | --release ID|VM\n\n"
+    "Choose the best host for a new VM, or for the existing VM that you name. The choice obeys\n"
+    "compatibility, capacity, placement rules, the N+1 reserve, temperatures and the active\n"
+    "policies. The command changes no VM, but reserves the capacity until the VM starts or the\n"
+    "reservation expires. A running VM gets a reservation only with --reserve. The exit status is\n"
+    "1 if no host can take the VM.\n\n",
+    OPTION("--vcpus N", a.vcpus, "the number of vCPUs"),
+    OPTION("--memory-mib N", a.memory, "the memory in MiB"),
+    OPTION("--tag KEY=VALUE", a.tags,
+           "a tag that rules and policies see; may be repeated, or a list\n"
+           "such as role=db,env=prod"),
+    OPTION("--owner NAME", a.owner, "the VM's owner, which rules and policies see"),
+    OPTION("--like VM", a.like, "copy the size, tags and requirements of this VM"),
+    OPTION("--xml FILE", a.xml, "read the VM from libvirt domain XML (-: standard input)"),
+    OPTION("--name NAME", a.name,
+           "the new VM's name. If that VM exists, its host is returned. If it is\n"
+           "reserved, it keeps its reservation, and its host if it still fits.\n"
+           "A group is named NAME-1, NAME-2 and so on"),
+    OPTION("--network NAME", a.networks, "require this network or bridge; may be repeated"),
+    OPTION("--pool NAME", a.pools, "require this storage pool; may be repeated"),
+    OPTION("--count N", a.count, "place N identical VMs jointly: all or none (at most 256)"),
+    OPTION("--n-plus K", a.n_plus,
+           "keep capacity for K host failures (default: as the cluster requires)"),
+    OPTION("--reserve TIME", a.reserve,
+           "how long the capacity is reserved (default: 60s, at most 30m)"),
+    OPTION("--dry-run", a.dry_run, "reserve nothing"),
+    OPTION("--list", a.list, "list the current reservations"),
+    OPTION("--release ID|VM", a.release,
+           "end a reservation early, by its ID or by the name of its VM or group"),
+    OPTION("--ignore-policies", a.ignore_policies, "do not consult the policies"),
+    OPTION("--snapshot FILE", a.snapshot,
+           "use this snapshot instead of the running cluster (-: standard input);\n"
+           "skein status --save FILE saves one"),
+    OPTION("--policy FILE", a.policies,
+           "with --snapshot: also consult this policy; may be repeated"),
+    OPTION("--at TIME", a.at,
+           "with --snapshot: consult the policies as of TIME, such as\n"
+           "2026-11-22T01:30:00Z (default: the snapshot's time)"),
+    OPTION("--uri-template TEXT", a.uri,
+           "the libvirt URI of a host (SKEIN_URI_TEMPLATE; default:\n" URI_DEFAULT ")"),
+    OPTION("--terraform", a.terraform,
+           "act as a Terraform external data source: read the options as a JSON\n"
+           "object from standard input, and print {host, hosts, uri}"),
+    HELP_ENTRY("-o FORMAT", "name or uri: one line for each VM; wide: list all hosts;\n"
+                            "json: {host, uri, hosts, reservation, ranking, rejected, warnings}"),
+    HELP_TEXT("\n"
+              "In the table, CPU and MEMORY are the host's expected load with the VM.\n"),
+    EXAMPLES("  skein place --vcpus 4 --memory-mib 8192 --tag role=db --dry-run\n"
+             "  skein place --like web1 --count 3 -o name\n"
+             "  skein place --xml web9.xml -o uri\n"
+             "  skein place --release web9\n"
+             "  skein place --snapshot now.json --like db1 --policy thermal_relief -o json\n"))
 {
-    struct place_args a = {0};
-    const struct cli_option options[] = {
-        {"vcpus", '\0', NULL, &a.vcpus},
-        {"memory-mib", '\0', NULL, &a.memory},
-        {"tag", CLI_MANY, NULL, a.tags},
-        {"owner", '\0', NULL, &a.owner},
-        {"like", '\0', NULL, &a.like},
-        {"xml", '\0', NULL, &a.xml},
-        {"name", '\0', NULL, &a.name},
-        {"network", CLI_MANY, NULL, a.networks},
-        {"pool", CLI_MANY, NULL, a.pools},
-        {"count", '\0', NULL, &a.count},
-        {"n-plus", '\0', NULL, &a.n_plus},
-        {"reserve", '\0', NULL, &a.reserve},
-        {"dry-run", '\0', &a.dry_run, NULL},
-        {"list", '\0', &a.list, NULL},
-        {"release", '\0', NULL, &a.release},
-        {"ignore-policies", '\0', &a.ignore_policies, NULL},
-        {"snapshot", '\0', NULL, &a.snapshot},
-        {"policy", CLI_MANY, NULL, a.policies},
-        {"at", '\0', NULL, &a.at},
-        {"uri-template", '\0', NULL, &a.uri},
-        {"terraform", '\0', &a.terraform, NULL},
-        {0},
-    };
-    struct cli cli = {
-        .command = "place", .help = help, .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI};
     _cleanup_(arena_done) struct arena strings = {0};
     _cleanup_json_ json_t *xml = NULL, *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
     bool has_at = false;
     msec at = 0;
-    if (rc != CLI_GO || (rc = cli_time(&cli, "--at", a.at, &has_at, &at)) != 0)
+    int rc = cli_time(cli, "--at", a.at, &has_at, &at);
+    if (rc != 0)
         return rc;
     if (a.list || a.release != NULL)
-        return manage_reservations(&cli, &a, options);
-    const char *vm = cli.n_operands > 0 ? cli.operands[0] : NULL;
+        return manage_reservations(cli, &a);
+    const char *vm = cli->n_operands > 0 ? cli->operands[0] : NULL;
     const char *uri = getenv("SKEIN_URI_TEMPLATE");
     if (a.uri == NULL)
         a.uri = uri != NULL && uri[0] != '\0' ? uri : URI_DEFAULT;
-    if (a.terraform && read_query(&a, &strings, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
+    if (a.terraform && read_query(&a, &strings, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     if (find_conflict(&a, vm) != NULL)
-        return cli_usage(&cli, "%s", find_conflict(&a, vm));
-    if (a.xml != NULL && placement_read_xml(a.xml, &xml, &err) < 0)
-        return cli_failed(&err);
+        return cli_usage(cli, "%s", find_conflict(&a, vm));
+    if (a.xml != NULL && placement_read_xml(a.xml, &xml, err) < 0)
+        return cli_failed(err);
     _cleanup_json_ json_t *request =
         xml != NULL ? json_incref(json_object_get(xml, "request")) : json_object();
-    if (put_options(&a, vm, request, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
+    if (put_options(&a, vm, request, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, has_at ? &at : NULL,
-                                                    request, &answer, &err)
-                            : placement_ask(&cli, request, &answer, &err);
-    return rc < 0 || show(&cli, &a, answer, &err) < 0 ? cli_failed(&err) : 0;
+                                                    request, &answer, err)
+                            : placement_ask(cli, request, &answer, err);
+    return rc < 0 || show(cli, &a, answer, err) < 0 ? cli_failed(err) : 0;
 }

@@ -1,7 +1,9 @@
 /* skein plan fit: how many more VMs of a size a snapshot's hosts take. */
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/whatif.h"
 #include "agent/ctl/show/table.h"
@@ -9,30 +11,6 @@
 #include "proto/canon.h"
 
 #define MOST_DEFAULT 10000
-
-static const char fit_help[] =
-    "usage: skein plan fit --snapshot FILE --vcpus N --memory-mib N [--n-plus K] [-o json]\n"
-    "       skein plan fit --snapshot FILE --like VM [--n-plus K] [-o json]\n\n"
-    "Calculate how many more VMs of a given size fit on the hosts that are up. With --n-plus K,\n"
-    "the existing and the new VMs must still fit after any K hosts fail. Placement rules are\n"
-    "ignored.\n\n"
-    "  --snapshot FILE     the cluster snapshot (JSON, schema skein.snapshot/1)\n"
-    "  --vcpus N           the number of vCPUs of each new VM\n"
-    "  --memory-mib N      the memory of each new VM\n"
-    "  --like VM           copy the size and requirements of this VM; the two options above\n"
-    "                      override its size\n"
-    "  --n-plus K          the number of host failures to tolerate (default: from the snapshot)\n"
-    "  --most N            stop counting at N (default: 10000)\n"
-    "  --fail HOST, --add-host FILE, --remove-rule NAME\n"
-    "                      change the snapshot first; see skein plan make --help\n"
-    "  -o json             {fits, fits_anyhow, n_plus, n_plus_holds, hosts: [{host, more,\n"
-    "                      short}]}\n\n"
-    "Examples:\n"
-    "  skein plan fit --snapshot now.json --vcpus 4 --memory-mib 8192 --n-plus 1\n"
-    "  skein plan fit --snapshot now.json --like web1 --add-host hv9.json -o json\n";
-
-static const char *const fit_takes[] = {"snapshot", "vcpus", "memory-mib", "like",        "n-plus",
-                                        "most",     "fail",  "add-host",   "remove-rule", NULL};
 
 static int choose_size(const struct plan_args *a, const struct model *m, struct model_vm *ret,
                        struct err *err)
@@ -138,18 +116,41 @@ static int fit(const struct plan_args *a, struct err *err)
     return rc;
 }
 
-int cmd_plan_fit(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_fit, struct plan_args, given,
+    (.name = "plan fit", .formats = CLI_JSON, .max = INT_MAX, .column = 22),
+    "usage: skein plan fit --snapshot FILE --vcpus N --memory-mib N [--n-plus K] [-o json]\n"
+    "       skein plan fit --snapshot FILE --like VM [--n-plus K] [-o json]\n\n"
+    "Calculate how many more VMs of a given size fit on the hosts that are up. With --n-plus K,\n"
+    "the existing and the new VMs must still fit after any K hosts fail. Placement rules are\n"
+    "ignored.\n\n",
+    OPTION("--snapshot FILE", given.snapshot,
+           "the cluster snapshot (JSON, schema skein.snapshot/1)"),
+    OPTION("--vcpus N", given.texts.vcpus, "the number of vCPUs of each new VM"),
+    OPTION("--memory-mib N", given.texts.memory, "the memory of each new VM"),
+    OPTION("--like VM", given.like,
+           "copy the size and requirements of this VM; the two options above\n"
+           "override its size"),
+    OPTION("--n-plus K", given.texts.n_plus,
+           "the number of host failures to tolerate (default: from the snapshot)"),
+    OPTION("--most N", given.texts.most, "stop counting at N (default: 10000)"),
+    HELP_TEXT("  --fail HOST, --add-host FILE, --remove-rule NAME\n"
+              "                      change the snapshot first; see skein plan make --help\n"),
+    HELP_ENTRY("-o json", "{fits, fits_anyhow, n_plus, n_plus_holds, hosts: [{host, more,\n"
+                          "short}]}"),
+    OPTION("--fail HOST", given.texts.fail, NULL), OPTION("--add-host FILE", given.texts.add, NULL),
+    OPTION("--remove-rule NAME", given.texts.rules, NULL),
+    EXAMPLES("  skein plan fit --snapshot now.json --vcpus 4 --memory-mib 8192 --n-plus 1\n"
+             "  skein plan fit --snapshot now.json --like web1 --add-host hv9.json -o json\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = {
-        .cli = {.command = "plan fit", .help = fit_help}};
-    struct err err = {0};
-    int rc = plan_args_parse(&a, argc, argv, fit_takes);
-    if (rc != CLI_GO)
+    _cleanup_(plan_args_done) struct plan_args a = given;
+    int rc = plan_args_read(&a, cli);
+    if (rc != 0)
         return rc;
     if (a.cli.n_operands > 0)
         return cli_usage(&a.cli, "unexpected argument \"%s\"", a.cli.operands[0]);
     if (a.like == NULL && (a.vcpus == QUANTITY_UNKNOWN || a.memory_mib == QUANTITY_UNKNOWN))
         return cli_usage(&a.cli,
                          "the size is missing: specify --vcpus and --memory-mib, or --like");
-    return fit(&a, &err) < 0 ? cli_failed(&err) : 0;
+    return fit(&a, err) < 0 ? cli_failed(err) : 0;
 }

@@ -1,6 +1,8 @@
 /* skein plan make: a policy's plan, or the core's own, from a snapshot file. */
+#include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/whatif.h"
 #include "planner/core/plan/plan_doc.h"
@@ -9,54 +11,6 @@
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
-
-static const char make_help[] =
-    "usage: skein plan make --snapshot FILE --policy FILE [--param NAME=VALUE]... [WHAT-IF]...\n"
-    "       skein plan make --snapshot FILE --mode MODE [WHAT-IF]...\n"
-    "       skein plan make --snapshot FILE --drain HOST...\n"
-    "\n"
-    "Make a plan from a cluster snapshot. No agent is needed, and nothing is changed.\n"
-    "With --policy, print the plan of that policy. Without it, run the planner alone.\n"
-    "The same inputs always give the same plan.\n"
-    "\n"
-    "  --snapshot FILE      Read the snapshot (skein.snapshot/1) from FILE; - is standard input\n"
-    "  --policy FILE        Evaluate this Lua file, or the shipped policy of this name\n"
-    "  --param NAME=VALUE   Set a parameter of the policy\n"
-    "  --lua-ms N           Limit the CPU time of the policy's Lua code to N milliseconds\n"
-    "  --seed N             Use this seed instead of the snapshot's\n"
-    "  --at TIME            Plan as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)\n"
-    "  -o json              Print the plan document (skein.plan/1)\n"
-    "\n"
-    "Without a policy:\n"
-    "  --mode MODE          Set the goal: balance, consolidate, enforce, secure (restore N+k\n"
-    "                       capacity), drain or restart (default: drain with --drain, restart\n"
-    "                       with --fail, otherwise balance)\n"
-    "  --copy-storage       Allow local disks to be copied\n"
-    "  --standby            Allow waking hosts, and putting empty hosts into standby\n"
-    "  --n-plus K           Keep capacity for the loss of K hosts (default: from the snapshot)\n"
-    "  --max-moves N        Move at most N VMs\n"
-    "  --deadline TIME      Plan only migrations that finish within TIME (90s, 30m, 2h)\n"
-    "\n"
-    "What-if changes to the snapshot:\n"
-    "  --drain HOST...      Drain these hosts\n"
-    "  --drain-domain D     Drain all hosts of this failure domain\n"
-    "  --fail HOST...       Treat these hosts as failed, and restart their VMs elsewhere\n"
-    "  --add-host FILE      Add a host (an object as in \"hosts\") or a list of hosts\n"
-    "  --remove-rule NAME   Remove this placement rule\n"
-    "  --save-snapshot FILE Write the changed snapshot, for use with skein plan verify\n"
-    "\n"
-    "Examples:\n"
-    "  skein plan make --snapshot now.json --policy policies/thermal_relief.lua\n"
-    "  skein plan make --snapshot now.json --policy night.lua --at 2026-11-23T02:00:00Z -o json\n"
-    "  skein plan make --snapshot now.json --drain hv1 hv2\n"
-    "  skein plan make --snapshot now.json --fail hv3 -o json\n"
-    "  skein plan make --snapshot now.json --mode enforce --remove-rule web-spread\n";
-
-static const char *const make_takes[] = {"snapshot",      "policy",       "seed",     "at",
-                                         "lua-ms",        "param",        "mode",     "drain",
-                                         "drain-domain",  "fail",         "add-host", "remove-rule",
-                                         "save-snapshot", "copy-storage", "standby",  "n-plus",
-                                         "max-moves",     "deadline",     NULL};
 
 /* ---- for people */
 
@@ -342,22 +296,69 @@ static int check_usage(struct plan_args *a, enum planner_mode *mode)
     return 0;
 }
 
-int cmd_plan_make(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_make, struct plan_args, given,
+    (.name = "plan make", .formats = CLI_JSON, .max = INT_MAX, .column = 23),
+    "usage: skein plan make --snapshot FILE --policy FILE [--param NAME=VALUE]... [WHAT-IF]...\n"
+    "       skein plan make --snapshot FILE --mode MODE [WHAT-IF]...\n"
+    "       skein plan make --snapshot FILE --drain HOST...\n\n"
+    "Make a plan from a cluster snapshot. No agent is needed, and nothing is changed.\n"
+    "With --policy, print the plan of that policy. Without it, run the planner alone.\n"
+    "The same inputs always give the same plan.\n\n",
+    OPTION("--snapshot FILE", given.snapshot,
+           "Read the snapshot (skein.snapshot/1) from FILE; - is standard input"),
+    OPTION("--policy FILE", given.policy,
+           "Evaluate this Lua file, or the shipped policy of this name"),
+    OPTION("--param NAME=VALUE", given.texts.params, "Set a parameter of the policy"),
+    OPTION("--lua-ms N", given.texts.lua_ms,
+           "Limit the CPU time of the policy's Lua code to N milliseconds"),
+    OPTION("--seed N", given.texts.seed, "Use this seed instead of the snapshot's"),
+    OPTION("--at TIME", given.texts.at,
+           "Plan as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)"),
+    HELP_ENTRY("-o json", "Print the plan document (skein.plan/1)"),
+    HELP_TEXT("\n"
+              "Without a policy:\n"),
+    OPTION("--mode MODE", given.mode,
+           "Set the goal: balance, consolidate, enforce, secure (restore N+k\n"
+           "capacity), drain or restart (default: drain with --drain, restart\n"
+           "with --fail, otherwise balance)"),
+    OPTION("--copy-storage", given.copy_storage, "Allow local disks to be copied"),
+    OPTION("--standby", given.standby, "Allow waking hosts, and putting empty hosts into standby"),
+    OPTION("--n-plus K", given.texts.n_plus,
+           "Keep capacity for the loss of K hosts (default: from the snapshot)"),
+    OPTION("--max-moves N", given.texts.max_moves, "Move at most N VMs"),
+    OPTION("--deadline TIME", given.texts.deadline,
+           "Plan only migrations that finish within TIME (90s, 30m, 2h)"),
+    HELP_TEXT("\n"
+              "What-if changes to the snapshot:\n"),
+    OPTION("--drain HOST...", given.texts.drain, "Drain these hosts"),
+    OPTION("--drain-domain D", given.texts.domains, "Drain all hosts of this failure domain"),
+    OPTION("--fail HOST...", given.texts.fail,
+           "Treat these hosts as failed, and restart their VMs elsewhere"),
+    OPTION("--add-host FILE", given.texts.add,
+           "Add a host (an object as in \"hosts\") or a list of hosts"),
+    OPTION("--remove-rule NAME", given.texts.rules, "Remove this placement rule"),
+    OPTION("--save-snapshot FILE", given.save,
+           "Write the changed snapshot, for use with skein plan verify"),
+    EXAMPLES("  skein plan make --snapshot now.json --policy policies/thermal_relief.lua\n"
+             "  skein plan make --snapshot now.json --policy night.lua --at 2026-11-23T02:00:00Z "
+             "-o json\n"
+             "  skein plan make --snapshot now.json --drain hv1 hv2\n"
+             "  skein plan make --snapshot now.json --fail hv3 -o json\n"
+             "  skein plan make --snapshot now.json --mode enforce --remove-rule web-spread\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = {
-        .cli = {.command = "plan make", .help = make_help}};
+    _cleanup_(plan_args_done) struct plan_args a = given;
     _cleanup_(freep) char *snapshot = NULL;
-    struct err err = {0};
     enum planner_mode mode = PLANNER_BALANCE;
     size_t len;
-    int rc = plan_args_parse(&a, argc, argv, make_takes);
-    if (rc != CLI_GO)
+    int rc = plan_args_read(&a, cli);
+    if (rc != 0)
         return rc;
     if ((rc = check_usage(&a, &mode)) != 0)
         return rc;
-    rc = whatif_snapshot(&a, &snapshot, &len, &err);
+    rc = whatif_snapshot(&a, &snapshot, &len, err);
     if (rc == 0)
-        rc = a.policy != NULL ? make_by_policy(&a, snapshot, len, &err)
-                              : make_own(&a, mode, snapshot, len, &err);
-    return rc < 0 ? cli_failed(&err) : 0;
+        rc = a.policy != NULL ? make_by_policy(&a, snapshot, len, err)
+                              : make_own(&a, mode, snapshot, len, err);
+    return rc < 0 ? cli_failed(err) : 0;
 }

@@ -1,6 +1,8 @@
 /* skein plan verify: the independent checker's word on a plan. */
+#include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/whatif.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -11,26 +13,6 @@
 #include "tls/pki/file.h"
 
 #define PLAN_MAX ((size_t)64 << 20)
-
-static const char verify_help[] =
-    "usage: skein plan verify --snapshot FILE [--policy FILE] [--at TIME] [-o json] PLAN\n\n"
-    "Check a plan file with the independent checker. The plan must match its digest and the\n"
-    "snapshot, and every step must satisfy all hard rules and limits. The exit status is 0 if the\n"
-    "plan is safe. Otherwise it is 1, and the reasons are printed.\n\n"
-    "  --snapshot FILE  the cluster snapshot that the plan was made from\n"
-    "  --policy FILE    require that the plan came from this policy\n"
-    "  --at TIME        evaluate VM holds at this time (default: the snapshot's taken_at)\n"
-    "  -o json          print {ok, findings} instead of text\n\n"
-    "If the plan was made with --fail, --add-host or --remove-rule, or with a policy and either\n"
-    "of --drain and --drain-domain, pass the same options again. Alternatively, use the snapshot\n"
-    "that was written by --save-snapshot.\n\n"
-    "Examples:\n"
-    "  skein plan verify --snapshot now.json plan.json\n"
-    "  skein plan verify --snapshot now.json --policy policies/thermal_relief.lua plan.json\n"
-    "  skein plan verify --snapshot now.json --fail hv3 plan.json\n";
-
-static const char *const verify_takes[] = {
-    "snapshot", "policy", "at", "drain", "fail", "add-host", "remove-rule", "drain-domain", NULL};
 
 static int report_json(const struct check_report *r, struct err *err)
 {
@@ -91,18 +73,41 @@ static int verify(const struct plan_args *a, struct err *err)
     return report->ok ? 0 : 1;
 }
 
-int cmd_plan_verify(int argc, char **argv)
+CLI_COMMAND(
+    cmd_plan_verify, struct plan_args, given,
+    (.name = "plan verify", .formats = CLI_JSON, .max = INT_MAX),
+    "usage: skein plan verify --snapshot FILE [--policy FILE] [--at TIME] [-o json] PLAN\n\n"
+    "Check a plan file with the independent checker. The plan must match its digest and the\n"
+    "snapshot, and every step must satisfy all hard rules and limits. The exit status is 0 if the\n"
+    "plan is safe. Otherwise it is 1, and the reasons are printed.\n\n",
+    OPTION("--snapshot FILE", given.snapshot, "the cluster snapshot that the plan was made from"),
+    OPTION("--policy FILE", given.policy, "require that the plan came from this policy"),
+    OPTION("--at TIME", given.texts.at,
+           "evaluate VM holds at this time (default: the snapshot's taken_at)"),
+    HELP_ENTRY("-o json", "print {ok, findings} instead of text"),
+    HELP_TEXT("\n"
+              "If the plan was made with --fail, --add-host or --remove-rule, or with a policy and "
+              "either\n"
+              "of --drain and --drain-domain, pass the same options again. Alternatively, use the "
+              "snapshot\n"
+              "that was written by --save-snapshot.\n"),
+    OPTION("--drain HOST", given.texts.drain, NULL), OPTION("--fail HOST", given.texts.fail, NULL),
+    OPTION("--add-host FILE", given.texts.add, NULL),
+    OPTION("--remove-rule NAME", given.texts.rules, NULL),
+    OPTION("--drain-domain D", given.texts.domains, NULL),
+    EXAMPLES(
+        "  skein plan verify --snapshot now.json plan.json\n"
+        "  skein plan verify --snapshot now.json --policy policies/thermal_relief.lua plan.json\n"
+        "  skein plan verify --snapshot now.json --fail hv3 plan.json\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = {
-        .cli = {.command = "plan verify", .help = verify_help}};
-    struct err err = {0};
-    int rc = plan_args_parse(&a, argc, argv, verify_takes);
-    if (rc != CLI_GO)
+    _cleanup_(plan_args_done) struct plan_args a = given;
+    int rc = plan_args_read(&a, cli);
+    if (rc != 0)
         return rc;
     if (a.cli.n_operands != 1)
         return cli_usage(&a.cli, "%s",
                          a.cli.n_operands == 0 ? "no plan file was given"
                                                : "specify only one plan");
-    rc = verify(&a, &err);
-    return rc < 0 ? cli_failed(&err) : rc;
+    rc = verify(&a, err);
+    return rc < 0 ? cli_failed(err) : rc;
 }

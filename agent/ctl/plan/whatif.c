@@ -9,6 +9,7 @@
 #include "proto/base/failure_domain.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define HOSTS_MAX ((size_t)64 << 20)
@@ -54,7 +55,7 @@ static void rewrite_done(struct rewrite *x)
 
 /* ---- names ---- */
 
-static const char *text_of(const struct jnode *object, const char *key)
+static const char *node_text(const struct jnode *object, const char *key)
 {
     const struct jnode *v = jnode_get(object, key);
     return v != NULL && v->type == J_STRING ? v->text : NULL;
@@ -144,8 +145,8 @@ static const char *host_state(struct rewrite *x, const char *name, const char *d
 
 static int on_host(struct rewrite *x, const struct jnode *v, struct err *err)
 {
-    const char *name = text_of(v, "name");
-    const char *state = host_state(x, name, text_of(v, "failure_domain"));
+    const char *name = node_text(v, "name");
+    const char *state = host_state(x, name, node_text(v, "failure_domain"));
     keep_name(&x->names[HOSTS], name);
     return state != NULL ? add_in_state(x, HOSTS, v, state, err) : add_element(x, HOSTS, v, err);
 }
@@ -153,15 +154,15 @@ static int on_host(struct rewrite *x, const struct jnode *v, struct err *err)
 /* What ran on a lost host has crashed. */
 static int on_vm(struct rewrite *x, const struct jnode *v, struct err *err)
 {
-    const char *state = text_of(v, "state");
-    if (state != NULL && strcmp(state, "stopped") != 0 && is_in(&x->a->fail, text_of(v, "host")))
+    const char *state = node_text(v, "state");
+    if (state != NULL && strcmp(state, "stopped") != 0 && is_in(&x->a->fail, node_text(v, "host")))
         return add_in_state(x, VMS, v, "crashed", err);
     return add_element(x, VMS, v, err);
 }
 
 static int on_rule(struct rewrite *x, const struct jnode *v, struct err *err)
 {
-    const char *name = text_of(v, "name");
+    const char *name = node_text(v, "name");
     keep_name(&x->names[RULES], name);
     return is_in(&x->a->rules, name) ? 0 : add_element(x, RULES, v, err);
 }
@@ -200,19 +201,14 @@ static int on_piece(void *ctx, const char *key, int index, const struct jnode *v
 
 /* ---- hosts that are not there yet ---- */
 
-static const char *string_in(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
-
 static int add_host(struct rewrite *x, json_t *host, const char *path, struct err *err)
 {
-    const char *name = string_in(host, "name") != NULL ? string_in(host, "name") : "";
+    const char *name = text_at(host, "name") != NULL ? text_at(host, "name") : "";
     _cleanup_(freep) char *text = NULL;
     if (has_name(&x->names[HOSTS], name))
         return err_set(err, ERR_CONFLICT, "%s: the snapshot already has a host \"%.64s\"", path,
                        name);
-    const char *state = host_state(x, name, string_in(host, "failure_domain"));
+    const char *state = host_state(x, name, text_at(host, "failure_domain"));
     if (state != NULL)
         json_object_set_new(host, "state", json_string(state));
     keep_name(&x->names[HOSTS], name);

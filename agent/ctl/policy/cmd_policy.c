@@ -172,9 +172,6 @@ int policy_print_json(const json_t *doc, struct err *err)
     return rc;
 }
 
-const char *const policy_run_takes[] = {"snapshot", "policy", "at", "seed",
-                                        "param",    "lua-ms", NULL};
-
 static CLI_COMMAND(
     cmd_check, const char *, roster,
     (.name = "policy check", .formats = CLI_JSON, .min = 1, .max = INT_MAX),

@@ -38,7 +38,7 @@ struct policy_params {
 };
 
 void policy_params_done(struct policy_params *p);
-/* After cli_parse(): 0, or 2: said. */
+/* Reads the texts of --param. Returns 0, or the exit status 2. */
 int policy_params_take(const struct cli *cli, struct policy_params *p);
 /* Make the owned source one that carries them. */
 int policy_params_write(const struct policy_params *p, char **source, size_t *len, struct err *err);
@@ -63,16 +63,18 @@ int policy_version_check(const char *what, const struct policy_params *p, struct
 
 /* eval, explain and diff ask a policy the same question, and take the same options for it: see
  * plan_args.h. */
-extern const char *const policy_run_takes[];
-#define POLICY_FILE_HELP "  --policy FILE       Give POLICY as an option, as in skein plan make\n"
-#define POLICY_RUN_HELP                                                                            \
-    "  --snapshot FILE     Read the snapshot (skein.snapshot/1) from FILE; - is standard input\n"  \
-    "  --at TIME           Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: "           \
-    "taken_at)\n"                                                                                  \
-    "  --param NAME=VALUE  Set a parameter of the policy; may be repeated\n"                       \
-    "  --seed N            Use this seed instead of the snapshot's\n"                              \
-    "  --lua-ms N          Limit the CPU time of the policy's Lua code to N milliseconds\n"        \
-    "  -o json             Print the result as JSON\n"
+/* The options of a policy's run, in a struct plan_args. */
+#define POLICY_RUN_OPTIONS(a)                                                                      \
+    OPTION("--snapshot FILE", (a).snapshot,                                                        \
+           "Read the snapshot (skein.snapshot/1) from FILE; - is standard input"),                 \
+        OPTION("--at TIME", (a).texts.at,                                                          \
+               "Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)"),           \
+        OPTION("--param NAME=VALUE", (a).texts.params,                                             \
+               "Set a parameter of the policy; may be repeated"),                                  \
+        OPTION("--seed N", (a).texts.seed, "Use this seed instead of the snapshot's"),             \
+        OPTION("--lua-ms N", (a).texts.lua_ms,                                                     \
+               "Limit the CPU time of the policy's Lua code to N milliseconds"),                   \
+        HELP_ENTRY("-o json", "Print the result as JSON")
 
 int policy_print_json(const json_t *doc, struct err *err);
 

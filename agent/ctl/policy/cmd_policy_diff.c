@@ -1,22 +1,14 @@
 /* skein policy diff: what a changed policy would do otherwise on a snapshot. */
+#include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
-
-static const char help[] =
-    "usage: skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
-    "\n"
-    "Compare the moves of two policies on one snapshot, with the same time, seed and parameters.\n"
-    "Moves that only OLD makes are marked -, and moves that only NEW makes are marked +.\n"
-    "\n" POLICY_RUN_HELP "\n"
-    "Examples:\n"
-    "  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n"
-    "  skein policy diff --snapshot now.json --param threshold=5 balance.lua mine.lua\n";
 
 static json_t *moves_of(const json_t *steps)
 {
@@ -117,15 +109,21 @@ static int diff(struct plan_args *a, struct err *err)
     return 0;
 }
 
-int cmd_policy_diff(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_diff, struct plan_args, given,
+    (.name = "policy diff", .formats = CLI_JSON, .max = INT_MAX),
+    "usage: skein policy diff --snapshot FILE [OPTION]... OLD NEW\n\n"
+    "Compare the moves of two policies on one snapshot, with the same time, seed and parameters.\n"
+    "Moves that only OLD makes are marked -, and moves that only NEW makes are marked +.\n\n",
+    POLICY_RUN_OPTIONS(given), OPTION("--policy FILE", given.policy, NULL),
+    EXAMPLES("  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n"
+             "  skein policy diff --snapshot now.json --param threshold=5 balance.lua mine.lua\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = {
-        .cli = {.command = "policy diff", .help = help}};
-    struct err err = {0};
-    int status = plan_args_parse(&a, argc, argv, policy_run_takes);
-    if (status != CLI_GO)
+    _cleanup_(plan_args_done) struct plan_args a = given;
+    int status = plan_args_read(&a, cli);
+    if (status != 0)
         return status;
     if (a.cli.n_operands != 2 || a.policy != NULL)
         return cli_usage(&a.cli, "name two policies: the old one and the new one");
-    return diff(&a, &err) < 0 ? cli_failed(&err) : 0;
+    return diff(&a, err) < 0 ? cli_failed(err) : 0;
 }

@@ -1,25 +1,15 @@
 /* skein policy eval: one run of a policy, looked at from inside: what its hooks were asked and
  * said. */
+#include <limits.h>
 #include <stdio.h>
 
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
-
-static const char help[] =
-    "usage: skein policy eval --snapshot FILE [OPTION]... POLICY\n"
-    "\n"
-    "Evaluate a policy once on a snapshot. Show the result of its trigger, the number of calls "
-    "and\n"
-    "errors of each hook, its notes and printed lines, and the number of actions.\n"
-    "To see the plan, use skein plan make. To ask about one VM, use skein policy explain.\n"
-    "\n" POLICY_FILE_HELP POLICY_RUN_HELP "\n"
-    "Examples:\n"
-    "  skein policy eval --snapshot now.json policies/balance.lua\n"
-    "  skein policy eval --snapshot now.json --at 2026-11-23T02:00:00Z -o json mine.lua\n";
 
 static long count_actions(const json_t *body)
 {
@@ -142,16 +132,26 @@ static int eval(const struct plan_args *a, struct err *err)
     return rc;
 }
 
-int cmd_policy_eval(int argc, char **argv)
+CLI_COMMAND(
+    cmd_policy_eval, struct plan_args, given,
+    (.name = "policy eval", .formats = CLI_JSON, .max = INT_MAX, .column = 22),
+    "usage: skein policy eval --snapshot FILE [OPTION]... POLICY\n\n"
+    "Evaluate a policy once on a snapshot. Show the result of its trigger, the number of calls "
+    "and\n"
+    "errors of each hook, its notes and printed lines, and the number of actions.\n"
+    "To see the plan, use skein plan make. To ask about one VM, use skein policy explain.\n\n",
+    OPTION("--policy FILE", given.policy, "Give POLICY as an option, as in skein plan make"),
+    POLICY_RUN_OPTIONS(given),
+    EXAMPLES(
+        "  skein policy eval --snapshot now.json policies/balance.lua\n"
+        "  skein policy eval --snapshot now.json --at 2026-11-23T02:00:00Z -o json mine.lua\n"))
 {
-    _cleanup_(plan_args_done) struct plan_args a = {
-        .cli = {.command = "policy eval", .help = help}};
-    struct err err = {0};
-    int status = plan_args_parse(&a, argc, argv, policy_run_takes);
-    if (status != CLI_GO)
+    _cleanup_(plan_args_done) struct plan_args a = given;
+    int status = plan_args_read(&a, cli);
+    if (status != 0)
         return status;
     plan_args_take_policy(&a);
     if (a.cli.n_operands > 0 || a.policy == NULL)
         return cli_usage(&a.cli, "name exactly one policy");
-    return eval(&a, &err) < 0 ? cli_failed(&err) : 0;
+    return eval(&a, err) < 0 ? cli_failed(err) : 0;
 }
