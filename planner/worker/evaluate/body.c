@@ -106,6 +106,11 @@ static void explain_nothing(struct evaluation *e)
     struct planner_result *r = e->result;
     if (r->n_actions > 0 || !e->triggered)
         return;
+    /* Without the policy's answers, the search cannot tell whether a migration would help. */
+    if (e->policy.pairs_not_asked > 0)
+        sandbox_text(r->reason, sizeof r->reason,
+                     "the search found no migration before it reached the limit of calls to filter "
+                     "and score; raise policies.deadline_ms");
     if (unwakeable(e) != NULL)
         sandbox_text(r->reason, sizeof r->reason, UNWAKEABLE, unwakeable(e)->name);
     name_guard(e);

@@ -18,8 +18,9 @@
  * about a third of what Lua can do. Guards count as this many instructions for each pair. */
 #define INSTRUCTIONS_PER_MS 12000
 #define GUARD_INSTRUCTIONS 64
-/* The rest of Lua's time is left for checking the plan. */
-#define SEARCH_LUA_PCT 75
+/* The time of these calls does not count against Lua's limit, because CPU time varies with the
+ * machine and its load. As a last resort, the calls end after this multiple of the limit. */
+#define SEARCH_LUA_FACTOR 10
 /* Finding the cause of a refusal looks at every VM and undoes every move. */
 #define CAUSE_WORK_PER_MOVE 500
 #define CAUSES_WORK_MAX 20000000
@@ -95,17 +96,19 @@ static bool has_budget(struct evaluation *e)
     if (e->policy.pairs_asked >= e->req->limits.pairs ||
         work >= e->req->limits.lua_ms * INSTRUCTIONS_PER_MS)
         return false;
-    e->lua_ran_late = e->lua_ran_late || sandbox_used_pct(e->sandbox) >= SEARCH_LUA_PCT;
+    e->lua_ran_late = e->search_lua_ns / 1000000 >= e->req->limits.lua_ms * SEARCH_LUA_FACTOR;
     return !e->lua_ran_late;
 }
 
 static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
 {
+    int64_t before = sandbox_used_ns(e->sandbox);
     sandbox_count(e->sandbox, true);
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_SCORE, ret);
     sandbox_count(e->sandbox, false);
     if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
         note_guarded(e, vm, host, ret);
+    e->search_lua_ns += sandbox_refund(e->sandbox, before);
 }
 
 /* A refusal says whether the plan's other moves are its cause, as long as that is cheap to find. */
@@ -527,6 +530,9 @@ int evaluation_search(struct evaluation *e, struct err *err)
     rc = MIN(rc, 0);
     if (rc >= 0 && e->lua_ran_late)
         e->result->stopped_by = "clock";
+    else if (rc >= 0 && e->policy.pairs_not_asked > 0 &&
+             strcmp(e->result->stopped_by, "clock") != 0)
+        e->result->stopped_by = "pairs";
     if (rc < 0 ||
         (e->n_refused == refused && !e->depends_on_state && e->policy.pairs_not_asked == 0))
         return rc;

@@ -416,9 +416,17 @@ int64_t sandbox_counted(const struct sandbox *sb)
     return sb->counted;
 }
 
-int64_t sandbox_used_pct(const struct sandbox *sb)
+int64_t sandbox_used_ns(const struct sandbox *sb)
 {
-    return used_ns(sb) / (MAX(sb->lua_ms, (msec)1) * 10000);
+    return used_ns(sb);
+}
+
+int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns)
+{
+    int64_t refund = used_ns(sb) - earlier_ns;
+    if (refund > 0 && !sb->expired)
+        atomic_store(&sb->clock->used_ns, earlier_ns);
+    return refund;
 }
 
 bool sandbox_is_spent(const struct sandbox *sb)

@@ -89,8 +89,11 @@ int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err);
 void sandbox_count(struct sandbox *sb, bool on);
 int64_t sandbox_counted(const struct sandbox *sb);
 
-/* The share of its time that Lua has used, in percent. */
-int64_t sandbox_used_pct(const struct sandbox *sb);
+/* The CPU time that counts against Lua's limit so far. */
+int64_t sandbox_used_ns(const struct sandbox *sb);
+/* Takes the time since an earlier result of sandbox_used_ns() off the clock, and returns it. This
+ * is for work that has a budget of its own. */
+int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns);
 
 /* The time is over, or the memory was; every further call fails with the same message. */
 bool sandbox_is_spent(const struct sandbox *sb);
