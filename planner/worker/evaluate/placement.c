@@ -246,11 +246,12 @@ static void take_vetoes(struct consultation *c)
     json_object_set_new(c->terms, "vetoes", vetoes);
 }
 
-/* Does the policy have any means to reject a host or to lower its rank? */
+/* Does the policy have any means to reject a host or to lower its rank? An objective without limits
+ * for a shortlist can have limits for the whole cluster. */
 static bool judges_hosts(const struct evaluation *e)
 {
     return e->policy.shares_rules || e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_RULES] ||
-           !e->has_objective || e->objective.n_limits > 0 || e->objective.ref_exclude >= 0;
+           e->policy.has[HOOK_OBJECTIVE];
 }
 
 /* Could the policy's terms differ if it saw all hosts? The shipped policies read all hosts to find

@@ -191,7 +191,10 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
         {GUARD("function P.trigger(c) N = #c.hosts return false end\n"
                "function P.filter() return N < 100 end"),
          -1, 1},
-        {ADVICE("return { max_moves = n }"), 7, 0},
+        {ADVICE("return { max_moves = n }"), 7, 1},
+        {ADVICE("if n < 100 then return {} end return { exclude = function(h) if h.name == "
+                "'hv0007' then return reject('X', 'no') end end }"),
+         9, 1},
         {ADVICE("return { exclude = function(h) if n > 100 and h.name == 'hv0007' then return "
                 "reject('X', 'no') end end }"),
          9, 1},
