@@ -35,6 +35,8 @@ struct reservations {
     uint64_t term;
     msec reconcile_at; /* mono */
     uint32_t serial;
+    json_t *planned; /* see reservations_set_planned(); may be NULL */
+    uint64_t planned_version;
 };
 
 struct reservations *reservations_new(void)
@@ -72,6 +74,7 @@ void reservations_free(struct reservations *r)
         drop(r, r->n - 1);
     free(r->items);
     free(r->ended);
+    json_decref(r->planned);
     free(r);
 }
 
@@ -223,6 +226,33 @@ void reservations_hold(struct reservations *r, const char *uuid, const char *hos
     }
 }
 
+void reservations_set_planned(struct reservations *r, json_t *by_uuid, uint64_t version)
+{
+    json_decref(r->planned);
+    r->planned = by_uuid;
+    r->planned_version = version;
+}
+
+uint64_t reservations_planned_version(const struct reservations *r)
+{
+    return r->planned_version;
+}
+
+/* The planned migrations whose VMs are not among the items, as a new list. */
+static json_t *only_planned(const struct reservations *r)
+{
+    _cleanup_json_ json_t *rest = json_copy(r->planned);
+    json_t *list = json_array(), *item;
+    const char *uuid;
+    for (size_t i = 0; rest != NULL && i < r->n; i++) {
+        uuid = json_string_value(json_object_get(r->items[i].vm, "uuid"));
+        if (uuid != NULL)
+            json_object_del(rest, uuid);
+    }
+    json_object_foreach(rest, uuid, item) json_array_append(list, item);
+    return list;
+}
+
 size_t reservations_count(const struct reservations *r)
 {
     return r->n;
@@ -245,6 +275,8 @@ json_t *reservations_list(const struct reservations *r)
         json_object_set_nocheck(item, "vm", r->items[i].vm);
         json_array_append_new(list, item);
     }
+    _cleanup_json_ json_t *planned = only_planned(r);
+    json_array_extend(list, planned);
     return list;
 }
 
@@ -302,6 +334,19 @@ static json_t *describe(const struct reservation *x, struct moment now)
     return row;
 }
 
+/* Its ID is the beginning of the plan's ID. */
+static json_t *describe_planned(const json_t *item, struct moment now)
+{
+    char id[RESERVATION_ID_SIZE];
+    struct reservation x = {.host = (char *)json_string_value(json_object_get(item, "host")),
+                            .vm = json_object_get(item, "vm")};
+    snprintf(x.plan, sizeof x.plan, "%s", json_string_value(json_object_get(item, "plan")));
+    snprintf(id, sizeof id, "%.*s", RESERVATION_ID_SIZE - 1, x.plan);
+    json_t *row = describe(&x, now);
+    json_object_set_new(row, "id", json_string(id));
+    return row;
+}
+
 json_t *reservations_describe(struct reservations *r, const struct view *view, struct moment now)
 {
     json_t *list = json_array();
@@ -309,6 +354,9 @@ json_t *reservations_describe(struct reservations *r, const struct view *view, s
     for (size_t i = 0; i < r->n; i++)
         if (is_current(&r->items[i], now.mono))
             json_array_append_new(list, describe(&r->items[i], now));
+    _cleanup_json_ json_t *planned = only_planned(r);
+    for (size_t i = 0; i < json_array_size(planned); i++)
+        json_array_append_new(list, describe_planned(json_array_get(planned, i), now));
     return list;
 }
 

@@ -48,6 +48,11 @@ void reservations_hold(struct reservations *r, const char *uuid, const char *hos
                        msec until);
 /* The ID of the plan that holds the VM's reservation, or NULL. */
 const char *reservations_holder(const struct reservations *r, const json_t *vm);
+/* The migrations of open plans, as {UUID: {"host", "plan", "vm"}}; takes by_uuid. The lists below
+ * include those whose VMs have no other reservation. version is the caller's own; it begins as 0.
+ */
+void reservations_set_planned(struct reservations *r, json_t *by_uuid, uint64_t version);
+uint64_t reservations_planned_version(const struct reservations *r);
 size_t reservations_count(const struct reservations *r);
 
 /* Drops the reservations that have ended. Call this only when a new snapshot is taken for
@@ -61,7 +66,8 @@ json_t *reservations_current(struct reservations *r, const struct view *view, ms
 size_t reservations_started(struct reservations *r, const struct view *view, const char *host);
 
 /* Adds the current reservations to a snapshot, so that migrations leave their capacity free. A
- * migration's reservation is left out, because it would block that migration's own plan. */
+ * migration's reservation is left out, because it would block that migration's own plan
+ * (leader/planned.c adds those of other plans). */
 void reservations_put(struct reservations *r, const struct view *view, msec now, json_t *snapshot);
 
 /* The current reservations as GET /v1/reservations lists them; a new reference. */

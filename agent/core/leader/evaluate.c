@@ -104,14 +104,6 @@ void leader_drop_back_off(json_t *snapshot)
     }
 }
 
-/* What a snapshot is taken for. */
-struct purpose {
-    const char *policy;                 /* or NULL */
-    const struct plan_request *request; /* NULL: the policy's own plan, or its validation */
-    bool drains;                        /* the policy is the drain policy */
-    bool asked;                         /* a user has named the VM */
-};
-
 static int freeze(const struct leader *d, struct step *s, const struct view *view,
                   const struct state *state, const struct purpose *purpose, struct evaluation *e,
                   struct err *err)
@@ -123,6 +115,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
                                            : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
+    leader_put_planned(view, state, purpose, doc);
     if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
@@ -254,11 +247,12 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
 }
 
 /* The policies of one tick share the snapshot *shared, because a snapshot of a large cluster delays
- * all requests. Only alerts and drains make the policies' snapshots differ. */
+ * all requests. Only alerts, drains and a policy's own plan make the policies' snapshots differ. */
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !is_drain(e) && !sees_alerts(state, e->policy, s->now.wall);
+    bool shares = !is_drain(e) && !sees_alerts(state, e->policy, s->now.wall) &&
+                  !leader_policy_reserves(state, e->policy);
     struct evaluation *question =
         shares && *shared != NULL
             ? copy_question(*shared, s)

@@ -247,6 +247,25 @@ struct leader {
     struct leader_recovery recovery;
 };
 
+/* What a snapshot is taken for. */
+struct purpose {
+    const char *policy;                 /* or NULL */
+    const struct plan_request *request; /* NULL: the policy's own plan, or its validation */
+    bool drains;                        /* the policy is the drain policy */
+    bool asked;                         /* a user has named the VM */
+};
+
+/* ---- leader/planned.c ---- */
+
+/* Updates the reservations that placements see for the migrations of open plans. */
+void leader_reserve_planned(const struct leader *d, const struct view *view,
+                            const struct state *state);
+/* Adds the capacity that other plans reserve to the snapshot for a new plan. */
+void leader_put_planned(const struct view *view, const struct state *state,
+                        const struct purpose *purpose, json_t *snapshot);
+/* Does a plan of this policy reserve capacity in the snapshots of other policies? */
+bool leader_policy_reserves(const struct state *state, const char *policy);
+
 /* ---- leader/leader.c ---- */
 
 /* Is there a proposal about this, not yet answered or just refused? */

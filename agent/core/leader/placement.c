@@ -61,6 +61,7 @@ void leader_tend_reservations(const struct leader *d, struct step *s, const stru
                               const struct state *state)
 {
     leader_load_reservations(d, s, state);
+    leader_reserve_planned(d, view, state);
     leader_replicate_reservations(d, s, view, OWNER_LEADER);
 }
 

@@ -1,0 +1,148 @@
+/* leader/planned.c - the capacity that open plans reserve for their migrations.
+ *
+ * These reservations follow from the replicated plans, so they are not stored. A migration that has
+ * begun needs none, because every snapshot lists it as in flight. */
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/placement.h"
+#include "agent/core/leader/placement_model.h"
+#include "planner/core/plan_request.h"
+
+static bool reserves(const struct plan *p, const struct plan_item *item)
+{
+    return !plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_RECOMMENDED &&
+           item->move->type == PLAN_MIGRATE && item->move->how.mode != MIGRATE_OFFLINE &&
+           !plan_item_live(item) && !plan_action_ended(plan_item_state(item));
+}
+
+/* NULL if the source has not reported the VM and its size. */
+static const Skein__VmDetail *find_vm(const struct view *view, const struct plan_move *move)
+{
+    const struct view_host *host = view_find(view, move->from);
+    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        if (vm->uuid != NULL && strcmp(vm->uuid, move->uuid) == 0)
+            return vm->has_vcpus && vm->has_memory_mib ? vm : NULL;
+    }
+    return NULL;
+}
+
+/* ---- for placements ---- */
+
+static json_t *vm_json(const Skein__VmDetail *vm, const struct plan_move *move)
+{
+    json_t *tags = json_object();
+    for (size_t i = 0; i < vm->n_tags; i++)
+        json_object_set_new(tags, vm->tags[i]->key, json_string(vm->tags[i]->value));
+    return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:o}", "uuid", move->uuid, "name", move->vm,
+                     "host", move->from, "vcpus", (json_int_t)vm->vcpus, "memory_mib",
+                     (json_int_t)vm->memory_mib, "cpu_used_cores",
+                     canon_milli(vm->cpu_used_millicores), "tags", tags);
+}
+
+/* Changes whenever the set of reserving migrations changes. */
+static uint64_t fingerprint(const struct state *state)
+{
+    struct plan *const *plans;
+    uint64_t hash = 1;
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan *p = plans[i];
+        for (size_t k = 0; !plan_state_ended(p->state) && k < p->body->n_moves; k++)
+            if (reserves(p, &p->items[k])) {
+                placement_hash(&hash, p->body->id, strlen(p->body->id));
+                placement_hash(&hash, &k, sizeof k);
+            }
+    }
+    return hash;
+}
+
+/* A VM that is part of several plans is reserved for the newest one. */
+void leader_reserve_planned(const struct leader *d, const struct view *view,
+                            const struct state *state)
+{
+    uint64_t current = fingerprint(state);
+    if (current == reservations_planned_version(d->reservations))
+        return;
+    struct plan *const *plans;
+    size_t n = state_plans(state, &plans);
+    json_t *by_uuid = json_object();
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
+            const struct plan_move *move = plans[i]->items[k].move;
+            if (!reserves(plans[i], &plans[i]->items[k]))
+                continue;
+            const Skein__VmDetail *vm = find_vm(view, move);
+            const struct view_host *source = view_find(view, move->from);
+            if (source != NULL && view_reachable(source) && !leader_has_report(d, source))
+                current = 0; /* a new leader repeats this when the source has reported */
+            if (vm != NULL)
+                json_object_set_new(by_uuid, move->uuid,
+                                    json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
+                                              plans[i]->body->id, "vm", vm_json(vm, move)));
+        }
+    reservations_set_planned(d->reservations, by_uuid, current);
+}
+
+/* ---- for other plans ---- */
+
+/* An optimiser's plan gives way to all other plans until it is approved (leader/compose.c). */
+static bool binds_other_plans(const struct plan *p)
+{
+    return !plan_state_ended(p->state) &&
+           (!plan_state_waits(p->state) || strcmp(p->body->class, "optimise") != 0);
+}
+
+bool leader_policy_reserves(const struct state *state, const char *policy)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(state, &plans); i-- > 0;)
+        if (binds_other_plans(plans[i]) && strcmp(plans[i]->body->policy, policy) == 0)
+            return true;
+    return false;
+}
+
+/* Is the new plan about this VM? The VM's earlier reservation would then be in its own way. */
+static bool is_subject(const struct state *state, const struct purpose *purpose,
+                       const struct plan_move *move)
+{
+    const struct plan_request *request = purpose->request;
+    if (purpose->drains && admin_drains(state_admin(state), move->from))
+        return true;
+    if (request == NULL)
+        return false;
+    for (size_t i = 0; i < json_array_size(request->moves); i++)
+        if (strcmp(json_string_value(json_object_get(json_array_get(request->moves, i), "vm")),
+                   move->uuid) == 0)
+            return true;
+    return plan_request_names(request->hosts, move->from) ||
+           plan_request_names(json_object_get(request->order, "hosts"), move->from);
+}
+
+void leader_put_planned(const struct view *view, const struct state *state,
+                        const struct purpose *purpose, json_t *snapshot)
+{
+    struct plan *const *plans;
+    _cleanup_json_ json_t *list = json_array();
+    if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)
+        return; /* a restart after a failure overrides every plan */
+    json_array_extend(list, json_object_get(snapshot, "reservations"));
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan *p = plans[i];
+        if (!binds_other_plans(p) ||
+            (purpose->policy != NULL && strcmp(p->body->policy, purpose->policy) == 0))
+            continue;
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_move *move = p->items[k].move;
+            if (!reserves(p, &p->items[k]) || is_subject(state, purpose, move) ||
+                view_find(view, move->to) == NULL)
+                continue;
+            const Skein__VmDetail *vm = find_vm(view, move);
+            if (vm != NULL)
+                json_array_append_new(list,
+                                      json_pack("{s:s, s:s, s:I, s:I}", "host", move->to, "vm",
+                                                move->uuid, "vcpus", (json_int_t)vm->vcpus,
+                                                "memory_mib", (json_int_t)vm->memory_mib));
+        }
+    }
+    if (json_array_size(list) > 0)
+        json_object_set(snapshot, "reservations", list);
+}
