@@ -407,16 +407,24 @@ static void watch_signal(struct agent *a, uv_signal_t *handle, int number)
     uv_signal_start(handle, on_signal, number);
 }
 
+static int check_cluster(const struct config *config, struct trust_store *trust, struct err *err)
+{
+    const char *name = trust_cluster(trust)->name;
+    if (strcmp(name, config->cluster) == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the certificates in %s belong to cluster \"%s\", but the configuration names "
+                   "cluster \"%s\"",
+                   config->tls_directory, name, config->cluster);
+}
+
 static int open_all(struct agent *a, struct err *err)
 {
     int rc;
     if ((rc = trust_open(a->config->tls_directory, clock_wall(), &a->trust, err)) < 0)
         return rc;
-    if (strcmp(trust_cluster(a->trust)->name, a->config->cluster) != 0)
-        return err_set(err, ERR_INVALID,
-                       "the certificates in %s belong to cluster \"%s\", but the configuration "
-                       "names cluster \"%s\"",
-                       a->config->tls_directory, trust_cluster(a->trust)->name, a->config->cluster);
+    if ((rc = check_cluster(a->config, a->trust, err)) < 0)
+        return rc;
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
     agent_open_settings(a);
     agent_open_checks(a);
@@ -580,9 +588,17 @@ int agent_check(const struct config *config, struct err *err)
     _cleanup_(creds_unrefp) struct creds *own = NULL;
     int rc = trust_open(config->tls_directory, clock_wall(), &trust, err);
     if (rc == 0)
+        rc = check_cluster(config, trust, err);
+    if (rc == 0)
         rc = creds_load(config->tls_directory, trust_cluster(trust), config->host, clock_wall(),
                         &own, err);
     trust_close(trust);
+    struct sensors_conf sensors_conf = sensors_conf_of(config);
+    struct sensors *sensors = NULL;
+    sensors_conf.bmc.bmc = NULL; /* only the names are checked */
+    if (rc == 0)
+        rc = sensors_open(&sensors_conf, &sensors, err);
+    sensors_close(sensors);
     struct manager_driver *manager = NULL;
     if (rc == 0 && (rc = config_open_manager(config, &manager, err)) == 0 && manager != NULL)
         manager->ops->close(manager);

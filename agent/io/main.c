@@ -8,6 +8,7 @@
 
 #include "agent/io/agent.h"
 #include "agent/io/certificates/revoker.h"
+#include "agent/io/config/check_values.h"
 #include "agent/io/consensus/recover.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/integrations/notifier.h"
@@ -184,6 +185,7 @@ static int run(struct args *a)
         rc = override_gate(config, a->override, &err);
     } else if (rc >= 0) {
         log_init("skein-agent", a->debug ? LOG_LEVEL_DEBUG : config_log_level(config));
+        config_warn(config);
         rc = a->recovers ? recover_now(&a->recover, config, &err)
              : a->notices
                  ? notifier_try(&config->notices, config->cluster, config->host, stdout, &err)

@@ -3,32 +3,22 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
+#include <sys/un.h>
 
+#include "agent/io/hypervisor/hypervisor.h"
 #include "agent/io/hypervisor/power_driver.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/publish.h"
 #include "agent/io/managers/drivers.h"
+#include "proto/base/endpoint.h"
+#include "proto/base/quantity.h"
+#include "proto/codec.h"
 
-/* The port number between text and the character `until`, or 0 if there is none. */
-static long port_of(const char *text, char until)
-{
-    char *end;
-    long port = strtol(text, &end, 10);
-    return *end == until && port > 0 && port <= 65535 ? port : 0;
-}
-
-/* "A.B.C.D:PORT" or "[IPv6]:PORT". */
-static bool address_is_valid(const char *text)
-{
-    char host[64];
-    int n = 0;
-    unsigned char binary[16];
-    if (sscanf(text, text[0] == '[' ? "[%63[0-9a-fA-F:]]:%n" : "%63[0-9.]:%n", host, &n) != 1)
-        return false;
-    return n > 0 && port_of(text + n, '\0') != 0 &&
-           (inet_pton(AF_INET, host, binary) == 1 || inet_pton(AF_INET6, host, binary) == 1);
-}
+/* From these factors on, the operator has probably written a percentage. */
+#define MEMORY_OVERCOMMIT_UNUSUAL 10
+#define CPU_OVERCOMMIT_UNUSUAL 100
 
 static int check_one_of(const char *key, const char *value, const char *const *choices,
                         const char *path, struct err *err)
@@ -52,7 +42,7 @@ static int check_one_of(const char *key, const char *value, const char *const *c
 
 static int check_address(const char *key, const char *value, const char *path, struct err *err)
 {
-    if (address_is_valid(value))
+    if (endpoint_is_valid(value))
         return 0;
     return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not an address like 10.77.0.1:7440", path,
                    key, value);
@@ -107,22 +97,30 @@ static int check_power(const struct config *c, const char *path, struct err *err
     return 0;
 }
 
+static int check_migration(const struct config *c, const char *path, struct err *err)
+{
+    bool needs_ports = c->migration_ports[0] != '\0' || strcmp(c->firewall, "off") != 0;
+    if (needs_ports && !port_range_is_valid(c->migration_ports))
+        return err_set(err, ERR_INVALID,
+                       "%s: migration.ports: \"%s\" is not a port range such as 49152-49215", path,
+                       c->migration_ports);
+    if (c->migration_address[0] != '\0' && !address_is_host(c->migration_address))
+        return err_set(err, ERR_INVALID,
+                       "%s: migration.address: \"%s\" must be an IP address or a DNS name, without "
+                       "a scheme, port or prefix length",
+                       path, c->migration_address);
+    return 0;
+}
+
 /* A firewall knows addresses and ports, no names. */
 static int check_firewall(const struct config *c, const char *path, struct err *err)
 {
-    unsigned char address[sizeof(struct in6_addr)];
     if (strcmp(c->firewall, "off") == 0)
         return 0;
     if (strncmp(c->hypervisor, "libvirt:", 8) != 0)
         return err_set(err, ERR_INVALID,
                        "%s: firewall: must be \"off\" unless the hypervisor is libvirt", path);
-    long from = port_of(c->migration_ports, '-');
-    if (from == 0 || port_of(strchr(c->migration_ports, '-') + 1, '\0') < from)
-        return err_set(err, ERR_INVALID,
-                       "%s: migration.ports: \"%s\" is not a port range such as 49152-49215", path,
-                       c->migration_ports);
-    if (c->migration_address[0] != '\0' && inet_pton(AF_INET, c->migration_address, address) != 1 &&
-        inet_pton(AF_INET6, c->migration_address, address) != 1)
+    if (c->migration_address[0] != '\0' && !address_is_ip(c->migration_address))
         return err_set(
             err, ERR_INVALID,
             "%s: migration.address: \"%s\" must be an IP address when the firewall is enabled",
@@ -142,6 +140,89 @@ static int check_mesh_listen(const struct config *c, const char *path, struct er
                        "which the other hosts reach this host",
                        path, c->mesh_listen);
     return rc;
+}
+
+/* Unlike the mesh, a server can listen on an IPv6 address without brackets or with a zone. */
+static int check_listen(const char *key, const char *value, const char *path, struct err *err)
+{
+    const char *colon = strrchr(value, ':'), *start = value + (value[0] == '[');
+    int64_t port;
+    if (value[0] == '\0')
+        return 0;
+    _cleanup_(freep) char *ip = strndup(start, colon != NULL ? (size_t)(colon - start) : 0);
+    ip[strcspn(ip, "%]")] = '\0';
+    if (address_is_ip(ip) && quantity_parse_count(colon + 1, 0, UINT16_MAX, &port))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "%s: %s: \"%s\" is not an IP address and port like 0.0.0.0:7443", path, key,
+                   value);
+}
+
+static int check_servers(const struct config *c, const char *path, struct err *err)
+{
+    const size_t socket_max = sizeof((struct sockaddr_un){0}).sun_path - 1;
+    int rc;
+    if ((rc = check_listen("api.listen", c->api_listen, path, err)) < 0 ||
+        (rc = check_listen("issuer.listen", c->issuer_listen, path, err)) < 0)
+        return rc;
+    if (strlen(c->api_socket) > socket_max)
+        return err_set(err, ERR_INVALID, "%s: api.socket: the path is longer than %zu bytes", path,
+                       socket_max);
+    bool api_collides = strcmp(c->api_listen, c->mesh_listen) == 0;
+    if (api_collides ||
+        (c->issuer_listen[0] != '\0' && (strcmp(c->issuer_listen, c->mesh_listen) == 0 ||
+                                         strcmp(c->issuer_listen, c->api_listen) == 0)))
+        return err_set(err, ERR_INVALID,
+                       "%s: mesh.listen, api.listen and issuer.listen need different ports", path);
+    return config_check_issuers(c, err) < 0 ? err_wrap(err, "%s", path) : 0;
+}
+
+int config_check_issuers(const struct config *c, struct err *err)
+{
+    for (size_t i = 0; i < c->n_issuer_from; i++)
+        if (!address_is_host_port(c->issuer_from[i]))
+            return err_set(err, ERR_INVALID,
+                           "issuer.from: expected a list of HOST:PORT, but found \"%.64s\"",
+                           c->issuer_from[i]);
+    return 0;
+}
+
+/* The other agents drop a message that contains such a text, and then consider this host dead. */
+static int check_sent_text(const char *key, const char *text, const char *path, struct err *err)
+{
+    if (codec_text_ok(text, CODEC_NAME_MAX))
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "%s: %s: must be UTF-8 text of at most %d bytes without control characters; "
+                   "save the file as UTF-8",
+                   path, key, CODEC_NAME_MAX);
+}
+
+static int check_sent_texts(const struct config *c, const char *path, struct err *err)
+{
+    int rc = check_sent_text("failure_domain", c->failure_domain, path, err);
+    if (rc == 0)
+        rc = check_sent_text("power.segment", c->power_segment, path, err);
+    for (size_t i = 0; rc == 0 && i < c->n_tags; i++) {
+        _cleanup_(freep) char *key = xasprintf("tags.%.64s", c->tags[i].key);
+        rc = check_sent_text(key, c->tags[i].key, path, err);
+        if (rc == 0)
+            rc = check_sent_text(key, c->tags[i].value, path, err);
+    }
+    for (size_t i = 0; rc == 0 && i < c->n_manager_hosts; i++)
+        rc = check_sent_text("manager.hosts", c->manager_hosts[i], path, err);
+    return rc;
+}
+
+/* Host names are compared exactly, so "HV01" would be a host that never comes up. */
+static int check_member(const struct config *c, const char *key, const char *name, const char *path,
+                        struct err *err)
+{
+    if (strcasecmp(name, c->host) == 0 && strcmp(name, c->host) != 0)
+        return err_set(err, ERR_INVALID,
+                       "%s: %s: \"%s\" differs in case from this host's name \"%s\"", path, key,
+                       name, c->host);
+    return check_host(key, name, path, err);
 }
 
 static int check_bmc(const struct config *c, const char *path, struct err *err)
@@ -176,7 +257,7 @@ static int check_manager(const struct config *c, const char *path, struct err *e
                        "%s: firewall: must be \"off\", because it would block the migrations of %s",
                        path, kind->name);
     for (size_t i = 0; i < c->n_manager_holders; i++)
-        if ((rc = check_host("manager.holders", c->manager_holders[i], path, err)) < 0)
+        if ((rc = check_member(c, "manager.holders", c->manager_holders[i], path, err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_manager_hosts; i++) {
         const char *pair = c->manager_hosts[i], *sign = strchr(pair, '=');
@@ -187,6 +268,18 @@ static int check_manager(const struct config *c, const char *path, struct err *e
                 pair);
     }
     return 0;
+}
+
+void config_warn(const struct config *c)
+{
+    if (c->capacity_memory_overcommit >= MEMORY_OVERCOMMIT_UNUSUAL)
+        log_warn("capacity.memory_overcommit = %g is a factor, not a percentage: VMs get %g times "
+                 "the host's memory",
+                 c->capacity_memory_overcommit, c->capacity_memory_overcommit);
+    if (c->capacity_cpu_overcommit >= CPU_OVERCOMMIT_UNUSUAL)
+        log_warn("capacity.cpu_overcommit = %g is a factor, not a percentage: VMs get %g vCPUs for "
+                 "each core",
+                 c->capacity_cpu_overcommit, c->capacity_cpu_overcommit);
 }
 
 int config_check_values(const struct config *c, const char *path, struct err *err)
@@ -200,13 +293,14 @@ int config_check_values(const struct config *c, const char *path, struct err *er
         (rc = check_mesh_listen(c, path, err)) < 0 ||
         (rc = check_one_of("log.level", c->log_level, levels, path, err)) < 0 ||
         (rc = check_one_of("firewall", c->firewall, firewalls, path, err)) < 0 ||
-        (rc = check_firewall(c, path, err)) < 0 ||
+        (rc = check_migration(c, path, err)) < 0 || (rc = check_firewall(c, path, err)) < 0 ||
+        (rc = check_servers(c, path, err)) < 0 || (rc = check_sent_texts(c, path, err)) < 0 ||
         (rc = check_one_of("sensors.source", c->sensors_source, sources, path, err)) < 0 ||
         (rc = check_bmc(c, path, err)) < 0 || (rc = check_params(c, path, err)) < 0 ||
         (rc = check_power(c, path, err)) < 0 || (rc = check_manager(c, path, err)) < 0)
         return rc;
     for (size_t i = 0; i < c->n_raft_voters; i++)
-        if ((rc = check_host("raft.voters", c->raft_voters[i], path, err)) < 0)
+        if ((rc = check_member(c, "raft.voters", c->raft_voters[i], path, err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_mesh_seeds; i++)
         if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], path, err)) < 0)
@@ -217,7 +311,7 @@ int config_check_values(const struct config *c, const char *path, struct err *er
     for (size_t i = 0; i < c->n_report_export; i++)
         if ((rc = exporter_check("report.export", c->report_export[i], err)) < 0)
             return err_wrap(err, "%s", path);
-    if (notifier_check(&c->notices, err) < 0)
+    if (hypervisor_check_uri(c->hypervisor, err) < 0 || notifier_check(&c->notices, err) < 0)
         return err_wrap(err, "%s", path);
     for (size_t i = 0; i < c->n_raft_voters; i++)
         for (size_t k = 0; k < i; k++)

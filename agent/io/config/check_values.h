@@ -7,4 +7,8 @@
 /* path names the file in the error message. */
 int config_check_values(const struct config *c, const char *path, struct err *err);
 
+int config_check_issuers(const struct config *c, struct err *err);
+/* Logs the values that are valid, but probably not what the operator meant. */
+void config_warn(const struct config *c);
+
 #endif

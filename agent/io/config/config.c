@@ -12,6 +12,7 @@
 #include "agent/io/integrations/hooks.h"
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
+#include "proto/base/failure_domain.h"
 #include "proto/base/installed.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -204,7 +205,7 @@ static int read_strings(const struct key *key, const config_setting_t *s, const 
         const char *text = config_setting_get_string_elem(s, i);
         if (text == NULL || text[0] == '\0')
             return here(err, s, path, "%s[%d]: must be a non-empty string", key->name, i);
-        items[i] = xstrdup(text);
+        items[i] = text_trim(xstrdup(text));
         *(size_t *)field_at(c, key->count_offset) = (size_t)i + 1;
     }
     return 0;
@@ -215,11 +216,8 @@ bool config_key_unit(const struct key *key, enum quantity_unit *ret)
     static const struct {
         const char *suffix;
         enum quantity_unit unit;
-    } units[] = {{"_mib", UNIT_MIB},
-                 {"_mib_s", UNIT_MIB},
-                 {"_ms", UNIT_MILLISECONDS},
-                 {"_s", UNIT_SECONDS},
-                 {"days", UNIT_DAYS}};
+    } units[] = {{"_mib", UNIT_MIB},         {"_mib_s", UNIT_MIB}, {"_mbps", UNIT_MBPS},
+                 {"_ms", UNIT_MILLISECONDS}, {"_s", UNIT_SECONDS}, {"days", UNIT_DAYS}};
 
     size_t len = strlen(key->name);
     for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
@@ -278,7 +276,7 @@ static int read_key(const struct key *key, const config_setting_t *s, const char
         return here(err, s, path, "%s: must not be empty", key->name);
     char **field = field_at(c, key->offset);
     free(*field);
-    *field = xstrdup(text);
+    *field = text_trim(xstrdup(text));
     return 0;
 }
 
@@ -292,7 +290,8 @@ static int read_tags(const config_setting_t *group, const char *path, struct con
         const char *text = config_setting_get_string(s);
         if (text == NULL)
             return here(err, s, path, "tags.%s: must be a string", config_setting_name(s));
-        c->tags[c->n_tags++] = (struct config_tag){xstrdup(config_setting_name(s)), xstrdup(text)};
+        c->tags[c->n_tags++] =
+            (struct config_tag){xstrdup(config_setting_name(s)), text_trim(xstrdup(text))};
     }
     return 0;
 }
@@ -363,6 +362,9 @@ static int read_group(const config_setting_t *group, const char *name, const cha
             rc = read_params(s, path, c, err);
         else if (name[0] == '\0' && config_setting_is_group(s) && group_exists(child))
             rc = read_group(s, child, path, c, err);
+        else if (name[0] == '\0' && group_exists(child))
+            rc = here(err, s, path, "%s: must be a group, such as %s = { NAME = \"value\"; };",
+                      child, child);
         else
             rc = unknown_key(s, name, path, err);
         if (rc < 0)
@@ -470,6 +472,8 @@ int config_load(const char *path, struct config **ret, struct err *err)
     if (rc >= 0 && c->migration_ports == NULL)
         c->migration_ports = libvirt_migration_ports(LIBVIRT_CONF_DIRECTORY);
     lower_keywords(c);
+    _cleanup_(freep) char *typed_domain = c->failure_domain;
+    c->failure_domain = failure_domain_read(typed_domain);
     if (rc >= 0)
         rc = config_check_values(c, path, err);
     config_destroy(&file);

@@ -5,12 +5,14 @@
 #include "agent/core/fleet/sites.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
+#include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
+#include "proto/base/names.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -116,11 +118,11 @@ static int set_number(struct effective *e, const struct key *k, const char *text
 
 static void set_list(struct effective *e, const struct key *k, const char *text)
 {
-    char **items = own(e, xcalloc(strlen(text) / 2 + 1, sizeof *items)), *rest = NULL;
-    size_t n = 0;
-    for (char *item = strtok_r(own(e, xstrdup(text)), ", ", &rest); item != NULL;
-         item = strtok_r(NULL, ", ", &rest))
-        items[n++] = item;
+    _cleanup_json_ json_t *names = names_split(text, NAMES_WORDS);
+    size_t n = json_array_size(names);
+    char **items = own(e, xcalloc(n + 1, sizeof *items));
+    for (size_t i = 0; i < n; i++)
+        items[i] = own(e, xstrdup(json_string_value(json_array_get(names, i))));
     *(char ***)field_at(e, k->offset) = items;
     *(size_t *)field_at(e, k->count_offset) = n;
 }
@@ -167,20 +169,6 @@ static int add_receiver(struct effective *e, const struct key *k, const char *ke
     return 0;
 }
 
-static int check_issuers(const struct config *c, struct err *err)
-{
-    for (size_t i = 0; i < c->n_issuer_from; i++) {
-        const char *address = c->issuer_from[i], *colon = strrchr(address, ':');
-        char *end = NULL;
-        long port = colon != NULL ? strtol(colon + 1, &end, 10) : 0;
-        if (colon == address || port < 1 || port > UINT16_MAX || *end != '\0' ||
-            address[strspn(address, NAME_CHARACTERS "[]:")] != '\0')
-            return err_set(err, ERR_INVALID,
-                           "issuer.from: expected a comma-separated list of HOST:PORT");
-    }
-    return 0;
-}
-
 /* The SMTP user and password are checked when a mail is sent, so they can be set one by one. */
 static int check_notices(const struct config *c, struct err *err)
 {
@@ -210,7 +198,7 @@ static int set_value(struct effective *e, const struct shared *s, const char *ke
         set_list(e, k, text);
     else
         *(char **)field_at(e, k->offset) = own(e, xstrdup(text));
-    return strcmp(k->group, "issuer") == 0 ? check_issuers(&e->config, err)
+    return strcmp(k->group, "issuer") == 0 ? config_check_issuers(&e->config, err)
                                            : check_notices(&e->config, err);
 }
 

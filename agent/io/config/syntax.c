@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <stdint.h>
+#include <strings.h>
 
 #include "proto/base/util.h"
 
@@ -57,6 +58,20 @@ static void add_number(struct buf *out, const char *p, size_t len)
                  strspn(p, DIGITS) == len && value > INT32_MAX ? "L" : "");
 }
 
+/* Is the token at p followed by "=" or ":"? */
+static bool is_key(const char *p, size_t len)
+{
+    for (p += len; gap_length(p) > 0 || begins(p, NO_BREAK_SPACE);)
+        p += begins(p, NO_BREAK_SPACE) ? strlen(NO_BREAK_SPACE) : gap_length(p);
+    return *p == '=' || *p == ':';
+}
+
+static bool is_boolean(const char *p, size_t len)
+{
+    return (len == 4 && strncasecmp(p, "true", len) == 0) ||
+           (len == 5 && strncasecmp(p, "false", len) == 0);
+}
+
 /* NULL if the token at p is not a known mistake. */
 static const char *mistake_at(const struct scanner *s, const char *p, size_t len)
 {
@@ -68,6 +83,12 @@ static const char *mistake_at(const struct scanner *s, const char *p, size_t len
         return "write decimals with a point, and no separators";
     if (*p == '"' && s->previous == '"' && begins(s->key, "voters")) /* libconfig would join them */
         return "a comma is missing between two voters";
+    bool is_word = isalpha((unsigned char)*p),
+         starts_value = s->previous != '\0' && strchr("=:[(", s->previous) != NULL;
+    if (starts_value && (*p == '/' || (is_word && !is_boolean(p, len))))
+        return "a text value needs double quotes (\")";
+    if (is_word && memchr(p, '.', len) != NULL && is_key(p, len))
+        return "a key cannot contain a dot; write GROUP = { NAME = VALUE; };";
     if (s->keys > KEYS_MAX)
         return "the file has more than 10000 keys";
     return s->depth > DEPTH_MAX ? "groups and lists are nested too deeply" : NULL;

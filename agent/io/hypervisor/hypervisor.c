@@ -36,28 +36,44 @@ static int call_open(const struct hypervisor_ops *ops, const struct hypervisor_c
     return rc < 0 ? rc : ops->open(conf, rest, ret, err);
 }
 
-static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
+/* Returns the index of the URI's implementation, or an error. */
+static int find_scheme(const char *uri, struct err *err)
 {
-    if (strcmp(conf->uri, HYPERVISOR_NONE) == 0)
-        return hypervisor_none_ops.open(conf, "", ret, err);
     for (size_t i = 0; i < ARRAY_SIZE(implementations); i++) {
         const char *scheme = implementations[i].scheme;
         size_t n = strlen(scheme);
-        if (strncmp(conf->uri, scheme, n) != 0 || conf->uri[n] != ':')
+        if (strncmp(uri, scheme, n) != 0 || uri[n] != ':')
             continue;
-        if (conf->uri[n + 1] == '\0')
-            return err_set(err, ERR_INVALID, "hypervisor \"%s\": nothing follows \"%s:\"",
-                           conf->uri, scheme);
-        return call_open(implementations[i].ops, conf, conf->uri + n + 1, ret, err);
+        if (uri[n + 1] == '\0')
+            return err_set(err, ERR_INVALID, "hypervisor \"%s\": nothing follows \"%s:\"", uri,
+                           scheme);
+        return (int)i;
     }
     struct buf known = {0};
     for (size_t i = 0; i < ARRAY_SIZE(implementations); i++)
         buf_addf(&known, "%s\"%s:...\"", i > 0 ? ", " : "", implementations[i].scheme);
     err_set(err, ERR_INVALID,
-            "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", conf->uri,
+            "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", uri,
             known.data);
     buf_done(&known);
     return -(int)ERR_INVALID;
+}
+
+int hypervisor_check_uri(const char *uri, struct err *err)
+{
+    if (strcmp(uri, HYPERVISOR_NONE) == 0 || find_scheme(uri, err) >= 0)
+        return 0;
+    return -ERR_INVALID;
+}
+
+static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
+{
+    if (strcmp(conf->uri, HYPERVISOR_NONE) == 0)
+        return hypervisor_none_ops.open(conf, "", ret, err);
+    int i = find_scheme(conf->uri, err);
+    if (i < 0)
+        return i;
+    return call_open(implementations[i].ops, conf, strchr(conf->uri, ':') + 1, ret, err);
 }
 
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)

@@ -120,7 +120,8 @@ struct hypervisor {
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).
  * Unknown schemes: ERR_INVALID naming those that exist. */
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err);
-void hypervisor_close(struct hypervisor *hv); /* NULL is fine */
+int hypervisor_check_uri(const char *uri, struct err *err); /* only checks the scheme */
+void hypervisor_close(struct hypervisor *hv);               /* NULL is fine */
 
 /* What forbids a move; what is only to be known. evidence is formatted; beyond HV_FINDINGS_MAX
  * nothing is added. remedy NULL: that of proto/refusals.h. */

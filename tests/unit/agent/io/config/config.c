@@ -86,6 +86,12 @@ static void values_are_read_as_users_type_them(void **state _unused_)
     assert_string_equal(c->failure_domain, "it's = 1,5 # no comment");
     assert_int_equal(c->n_policies_active, 1);
     config_free(c);
+    assert_ok(load(good, "failure_domain = \"dc1 / rack1/ \"; migration = { link_mbps = 10G; };",
+                   &c, &err),
+              &err);
+    assert_string_equal(c->failure_domain, "dc1/rack1");
+    assert_int_equal(c->migration_mbps, 10000);
+    config_free(c);
 }
 
 static void mistakes_are_named(void **state)
@@ -114,6 +120,7 @@ static void mistakes_are_named(void **state)
         {"state_dir = \xe2\x80\x9c/x\xe2\x80\x9d;", "straight double quotes"},
         {"x = { voters = [ \"a\" \"b\" ]; };", "a comma is missing"},
         {"log = { level = \"warn\"; };", "did you mean \"warning\"?"},
+        {"hypervisor = \"qemu:///system\";", "unknown scheme"},
         {"state_dir = 7;", "state_dir: must be a string"},
         {"log = { level = \"inof\"; };", "did you mean \"info\"?"},
         {"sensors = { source = \"ipmi\"; };", "not a valid value"},
@@ -133,6 +140,18 @@ static void mistakes_are_named(void **state)
         {"policies = { active = [ \"balance\" ]; params = { balence = { a = 1; }; }; };",
          "policies.params: \"balence\" is not a valid value; did you mean \"balance\"?"},
         {"policies = { agreement = 0; };", "0 is not between 1 and 100"},
+        {"failure_domain = \"Z\xfcrich/room1\";", "failure_domain: must be UTF-8"},
+        {"tags = { city = \"Z\xfcrich\"; };", "tags.city: must be UTF-8"},
+        {"tags = [ \"gen=milan\" ];", "tags: must be a group"},
+        {"log = { level = debug; };", ":4: syntax error: a text value needs double quotes"},
+        {"capacity.reserved_mib = 4096;", "write GROUP = { NAME = VALUE; };"},
+        {"migration = { address = \"192.0.2.1/24\"; };", "migration.address"},
+        {"migration = { address = \"tcp://192.0.2.1\"; };", "migration.address"},
+        {"migration = { ports = \"49152:49215\"; };", "migration.ports"},
+        {"api = { listen = \"7443\"; };", "api.listen"},
+        {"api = { listen = \"10.77.0.1:7440\"; };", "different ports"},
+        {"issuer = { from = [ \"hv1\" ]; };", "HOST:PORT"},
+        {"manager = { kind = \"nova\"; holders = [ \"HV1\" ]; };", "differs in case"},
         {"firewall = \"iptables\";", "not a valid value"},
         {"firewall = \"nft\"; migration = { ports = \"49152:49215\"; };", "migration.ports"},
         {"firewall = \"nft\"; migration = { address = \"hv1-mig\"; };", "must be an IP address"},
