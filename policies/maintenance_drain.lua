@@ -51,7 +51,7 @@ function P.objective(c)
         limits[#limits + 1] = { of = "mem", max = function(host) return is_short(host) and 0 or nil end,
                                 code = "PRESSURE", optional = true, comfort = true }
     end
-    local function has_just_come(vm) return c.now - (vm.last_move or 0) < NO_RETURN end
+    local function has_just_come(vm) return c.now ~= nil and c.now - (vm.last_move or 0) < NO_RETURN end
     local no_return = P.sources(c):any(function(host) return host.vms:any(has_just_come) end) and NO_RETURN or nil
     return { make_room = true, limits = limits, no_return = no_return,
              urgent = (#limits > 2 or no_return) and P.sources(c) or nil }

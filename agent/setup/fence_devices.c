@@ -148,23 +148,55 @@ int fence_device_set(struct fence_device *device, const char *key, const char *v
 
 /* ---- the file ---- */
 
-static char *unquote(char *value)
+static bool is_blank(char c)
+{
+    return c == ' ' || c == '\t';
+}
+
+static bool is_comment(const char *text)
+{
+    return text[0] == '#' || text[0] == ';';
+}
+
+/* Earlier versions wrote "plug = Outlet #3" and "password = a # b" without quotes. A comment
+ * therefore needs a blank after its mark, and after a secret it needs two blanks before. */
+static bool starts_comment(const char *key, const char *value, size_t at)
+{
+    static const char *const single_words[] = {"agent", "ip", "ipaddr", "ipport", NULL};
+    if (at == 0 || !is_comment(value + at) || !is_blank(value[at - 1]))
+        return false;
+    if (fence_option_is_secret(key))
+        return at > 1 && is_blank(value[at - 2]);
+    return is_any(key, single_words) || is_blank(value[at + 1]) || value[at + 1] == '\0';
+}
+
+/* Removes a comment and one pair of quotes, in place. */
+static char *read_value(const char *key, char *value)
 {
     size_t len = strlen(value);
-    if (len < 2 || value[0] != '"' || value[len - 1] != '"')
-        return value;
-    value[len - 1] = '\0';
-    return value + 1;
+    char quote = value[0];
+    bool is_quoted = len > 1 && (quote == '"' || quote == '\'');
+    char *end = is_quoted ? strrchr(value + 1, quote) : NULL;
+    if (end != NULL && (end[1] == '\0' || is_comment(end + 1 + strspn(end + 1, " \t")))) {
+        *end = '\0';
+        return value + 1;
+    }
+    for (size_t at = 0; value[at] != '\0'; at++)
+        if (starts_comment(key, value, at)) {
+            value[at] = '\0';
+            break;
+        }
+    return text_trim(value);
 }
 
 static int parse_line(char *line, struct fence_devices *devices, struct err *err)
 {
     struct fence_device *device;
-    size_t len = strlen(line);
-    if (len == 0 || line[0] == '#')
+    char *bracket = line[0] == '[' ? strchr(line, ']') : NULL;
+    if (line[0] == '\0' || is_comment(line))
         return 0;
-    if (line[0] == '[' && line[len - 1] == ']') {
-        line[len - 1] = '\0';
+    if (bracket != NULL && (bracket[1] == '\0' || is_comment(text_trim(bracket + 1)))) {
+        *bracket = '\0';
         const char *name = text_trim(line + 1);
         if (position_of(devices, name) < devices->n)
             return err_set(err, ERR_INVALID, "two devices have the name %s", name);
@@ -175,8 +207,9 @@ static int parse_line(char *line, struct fence_devices *devices, struct err *err
         return err_set(err, ERR_INVALID, "expected a device name such as [bmc]%s",
                        devices->n > 0 ? ", or OPTION = VALUE" : "");
     *equals = '\0';
-    return fence_device_set(&devices->items[devices->n - 1], text_trim(line),
-                            unquote(text_trim(equals + 1)), err);
+    const char *key = text_trim(line);
+    return fence_device_set(&devices->items[devices->n - 1], key,
+                            read_value(key, text_trim(equals + 1)), err);
 }
 
 int fence_devices_parse(const char *text, struct fence_devices *ret, struct err *err)
@@ -211,8 +244,13 @@ char *fence_devices_format(const struct fence_devices *devices)
     for (size_t i = 0; i < devices->n; i++) {
         const struct fence_device *device = &devices->items[i];
         buf_addf(&text, "%s[%s]\nagent = %s\n", i > 0 ? "\n" : "", device->name, device->agent);
-        for (size_t k = 0; k < device->n_options; k++)
-            add_option(&text, device->options[k].key, " = ", device->options[k].value);
+        for (size_t k = 0; k < device->n_options; k++) {
+            const struct fence_option *o = &device->options[k];
+            if (o->value[0] == '\'' || strpbrk(o->value, "#;") != NULL)
+                buf_addf(&text, "%s = \"%s\"\n", o->key, o->value);
+            else
+                add_option(&text, o->key, " = ", o->value);
+        }
     }
     return buf_take(&text);
 }

@@ -75,9 +75,17 @@ static int read_hosts(struct reader *r, char *line)
 {
     /* A comma separates the names of a plain list, but is an ordinary character in a variable. */
     const char *separators = line[strcspn(line, "=#")] == '=' ? " \t\r" : " \t\r,";
+    bool in_group = r->group != json_object_get(r->groups, "ungrouped");
     json_t *host = NULL;
+    const char *value = NULL; /* of the previous word, if that was a variable */
     for (char *word; (word = next_word(&line, separators)) != NULL;) {
         char *equals = strchr(word, '=');
+        bool continues_value = equals == NULL && value != NULL && (in_group || value[0] == '\0');
+        if (equals == word || continues_value)
+            return fail(
+                r, "expected NAME=VALUE without spaces, or with the value in quotes, but found",
+                word);
+        value = equals != NULL && host != NULL ? equals + 1 : NULL;
         if (equals == NULL || host == NULL) {
             if (strchr(word, ',') != NULL)
                 return fail(r, "a line with variables must name one host, but found", word);

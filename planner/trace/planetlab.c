@@ -69,7 +69,9 @@ int planetlab_parse(const char *text, size_t len, const char *what, int ret[PLAN
                            PLANETLAB_SAMPLES);
         ret[i] = value;
     }
-    return 0;
+    while (at < len && strchr(" \t\r\n", text[at]) != NULL)
+        at++;
+    return at < len;
 }
 
 /* ---- where VMs begin */

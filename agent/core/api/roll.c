@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static json_t *host_json(const struct api_context *c, const Skein__RollHost *h)
@@ -54,10 +55,10 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
         if (view_find(c->view, name) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", name);
         if (admin_drains(state_admin(c->state), name))
-            return err_set(
-                err, ERR_CONFLICT,
-                "%s is %s; omit the host from the rolling update, or run: skein restore %s", name,
-                admin_state_name(admin_host_state(state_admin(c->state), name)), name);
+            return err_set(err, ERR_CONFLICT,
+                           "%s is %s; omit the host from the rolling update, or run: %s", name,
+                           admin_state_name(admin_host_state(state_admin(c->state), name)),
+                           SHELL("skein restore %s", name));
     }
     /* Any host may be a destination, which verifies the roll as the approval of the move. */
     for (size_t i = 0; roll->verb == ROLL_START && i < view_count(c->view); i++) {

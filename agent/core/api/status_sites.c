@@ -1,12 +1,15 @@
 /* api/status_sites.c - sites, their links and their drains in the status. */
-#include <fnmatch.h>
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/automation.h"
+#include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/failure_domain.h"
+#include "proto/base/names.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -45,20 +48,44 @@ static json_t *sites_json(const struct api_context *c, json_t *sites)
     return list;
 }
 
-static void warn_of_unknown_hosts(const struct api_context *c, const char *site, const char *list,
+static bool is_selected_by_name(const struct view_host *h, const char *item)
+{
+    return host_pattern_matches(item, h->name);
+}
+
+static bool is_selected_by_domain(const struct view_host *h, const char *item)
+{
+    return failure_domain_within(
+        h->capability != NULL ? h->capability->failure_domain : h->failure_domain, item);
+}
+
+static void warn_of_unknown_hosts(const struct api_context *c, const char *name, const json_t *site,
+                                  const char *field,
+                                  bool (*selects)(const struct view_host *h, const char *item),
                                   json_t *warnings)
 {
-    _cleanup_(freep) char *copy = xstrdup(list);
-    char *rest = NULL;
-    for (char *item = strtok_r(copy, ", ", &rest); item != NULL;
-         item = strtok_r(NULL, ", ", &rest)) {
+    _cleanup_json_ json_t *items = names_split(text_of(site, field), NAMES_WORDS);
+    for (size_t k = 0; k < json_array_size(items); k++) {
+        const char *item = json_string_value(json_array_get(items, k));
         bool found = false;
         for (size_t i = 0; i < view_count(c->view) && !found; i++)
-            found = fnmatch(item, view_at(c->view, i)->name, 0) == 0;
+            found = selects(view_at(c->view, i), item);
         if (!found)
             json_array_append_new(
-                warnings, json_sprintf("sites.%s.hosts: \"%s\" matches no host", site, item));
+                warnings, json_sprintf("sites.%s.%s: \"%s\" matches no host", name, field, item));
     }
+}
+
+static void warn_of_unknown_policies(const struct api_context *c, const json_t *link,
+                                     json_t *warnings)
+{
+    char name[SITE_MAP_NAME_SIZE], same[SITE_MAP_NAME_SIZE];
+    for (const char *rest = text_of(link, "policies"); site_map_next(&rest, name, same);)
+        if (library_find(state_library(c->state), name) == NULL)
+            json_array_append_new(warnings,
+                                  json_sprintf("links.%s.%s.policies: \"%s\" is not a policy of "
+                                               "the cluster; try: skein policy list",
+                                               text_of(link, "a"), text_of(link, "b"), name));
 }
 
 static void warn_of_unknown_site(const json_t *sites, const char *name, const char *setting,
@@ -76,12 +103,15 @@ static json_t *warnings_json(const struct api_context *c, json_t *sites, const j
     const char *name;
     json_object_foreach(sites, name, site)
     {
-        warn_of_unknown_hosts(c, name, text_of(site, "hosts"), warnings);
+        warn_of_unknown_hosts(c, name, site, "hosts", is_selected_by_name, warnings);
+        warn_of_unknown_hosts(c, name, site, "domains", is_selected_by_domain, warnings);
         warn_of_unknown_site(sites, text_of(site, "failover"), "a failover setting", warnings);
     }
     for (size_t i = 0; i < json_array_size(links); i++) {
         warn_of_unknown_site(sites, text_of(json_array_get(links, i), "a"), "a link", warnings);
         warn_of_unknown_site(sites, text_of(json_array_get(links, i), "b"), "a link", warnings);
+        if (api_leads(c))
+            warn_of_unknown_policies(c, json_array_get(links, i), warnings);
     }
     return warnings;
 }
@@ -240,9 +270,9 @@ int api_check_site_drain(const struct api_context *c, const struct order *order,
         const json_t *other = is_destination ? sites_drain_of(drains, h->name) : NULL;
         if (other != NULL)
             return err_set(err, ERR_CONFLICT,
-                           "site %s is being drained itself; end that drain first: skein drain "
-                           "--site %s --pause",
-                           text_of(other, "site"), text_of(other, "site"));
+                           "site %s is being drained itself; end that drain first: %s",
+                           text_of(other, "site"),
+                           SHELL("skein drain --site %s --pause", text_of(other, "site")));
         if ((is_destination || roll_names(order->rolled, h->name)) && h->capability != NULL &&
             h->capability->speaks < VIEW_SPEAKS_SITES)
             return err_set(err, ERR_UNAVAILABLE,

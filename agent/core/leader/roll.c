@@ -6,6 +6,7 @@
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/core/round.h"
+#include "proto/base/shell.h"
 
 #define LOOK_MS 1000
 #define WAVE_AGAIN_MS 5000 /* between two searches that find no host to be next */
@@ -348,9 +349,9 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
     const struct view_host *host = view_find(v->view, h->host);
     bool fine = is_there(v, host) || admin_drains(state_admin(v->state), h->host) ||
                 (host != NULL && snapshot_sleeps(host, v->state, v->s));
-    _cleanup_(freep) char *what = xasprintf(
-        "%s became unreachable after its update (to continue without it: skein maintenance %s)",
-        h->host, h->host);
+    _cleanup_(freep) char *what =
+        xasprintf("%s became unreachable after its update (to continue without it: %s)", h->host,
+                  SHELL("skein maintenance %s", h->host));
     if (fine || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)

@@ -6,6 +6,7 @@
 #include "agent/core/leader/placement.h"
 #include "planner/core/place.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/shell.h"
 
 /* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
  * format, a new reference. */
@@ -108,10 +109,10 @@ static int check_not_pending(const struct state *state, const char *uuid, const 
             const struct plan_move *m = &body->moves[k];
             if (m->type == PLAN_START &&
                 (strcmp(m->uuid, uuid) == 0 || (name != NULL && strcmp(m->vm, name) == 0)))
-                return err_set(err, ERR_EXISTS,
-                               "plan %s already starts VM %s on %s; approve or cancel that plan; "
-                               "try: skein plan show %s",
-                               body->id, m->vm, m->to, body->id);
+                return err_set(
+                    err, ERR_EXISTS,
+                    "plan %s already starts VM %s on %s; approve or cancel that plan; try: %s",
+                    body->id, m->vm, m->to, SHELL("skein plan show %s", body->id));
         }
     }
     return 0;

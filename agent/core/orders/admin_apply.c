@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin_priv.h"
+#include "proto/base/shell.h"
 #include "proto/codec.h"
 
 Skein__HostState admin_state_after(enum admin_verb verb)
@@ -47,10 +48,9 @@ static int check_host(const struct admin *a, const char *host, enum admin_verb v
         return err_set(err, ERR_CONFLICT,
                        "%s is up, and is not cordoned, drained or in maintenance", host);
     if (verb == ADMIN_UNCORDON && drains)
-        return err_set(err, ERR_CONFLICT,
-                       "%s is %s; try: skein restore %s, which returns the drained VMs, or skein "
-                       "restore --no-return %s",
-                       host, admin_state_name(r->state), host, host);
+        return err_set(err, ERR_CONFLICT, "%s is %s; try: %s, which returns the drained VMs, or %s",
+                       host, admin_state_name(r->state), SHELL("skein restore %s", host),
+                       SHELL("skein restore --no-return %s", host));
     if (verb == ADMIN_CORDON && r != NULL && r->state == CORDONED)
         return err_set(err, ERR_EXISTS, "%s is cordoned already by %s", host, r->vote->person);
     if (verb == ADMIN_MAINTENANCE && r != NULL && r->state == MAINTENANCE)

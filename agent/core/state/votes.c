@@ -1,6 +1,7 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/state_priv.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 /* ---- votes ---- */
@@ -237,8 +238,8 @@ static int check_rollback(const struct state *st, const struct gate_vote *v, str
         return err_set(err, ERR_DENIED, "plan %s: %s signed a different digest than the plan's",
                        p->body->id, v->person);
     if (!plan_state_ended(p->state))
-        return err_set(err, ERR_CONFLICT, "plan %s is %s; try: skein plan cancel %s", p->body->id,
-                       plan_state_name(p->state), p->body->id);
+        return err_set(err, ERR_CONFLICT, "plan %s is %s; try: %s", p->body->id,
+                       plan_state_name(p->state), SHELL("skein plan cancel %s", p->body->id));
     if (plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
         return err_set(err, ERR_CONFLICT,
                        "plan %s migrated no VMs, so there is nothing to roll back", p->body->id);

@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/plan_classes.h"
 #include "tls/pki/file.h"
@@ -178,9 +177,4 @@ int args_classes(const json_t *classes, const char *where, struct err *err)
                        where, word, all.data);
     }
     return 0;
-}
-
-json_t *args_list(const char *text)
-{
-    return host_list_read(text);
 }

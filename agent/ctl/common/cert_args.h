@@ -34,9 +34,6 @@ int args_quantity(const char *what, const char *text, enum quantity_unit unit, i
  * silently concern nothing. */
 int args_classes(const json_t *classes, const char *where, struct err *err);
 
-/* See host_list_read(). */
-json_t *args_list(const char *text);
-
 msec args_now(void); /* the wall clock */
 
 #endif

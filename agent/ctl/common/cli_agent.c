@@ -9,6 +9,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/file_read.h"
 #include "proto/canon.h"
 #include "tls/pki/identity.h"
 
@@ -102,6 +103,11 @@ static int check_readable(const char *what, const char *path, struct err *err)
     struct stat st;
     if (stat(path, &st) == 0 && st.st_size > PEM_FILE_MAX)
         return err_set(err, ERR_LIMIT, "your %s %s is larger than 1 MiB", what, path);
+    _cleanup_(args_wipep) char *text = NULL;
+    struct err why;
+    if (args_is_regular_file(path) &&
+        file_read_text(path, PEM_FILE_MAX, &text, NULL, &why) == -ERR_INVALID)
+        return err_set(err, ERR_INVALID, "cannot read your %s %s", what, why.msg);
     if (identity_is_url(path) || access(path, R_OK) == 0)
         return 0;
     return err_set(err, ERR_NOT_FOUND, "cannot read your %s %s: %m%s", what, path,

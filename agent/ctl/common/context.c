@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
+#include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -112,14 +113,28 @@ int context_read(const char *directory, struct context **ret, struct err *err)
     return 0;
 }
 
-char *context_current(void)
+/* *ret stays NULL if there is no current context. */
+static int read_current(char **ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/current", home), *name = NULL;
-    struct err err;
-    if (home[0] == '\0' || file_read_text(path, DOCUMENT_MAX, &name, NULL, &err) < 0)
-        return NULL;
+    struct err why;
+    if (home[0] == '\0')
+        return 0;
+    /* Without its context, a command would go to the local agent, which can be another cluster. */
+    if (file_read_text(path, DOCUMENT_MAX, &name, NULL, &why) < 0)
+        return why.code == ERR_INVALID ? err_set(err, why.code, "%s", why.msg) : 0;
+    text_trim(name);
     name[strcspn(name, " \t\r\n")] = '\0';
-    return name[0] != '\0' ? TAKE_PTR(name) : NULL;
+    if (name[0] != '\0')
+        *ret = TAKE_PTR(name);
+    return 0;
+}
+
+char *context_current(void)
+{
+    char *name = NULL;
+    read_current(&name, NULL);
+    return name;
 }
 
 static bool exists(const char *name)
@@ -130,8 +145,10 @@ static bool exists(const char *name)
 
 int context_open(const char *name, struct context **ret, struct err *err)
 {
-    _cleanup_(freep) char *current = name == NULL ? context_current() : NULL;
-    int rc;
+    _cleanup_(freep) char *current = NULL;
+    int rc = name == NULL ? read_current(&current, err) : 0;
+    if (rc < 0)
+        return rc;
     if (name == NULL && current == NULL) {
         *ret = NULL;
         return 0;

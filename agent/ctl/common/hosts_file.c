@@ -46,7 +46,10 @@ static int check_limits(const char *path, const char *limit, struct err *err)
     _cleanup_(inventory_done) struct inventory hosts = {0};
     _cleanup_json_ json_t *groups = NULL;
     struct err why = {0};
-    if (file_read_text(path, LIST_MAX, &text, NULL, &why) == 0)
+    int rc = file_read_text(path, LIST_MAX, &text, NULL, &why);
+    if (rc == -ERR_INVALID)
+        return err_set(err, ERR_INVALID, "%s", why.msg);
+    if (rc == 0)
         inventory_read(text, path, limit, &hosts, &why);
     if (text != NULL && why.code != ERR_LIMIT)
         inventory_read_yaml(text, path, &groups, &why); /* Ansible tries any file as YAML */

@@ -92,6 +92,30 @@ static void print_devices(const json_t *devices)
     table_print(t, stdout);
 }
 
+/* A device file whose name is not exactly a host's name is never used. */
+static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
+{
+    _cleanup_json_ json_t *answer = NULL, *known = json_object();
+    const json_t *item;
+    struct err err;
+    size_t i;
+    if (json_array_size(devices) == 0 || cli_get(cli, "/v1/hosts", &answer, &err) < 0)
+        return;
+    json_array_foreach(json_object_get(answer, "hosts"), i, item)
+        json_object_set_new(known, text_or(item, "name", ""), json_true());
+    json_array_foreach(devices, i, item)
+    {
+        const char *host = text_at(item, "host");
+        if (host == NULL || json_object_get(known, host) != NULL)
+            continue;
+        json_object_set_new(known, host, json_true());
+        fprintf(stderr,
+                "warning: the cluster has no host %s; on %s, rename the device file to the name "
+                "that skein hosts lists\n",
+                host, text_or(item, "fencer", "?"));
+    }
+}
+
 static void print_list(const json_t *answer)
 {
     const json_t *item, *drill = json_at(answer, "drill");
@@ -135,6 +159,7 @@ static CLI_PLAIN_COMMAND(
         cli_print_json(answer);
     else
         print_list(answer);
+    warn_of_unknown_hosts(cli, json_at(answer, "devices"));
     return 0;
 }
 

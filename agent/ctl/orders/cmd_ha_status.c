@@ -37,7 +37,8 @@ static void print_names(const json_t *list)
 static void add_option(struct buf *text, const json_t *list, const char *first, const char *next)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
-        buf_addf(text, "%s%s", i == 0 ? first : next, json_string_value(json_array_get(list, i)));
+        buf_addf(text, "%s%s", i == 0 ? first : next,
+                 SHELL("%s", json_string_value(json_array_get(list, i))));
 }
 
 char *ha_options_text(const json_t *ha)

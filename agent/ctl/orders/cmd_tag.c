@@ -5,6 +5,7 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
+#include "planner/core/model/tag_list.h"
 #include "planner/core/model/way.h"
 #include "proto/canon.h"
 
@@ -133,26 +134,14 @@ static int list_tags(const struct cli *cli, const json_t *subjects, struct err *
 
 /* ---- the operands ---- */
 
-/* Adds KEY=VALUE to changes. */
-static int read_assignment(const char *text, json_t *changes, struct err *err)
+static int check_assignment(const char *key, const char *value, struct err *err)
 {
-    const char *equals = strchr(text, '=');
-    _cleanup_(freep) char *key = text_trim(xasprintf("%.*s", (int)(equals - text), text));
-    _cleanup_(freep) char *value = text_trim(xstrdup(equals + 1));
     struct migration_choice way;
-    bool is_way = strcmp(key, WAY_TAG) == 0;
-    if (value[0] == '\0' && key[0] != '\0')
+    if (value[0] == '\0')
         return err_set(err, ERR_INVALID, "the tag %.64s has no value; to remove it, use --remove",
                        key);
-    if (tag_check(key, value, err) < 0 || (is_way && way_read(value, &way, err) < 0))
-        return -(int)err->code;
-    if (!is_way && strchr(value, ',') != NULL && strchr(strchr(value, ','), '=') != NULL)
-        return err_set(err, ERR_INVALID, "\"%.100s\": separate several tags with spaces", text);
-    if (json_object_get(changes, key) != NULL)
-        return err_set(err, ERR_INVALID, "the tag %s is given twice", key);
-    if (json_object_set_new(changes, key, json_string(value)) < 0)
-        return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
-    return 0;
+    int rc = tag_check(key, value, err);
+    return rc == 0 && strcmp(key, WAY_TAG) == 0 ? way_read(value, &way, err) : rc;
 }
 
 /* changes maps each key to its value, or to null for a removal. */
@@ -164,8 +153,15 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
             return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
     for (int i = 0; i < cli->n_operands; i++)
         if (strchr(cli->operands[i], '=') != NULL &&
-            read_assignment(cli->operands[i], changes, err) < 0)
+            tag_list_read_values(cli->operands[i], changes, err) < 0)
             return -(int)err->code;
+    const char *key;
+    json_t *value;
+    json_object_foreach(changes, key, value)
+    {
+        if (json_is_string(value) && check_assignment(key, json_string_value(value), err) < 0)
+            return -(int)err->code;
+    }
     return 0;
 }
 

@@ -103,15 +103,22 @@ static int read_planetlab(const struct backtest_options *o, struct trace **ret,
     if (rc < 0)
         return rc;
     _cleanup_(freep) int(*percent)[PLANETLAB_SAMPLES] = xcalloc(names.n, sizeof *percent);
-    for (size_t i = 0; i < names.n && rc == 0; i++) {
+    size_t longer = 0;
+    for (size_t i = 0; i < names.n && rc >= 0; i++) {
         _cleanup_(freep) char *text = NULL;
         size_t len;
         rc = file_read_text(names.items[i], SAMPLES_MAX, &text, &len, err);
         if (rc == 0)
             rc = planetlab_parse(text, len, names.items[i], percent[i], err);
+        longer += rc > 0;
     }
     if (rc < 0)
         return rc;
+    if (longer > 0)
+        fprintf(stderr,
+                "warning: only the first day (%d values) is replayed, but %zu of the files are "
+                "longer; put each day into its own directory\n",
+                PLANETLAB_SAMPLES, longer);
     const int(*all)[PLANETLAB_SAMPLES] = (const int(*)[PLANETLAB_SAMPLES])percent;
     int n = (int)names.n;
     msec day = day_of(o->trace);

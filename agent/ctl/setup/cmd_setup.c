@@ -12,6 +12,7 @@
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
 #include "planner/core/model/storage_rule.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
@@ -48,7 +49,7 @@ static int own_certificate(const json_t *files, gnutls_x509_crt_t *ret, struct e
 
 static int add_peers(const char *text, json_t *hosts, json_t *seeds, struct err *err)
 {
-    _cleanup_json_ json_t *list = args_list(text != NULL ? text : "");
+    _cleanup_json_ json_t *list = names_split(text, NAMES_WORDS);
     size_t i;
     const json_t *item;
     json_array_foreach(list, i, item)
@@ -107,10 +108,10 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
         return err_set(err, ERR_INVALID,
                        "this host's certificate contains no IP address; specify --address IP");
     json_object_set_new(hosts, host, json_string(address));
-    *ret =
-        json_pack("{s:s, s:s, s:s, s:s, s:O, s:o, s:O}", "schema", "skein.setup/1", "cluster",
-                  cluster.name, "host", host, "address", address, "seeds", seeds, "voters",
-                  a->voters != NULL ? args_list(a->voters) : first_voters(hosts), "hosts", hosts);
+    *ret = json_pack("{s:s, s:s, s:s, s:s, s:O, s:o, s:O}", "schema", "skein.setup/1", "cluster",
+                     cluster.name, "host", host, "address", address, "seeds", seeds, "voters",
+                     a->voters != NULL ? host_list_read(a->voters) : first_voters(hosts), "hosts",
+                     hosts);
     if (files != NULL)
         json_object_set(*ret, "files", files);
     if (a->witness != NULL && json_object_get(hosts, a->witness) == NULL)

@@ -147,7 +147,7 @@ static bool answer_carried(const struct doctor *d, uint64_t token, const char *u
     if (vm == NULL)
         return false;
     for (size_t i = 0; i < vm->n_blockers; i++) {
-        blocker_read(vm->blockers[i], vm->name != NULL ? vm->name : uuid, &b);
+        blocker_read_vm(vm->blockers[i], vm->name != NULL ? vm->name : uuid, uuid, &b);
         finding_add(&all, b.code, b.remedy, "%s", b.said);
     }
     answer_findings(d, token, &all);

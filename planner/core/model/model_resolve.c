@@ -1,8 +1,10 @@
 /* model_resolve.c - what was read of a snapshot put in order, and names into indices. */
 #include "planner/core/model/model_parser.h"
+
 #include "planner/core/model/name_table.h"
 #include "planner/core/model/prefetch.h"
 #include "planner/core/model/rule_groups.h"
+#include <strings.h>
 
 static int hosts_by_name(const void *a, const void *b)
 {
@@ -489,6 +491,31 @@ static int resolve_reservations(struct parser *p, const struct name_index *names
     return 0;
 }
 
+static int compare_ignoring_case(const void *a, const void *b)
+{
+    const char *x = *(const char *const *)a, *y = *(const char *const *)b;
+    int order = strcasecmp(x, y);
+    return order != 0 ? order : strcmp(x, y);
+}
+
+/* Rules treat "dc1/rack1" and "dc1/Rack1" as two racks, which is rarely intended. */
+static void warn_of_similar_domains(struct parser *p)
+{
+    _cleanup_(freep) const char **domains = xcalloc((size_t)p->m->n_hosts + 1, sizeof *domains);
+    size_t n = 0;
+    for (int h = 0; h < p->m->n_hosts; h++)
+        if (p->m->hosts[h].failure_domain != NULL)
+            domains[n++] = p->m->hosts[h].failure_domain;
+    qsort(domains, n, sizeof *domains, compare_ignoring_case);
+    for (size_t i = 1; i < n; i++)
+        if (domains[i] != domains[i - 1] &&
+            strcasecmp(domains[i], domains[i - 1]) == 0) /* interned */
+            fields_warn(
+                &p->c, &(struct where){.key = "hosts"},
+                "the failure domains \"%s\" and \"%s\" differ only in case, but count as two",
+                domains[i - 1], domains[i]);
+}
+
 int model_resolve(struct parser *p)
 {
     int rc = sort_and_copy(p);
@@ -500,6 +527,8 @@ int model_resolve(struct parser *p)
         return rc;
     list_vms_by_host(p);
     find_processors(p);
+    if (!p->c.drops_warnings)
+        warn_of_similar_domains(p);
     struct name_index names = {0};
     index_names(p, &names);
     rc = resolve_rules(p, &names);

@@ -338,6 +338,23 @@ static void leave(struct sandbox *outer)
     running = outer;
 }
 
+/* Returns the likely cause of a message from Lua, or "". */
+static const char *explain_error(const char *message)
+{
+    static const char *const causes[][2] = {
+        {"near '<\\194>'", "; the line has a non-ASCII character, probably a no-break space"},
+        {"near '<\\226>'",
+         "; the line has a non-ASCII character, probably a curly quote or a dash"},
+        {"near '<\\", "; the line has a non-ASCII or control character outside a string"},
+        {"nil value (field 'now')", "; c.now is nil if the snapshot has no taken_at"},
+        {"nil value (field 'utc')", "; c.utc is nil if the snapshot has no taken_at"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(causes); i++)
+        if (strstr(message, causes[i][0]) != NULL)
+            return causes[i][1];
+    return "";
+}
+
 int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *name, bool trusted,
                  struct err *err)
 {
@@ -368,7 +385,7 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
         _cleanup_(freep) char *clean = sandbox_clean_text(
             s != NULL ? s : "not enough memory", s != NULL ? n : strlen("not enough memory"));
         lua_pop(sb->L, 1);
-        return err_set(err, ERR_POLICY, "%s", clean);
+        return err_set(err, ERR_POLICY, "%s%s", clean, explain_error(clean));
     }
     if (!trusted) {
         lua_rawgeti(sb->L, LUA_REGISTRYINDEX, sb->ref_globals);
@@ -391,7 +408,7 @@ static int error_from_top(struct sandbox *sb, int status, struct err *err)
                        sb->memory_max >> 20);
     if (text == NULL)
         return err_set(err, ERR_POLICY, "the error value is a %s instead of a string", type);
-    return err_set(err, ERR_POLICY, "%s", text);
+    return err_set(err, ERR_POLICY, "%s%s", text, explain_error(text));
 }
 
 int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err)

@@ -27,6 +27,28 @@ static void a_file_survives_being_rewritten(void **state _unused_)
     assert_string_equal(fence_device_get(&second.items[1], "plug"), "\"7\"");
 }
 
+static void comments_and_quotes_are_not_part_of_a_value(void **state _unused_)
+{
+    static const char *const cases[][3] = {{"ip", "192.0.2.4  # rack 7", "192.0.2.4"},
+                                           {"ip", "192.0.2.4 ;rack", "192.0.2.4"},
+                                           {"plug", "3 ; left", "3"},
+                                           {"plug", "Outlet #3", "Outlet #3"},
+                                           {"password", "'se cret' # old", "se cret"},
+                                           {"password", "a # b", "a # b"},
+                                           {"password", "ab  # old", "ab"},
+                                           {"password", "\"'a'\"", "'a'"},
+                                           {"password", "'a", "'a"}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(fence_devices_done) struct fence_devices first = {0}, second = {0};
+        _cleanup_(freep) char *typed =
+            xasprintf("; hv1\n[bmc] # iDRAC\nagent = fence_x\n%s = %s", cases[i][0], cases[i][1]);
+        parse(typed, &first);
+        _cleanup_(freep) char *rewritten = fence_devices_format(&first);
+        parse(rewritten, &second);
+        assert_string_equal(fence_device_get(&second.items[0], cases[i][0]), cases[i][2]);
+    }
+}
+
 static void errors_name_the_line_but_no_value(void **state _unused_)
 {
     static const char *const cases[][2] = {
@@ -123,6 +145,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_survives_being_rewritten),
+        cmocka_unit_test(comments_and_quotes_are_not_part_of_a_value),
         cmocka_unit_test(errors_name_the_line_but_no_value),
         cmocka_unit_test(only_the_outlet_decides_the_id),
         cmocka_unit_test(one_bmc_or_outlet_is_recognised),

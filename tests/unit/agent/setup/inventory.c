@@ -50,6 +50,12 @@ static void plain_lists(void **state _unused_)
     READS("hv1 # K\xf6ln\n", NULL, "hv1");
     READS("hv1\nk\xf6ln\n", NULL,
           "INVALID: hosts, line 2: the text is not UTF-8; save the file as UTF-8");
+    READS("hv1 ansible_user = ops\n", NULL,
+          "INVALID: hosts, line 1: expected NAME=VALUE without spaces, or with the value in "
+          "quotes, but found \"=\"");
+    READS("hv1 ansible_user= ops\n", NULL,
+          "INVALID: hosts, line 1: expected NAME=VALUE without spaces, or with the value in "
+          "quotes, but found \"ops\"");
     READS("", NULL, "NOT_FOUND: hosts contains no hosts");
     READS("hv1;reboot\n", NULL, "INVALID: hosts: \"hv1;reboot\" is not a valid host");
     READS("-oProxyCommand=reboot\n", NULL,
