@@ -206,6 +206,18 @@ const struct disk_chain *disk_chains_find(const struct disk_chains *chains, cons
     return NULL;
 }
 
+const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,
+                                                    const char *target, const char *path)
+{
+    for (const struct disk_chain *c = chains->items; c < chains->items + chains->n; c++) {
+        size_t first = strcmp(c->target, target) == 0 ? 1 : 0;
+        for (size_t i = first; i < c->n_layers; i++)
+            if (xml_text_is(c->layers[i].path, path))
+                return c;
+    }
+    return NULL;
+}
+
 void disk_chain_append(struct disk_chain *chain, const char *path, const char *format)
 {
     struct disk_layer *layer = add_layer(chain);

@@ -41,6 +41,11 @@ int disk_chains_parse(const char *text, struct disk_chains *ret, struct err *err
 void disk_chains_done(struct disk_chains *chains);
 const struct disk_chain *disk_chains_find(const struct disk_chains *chains, const char *target);
 
+/* Returns a disk that has path in any layer other than the top layer of the disk target, or NULL.
+ */
+const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,
+                                                    const char *target, const char *path);
+
 /* Appends a layer that only the image header names. format may be NULL. */
 void disk_chain_append(struct disk_chain *chain, const char *path, const char *format);
 

@@ -196,6 +196,26 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     return rc;
 }
 
+/* The persistent definition can be edited while the copy runs. libvirt would then switch only the
+ * running VM, and the next start would use the old file. */
+static int check_pivot(virDomainPtr dom, const char *target, struct err *err)
+{
+    _cleanup_(subject_done) struct subject subject = {0};
+    if (subject_read(dom, &subject, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < subject.d.vm->n_disks; i++) {
+        const Skein__DiskImage *disk = subject.d.vm->disks[i];
+        if (strcmp(disk->target, target) != 0 || disk->unsupported_in_pool_move == NULL)
+            continue;
+        virDomainBlockJobAbort(dom, target, 0);
+        return err_set_cause(err, ERR_CONFLICT, "DISK_UNSUPPORTED",
+                             "the VM was edited during the copy, and disk %s now has %s; the disk "
+                             "stays in its old pool",
+                             target, disk->unsupported_in_pool_move);
+    }
+    return 0;
+}
+
 static int end_job(virDomainPtr dom, const struct disk_state *s, const char *target, bool pivot,
                    struct err *err)
 {
@@ -205,6 +225,8 @@ static int end_job(virDomainPtr dom, const struct disk_state *s, const char *tar
     if (!ours)
         return pivot ? err_set(err, ERR_CONFLICT, "the copy of disk %s is not complete", target)
                      : 0;
+    if (pivot && check_pivot(dom, target, err) < 0)
+        return -(int)err->code;
     if (virDomainBlockJobAbort(dom, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
         return libvirt_error(err, "%s the copy of disk %s",
                              pivot ? "cannot switch to" : "cannot abort", target);

@@ -10,6 +10,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/disks.h"
 #include "planner/core/constraints/needs.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -296,6 +297,40 @@ static void describe_next_hardware(const Skein__VmDetail *next, const Skein__Hos
     }
 }
 
+static void follow_links(const struct host_pools *pools, struct disk_chains *chains)
+{
+    for (struct disk_chain *c = chains->items; c < chains->items + chains->n; c++) {
+        for (struct disk_layer *layer = c->layers; layer < c->layers + c->n_layers; layer++) {
+            _cleanup_(freep) char *written = layer->path;
+            layer->path = written != NULL ? host_follow(pools, written) : NULL;
+        }
+    }
+}
+
+/* After a pool move, libvirt updates only the persistent disk with the same target name. Any other
+ * use of the file in the persistent definition would get the old file at the next start. */
+static void describe_next_sources(virDomainPtr dom, const char *text,
+                                  const struct host_pools *pools, Skein__VmDetail *vm)
+{
+    _cleanup_(disk_chains_done) struct disk_chains next = {0};
+    struct err err;
+    if (vm->n_disks == 0 ||
+        disks_read_chains(virDomainGetConnect(dom), pools->mounts, text, &next, &err) < 0)
+        return;
+    follow_links(pools, &next);
+    for (size_t i = 0; i < vm->n_disks; i++) {
+        Skein__DiskImage *disk = vm->disks[i];
+        if (disk->path == NULL || disk->unsupported_in_pool_move != NULL)
+            continue;
+        _cleanup_(freep) char *real = host_follow(pools, disk->path);
+        const struct disk_chain *other = disk_chains_find_other_use(&next, disk->target, real);
+        if (other != NULL)
+            disk->unsupported_in_pool_move = xasprintf(
+                "a file that the persistent definition uses for disk %.32s (restart the VM first)",
+                other->target);
+    }
+}
+
 /* The persistent definition migrates with the VM, but libvirt checks only the running one. */
 static void describe_next_start(virDomainPtr dom, const Skein__HostCapability *home,
                                 const struct host_pools *pools, struct domain_xml *d)
@@ -316,6 +351,7 @@ static void describe_next_start(virDomainPtr dom, const Skein__HostCapability *h
     for (size_t i = 0; i < next.n_disks; i++)
         if (!has_disk(d, &next.disks[i]))
             describe_next_disk(pools, &next.disks[i], d->vm);
+    describe_next_sources(dom, text, pools, d->vm);
     describe_next_hardware(next.vm, home, d->vm);
 }
 

@@ -57,9 +57,22 @@ static void unknown_settings_forbid_a_copy(void **state)
     }
 }
 
+static void a_file_is_found_under_any_target_and_in_any_layer(void **state _unused_)
+{
+    _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+    parse("file",
+          "<source file='/top'/><backingStore type='file'><source file='/base'/></backingStore>",
+          &chains);
+    assert_null(disk_chains_find_other_use(&chains, "vda", "/top"));
+    assert_null(disk_chains_find_other_use(&chains, "sda", "/other"));
+    assert_ptr_equal(disk_chains_find_other_use(&chains, "sda", "/top"), chains.items);
+    assert_ptr_equal(disk_chains_find_other_use(&chains, "vda", "/base"), chains.items);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(layers_and_encryption),
-                                       cmocka_unit_test(unknown_settings_forbid_a_copy)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(layers_and_encryption), cmocka_unit_test(unknown_settings_forbid_a_copy),
+        cmocka_unit_test(a_file_is_found_under_any_target_and_in_any_layer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
