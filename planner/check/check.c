@@ -439,27 +439,48 @@ static void check_pages(struct checker *c, int h, const json_t *pool)
              -left, size);
 }
 
-static void check_disk(struct checker *c, int h)
+/* i is an index into the host's storage, or -1. */
+static bool take_space(struct w_host *host, int i, double mib)
+{
+    const json_t *storages = json_object_get(host->json, "storage");
+    const json_t *room = json_object_get(json_array_get(storages, (size_t)MAX(i, 0)), "free_mib");
+    if (i < 0 || !json_is_number(room))
+        return false;
+    if (host->copied_in == NULL)
+        host->copied_in = xcalloc(json_array_size(storages) + 1, sizeof *host->copied_in);
+    host->copied_in[i] += mib;
+    return host->copied_in[i] <= json_number_value(room);
+}
+
+/* Without a pool for any of its files, the VM's storage names or its mapping give the target. */
+static bool take_vm_space(struct checker *c, int v, int h, double mib)
 {
     struct w_host *host = &c->w.hosts[h];
-    const json_t *storages = json_object_get(host->json, "storage");
+    const json_t *vm = c->w.vms[v].json, *files = json_object_get(vm, "files");
+    json_t *translated = site_pairs_translate(&c->w, vm, c->w.vms[v].at, h);
+    bool is_mapped = json_array_size(json_object_get(translated, "mapped_pools")) > 0;
+    int target = world_copy_target(translated != NULL ? translated : vm,
+                                   json_object_get(host->json, "storage"));
+    bool has_pool = false, fits = true;
+    json_decref(translated);
+    for (size_t i = 0; i < json_array_size(files) && !is_mapped; i++) {
+        const json_t *file = json_array_get(files, i);
+        int pool = world_file_target(file, host->json);
+        has_pool = has_pool || pool >= 0;
+        if (pool >= 0 && !take_space(host, pool, json_number_value(json_object_get(file, "mib"))))
+            fits = false;
+    }
+    return has_pool ? fits : take_space(host, target, mib);
+}
+
+static void check_disk(struct checker *c, int h)
+{
     for (int v = 0; v < c->w.n_vms; v++) {
-        const json_t *vm = c->w.vms[v].json;
-        double mib = json_number_value(json_object_get(vm, "local_disk_mib"));
-        if (c->to[v] != h || !c->copies[v] || mib <= 0)
-            continue;
-        json_t *translated = site_pairs_translate(&c->w, vm, c->w.vms[v].at, h);
-        int i = world_copy_target(translated != NULL ? translated : vm, storages);
-        json_decref(translated);
-        const json_t *room =
-            json_object_get(json_array_get(storages, (size_t)MAX(i, 0)), "free_mib");
-        if (host->copied_in == NULL)
-            host->copied_in = xcalloc(json_array_size(storages) + 1, sizeof *host->copied_in);
-        if (i >= 0)
-            host->copied_in[i] += mib;
-        if (i < 0 || !json_is_number(room) || host->copied_in[i] > json_number_value(room))
+        const struct w_vm *vm = &c->w.vms[v];
+        double mib = json_number_value(json_object_get(vm->json, "local_disk_mib"));
+        if (c->to[v] == h && c->copies[v] && mib > 0 && !take_vm_space(c, v, h, mib))
             find(c, "", FIT_CAPACITY, "%s does not have enough free storage for the disk of %s",
-                 host->name, c->w.vms[v].name != NULL ? c->w.vms[v].name : c->w.vms[v].uuid);
+                 c->w.hosts[h].name, vm->name != NULL ? vm->name : vm->uuid);
     }
 }
 

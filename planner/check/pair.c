@@ -257,6 +257,25 @@ int world_copy_target(const json_t *vm, const json_t *storages)
     return best;
 }
 
+int world_file_target(const json_t *file, const json_t *host)
+{
+    size_t i;
+    const json_t *s;
+    const char *path = text(file, "path"), *pool = text(file, "pool");
+    const char *name = path != NULL ? strrchr(path, '/') : NULL;
+    json_array_foreach(json_object_get(host, "storage"), i, s)
+    {
+        if (name == NULL || storage_name(s) == NULL || !json_is_false(json_object_get(s, "shared")))
+            continue;
+        _cleanup_(freep) char *directory =
+            xasprintf("directory:%s %.*s", storage_name(s), (int)(name - path), path);
+        if (pool != NULL ? strcmp(pool, storage_name(s)) == 0
+                         : lists(json_object_get(host, "offers"), directory))
+            return (int)i;
+    }
+    return -1;
+}
+
 static bool numa_fits(const json_t *vm, const json_t *host)
 {
     const json_t *want = json_object_get(vm, "numa"), *have = json_object_get(host, "numa"), *n;
@@ -369,13 +388,33 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
     return is_offered(offers, need);
 }
 
-static bool needs_met(const struct w_vm *vm, const json_t *host)
+/* Is it "file/KIND@OF:PATH SIZE" of a read-only file that a disk copy sends to this host? */
+static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
+{
+    size_t i;
+    const json_t *file;
+    const char *path = strchrnul(need, ':'), *size = strrchr(path, ' ');
+    if (!begins(need, "file") || size == NULL ||
+        !lists(json_object_get(host, "offers"), "accepts:files"))
+        return false;
+    json_array_foreach(json_object_get(vm->json, "files"), i, file)
+    {
+        const char *own = text(file, "path");
+        if (json_is_true(json_object_get(file, "read_only")) && own != NULL &&
+            strlen(own) == (size_t)(size - path - 1) && begins(path + 1, own))
+            return world_file_target(file, host) >= 0;
+    }
+    return false;
+}
+
+static bool needs_met(const struct w_vm *vm, const json_t *host, bool copy)
 {
     size_t i;
     const json_t *v;
     json_array_foreach(json_object_get(vm->json, "needs"), i, v)
     {
-        if (json_is_string(v) && !need_met(vm, host, json_string_value(v)))
+        if (json_is_string(v) && !need_met(vm, host, json_string_value(v)) &&
+            !(copy && is_sent(vm, host, json_string_value(v))))
             return false;
     }
     return true;
@@ -511,7 +550,7 @@ static const char *pair_problem(const struct world *w, const struct w_vm *vm, in
         return "the destination does not support the VM's machine type";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";
-    if (!needs_met(vm, there))
+    if (!needs_met(vm, there, copy))
         return "the destination lacks a file, device or other resource that the VM needs";
     if (stopped) /* it takes no memory of any kind */
         return NULL;

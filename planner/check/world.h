@@ -78,6 +78,8 @@ int world_processor(const struct world *w, int h);
 /* Where a copied disk goes: the number of the VM's storage that is local there, else of the freest;
  * -1: there is none. */
 int world_copy_target(const json_t *vm, const json_t *storages);
+/* The index of the host's local pool in which one of a VM's "files" would be created, or -1. */
+int world_file_target(const json_t *file, const json_t *host);
 
 /* Violations of one rule, with every VM at w->vms[].at; to, where given, is [n_vms] the hosts that
  * VMs are also at (-1: none), because they are on their way: rules that hold on both ends. */

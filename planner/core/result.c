@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "proto/base/util.h"
@@ -149,7 +150,9 @@ static int by_step(const void *a, const void *b)
 static int64_t add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
                           int64_t in, struct planner_action *a)
 {
-    bool copies = copy_rule_allows(l->p, move->vm);
+    bool copies =
+        copy_rule_allows(l->p, move->vm) &&
+        fit_files_need_copy(&l->m->vms[move->vm], &l->m->hosts[move->from], &l->m->hosts[move->to]);
     *a = (struct planner_action){.type = PLAN_MIGRATE,
                                  .vm = move->vm,
                                  .from = move->from,

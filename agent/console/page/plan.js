@@ -45,12 +45,21 @@ function whyThere(action) {
     h('p', {}, vmLink('Check all hosts for this VM', action.uuid)))
 }
 
+/** The bytes that a disk copy transfers, and the files that it deletes. @param {Action} action */
+function copiedFiles({ files, from, parameters: how = {} }) {
+  if (!files) return how.copy_storage && 'The VM’s local disks are copied.'
+  const size = `${how.copy_storage === 'incremental' ? 'up to ' : ''}${memory(files.reduce((sum, file) => sum + file.mib, 0))}`
+  const deleted = files.filter((file) => file.deleted).map((file) => file.path)
+  return `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`
+}
+
 /** What whoever signs has to know of the way in which it moves. @param {Action} action */
-function cautions({ parameters: how = {}, overrides = [], carrier }) {
+function cautions(action) {
+  const { parameters: how = {}, overrides = [], carrier } = action
   return [
     !carrier && how.tls === false && 'Not encrypted.',
     how.mode?.startsWith('postcopy') && 'Post-copy: if either host fails after the switchover, the VM crashes.',
-    !carrier && how.copy_storage && 'The VM’s local disks are copied.',
+    !carrier && copiedFiles(action),
     how.accept_loss && `The request accepts the loss of: ${how.accept_loss.join(', ')}.`,
     ...overrides.map((what) => `This migration overrides the VM’s ${what}.`),
   ].filter(Boolean).join(' ')

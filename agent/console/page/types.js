@@ -47,6 +47,7 @@
  * @property {{host: string, cost?: number, message?: string}[]} [alternatives]
  * @property {number} [hosts_fit]
  * @property {{downtime_ms?: number | null, tls?: boolean, mode?: string, copy_storage?: string | null, accept_loss?: string[]}} [parameters]
+ * @property {{disk: string, path: string, mib: number, deleted: boolean}[]} [files]
  * @property {string[]} [overrides]
  *
  * @typedef {{vms: number, used_cores: number | null, memory_mib: number, vcpus: number}} Load

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/sites.h"
+#include "agent/core/fleet/snapshot_files.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
@@ -17,6 +18,7 @@ struct vm_writer {
     bool with_disk_sizes, as_text;
     json_t *planned; /* {uuid: true} of running plans */
     json_t *all, *notable;
+    struct snapshot_files *files;
 };
 
 /* A VM that cannot be written stays an object, for which snapshot_text() reports the error. */
@@ -35,6 +37,7 @@ static void take_batch(void *arg, json_t *batch)
     _cleanup_(buf_done) struct buf text = {0};
     learn_put(w->state, &w->step->now, batch, NULL);
     external_put(part, w->step->conf->external, w->step->now.mono);
+    snapshot_files_add(w->files, batch);
     if (w->with_disk_sizes)
         sites_add_disk_sizes(w->view, batch);
     for (size_t i = 0; i < json_array_size(batch); i++) {
@@ -51,8 +54,9 @@ json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct stat
                          const struct step *s, bool with_disk_sizes, bool as_text)
 {
     _cleanup_json_ json_t *planned = json_object();
-    struct vm_writer w = {view,    state,        s,           with_disk_sizes, as_text,
-                          planned, json_array(), json_array()};
+    _cleanup_(snapshot_files_done) struct snapshot_files files = {.view = view};
+    struct vm_writer w = {view,         state,        s,     with_disk_sizes, as_text, planned,
+                          json_array(), json_array(), &files};
     struct plan *const *plans;
     /* Every batch reads all settings and all plans, which must not outweigh the batch itself. */
     size_t shared = state != NULL ? json_object_size(settings_values(state_settings(state))) : 0;

@@ -64,7 +64,10 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     _cleanup_json_ json_t *told = json_copy(findings);
     if (from == MODEL_NONE || from == move->to)
         return;
-    for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, true, &at, &why)) != FIT_OK;)
+    /* The hypervisor reports a local disk, but not a read-only file that only a copy would bring.
+     */
+    bool copies = fit_has_local_disk(&m->vms[move->vm], &m->hosts[from]);
+    for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))
             append(fit_code_name(c), &why, findings);
 }

@@ -34,7 +34,8 @@ static void print_detail(FILE *to, const char *text)
     put_line(to, &line);
 }
 
-static void print_action(FILE *to, const json_t *body, const struct plan_action *a)
+static void print_action(FILE *to, const json_t *body, const struct plan_action *a,
+                         size_t index_in_step)
 {
     struct buf line = {0};
     if (a->host != NULL) {
@@ -52,6 +53,10 @@ static void print_action(FILE *to, const json_t *body, const struct plan_action 
     buf_adds(&line, ")");
     put_line(to, &line);
     print_detail(to, a->reason);
+    const json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)a->step);
+    _cleanup_(freep) char *files =
+        plan_files_text(json_array_get(json_object_get(step, "actions"), index_in_step));
+    print_detail(to, files);
     _cleanup_(freep) char *asks = plan_asks_of(body, a->id);
     print_detail(to, asks);
 }
@@ -99,10 +104,12 @@ void plan_print(FILE *to, const struct plan_doc *plan)
     put_line(to, &line);
     if (plan->n_actions == 0)
         fprintf(to, "  nothing to do\n");
-    for (int i = 0; i < plan->n_actions; i++) {
-        if (i == 0 || plan->actions[i].step != plan->actions[i - 1].step)
+    for (int i = 0, first = 0; i < plan->n_actions; i++) {
+        if (i == 0 || plan->actions[i].step != plan->actions[i - 1].step) {
             fprintf(to, "  step %d\n", plan->actions[i].step + 1);
-        print_action(to, plan->body, &plan->actions[i]);
+            first = i;
+        }
+        print_action(to, plan->body, &plan->actions[i], (size_t)(i - first));
     }
     plan_print_rules(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");

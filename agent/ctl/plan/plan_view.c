@@ -33,6 +33,28 @@ char *plan_asks_of(const json_t *body, const char *action)
     return buf_take(&b);
 }
 
+char *plan_files_text(const json_t *action)
+{
+    size_t i;
+    const json_t *file;
+    char size[TEXT_SIZE];
+    int64_t mib = 0;
+    _cleanup_(buf_done) struct buf deleted = {0};
+    json_array_foreach(json_object_get(action, "files"), i, file)
+    {
+        mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
+        if (json_is_true(json_object_get(file, "deleted")))
+            buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
+    }
+    if (i == 0)
+        return xstrdup("");
+    bool is_incremental =
+        strcmp(text_or(action, "parameters.copy_storage", ""), "incremental") == 0;
+    return xasprintf("copies %s%s of disk data, then deletes %s on %s",
+                     is_incremental ? "up to " : "", text_mib(mib, size),
+                     deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"));
+}
+
 static void add_progress(struct buf *b, const json_t *progress)
 {
     char size[TEXT_SIZE], eta[TEXT_SIZE];
@@ -176,6 +198,11 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     set_predictions(t, action);
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason);
+    _cleanup_(freep) char *files = plan_files_text(action);
+    if (files[0] != '\0') {
+        table_line(t);
+        table_set(t, MOVE_REASON, files);
+    }
     if (full)
         add_parameters(t, action);
 }

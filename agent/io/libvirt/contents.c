@@ -8,6 +8,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/definition/state.h"
+#include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/needs.h"
 #include "proto/base/hash.h"
@@ -276,7 +277,7 @@ uint64_t contents_stamp(const struct host_pools *pools)
     static const char *const paths[] = {
         LIBVIRT_CONF_DIRECTORY "/nwfilter", LIBVIRT_CONF_DIRECTORY "/secrets",
         LIBVIRT_CONF_DIRECTORY "/qemu.conf", "/run/libvirt/network", STATE_SAVE_DIRECTORY};
-    uint64_t stamp = 0;
+    uint64_t stamp = file_records_generation(); /* a migration has created or deleted a file */
     struct stat st;
     for (size_t i = 0; pools->mounts != NULL && i < ARRAY_SIZE(paths); i++)
         if (!state_is_shared(pools, paths[i]) && stat(paths[i], &st) == 0) /* a mount may hang */

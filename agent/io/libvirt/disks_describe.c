@@ -400,13 +400,16 @@ static void check_hung(const struct host_pools *pools, Skein__VmDetail *vm,
 void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
 {
     static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
-    uint64_t total = 0;
+    uint64_t total = 0, sent = 0;
     for (size_t i = 0; i < vm->n_disks && vm->manager == NULL; i++) {
         Skein__DiskImage *disk = vm->disks[i];
         struct image image;
         check_hung(pools, vm, disk);
-        for (size_t k = 0; k < disk->n_reads; k++)
+        for (size_t k = 0; k < disk->n_reads; k++) {
             refresh_read(vm, disk, disk->reads[k]);
+            if (disk_sends_file(disk, disk->reads[k], &full_copy))
+                sent += to_mib(disk->reads[k]->size_bytes);
+        }
         if (!disk_is_copied(disk, &full_copy))
             continue;
         if (disk->path != NULL && !disk->device) {
@@ -419,7 +422,7 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         total += disk_copy_mib(disk, &full_copy);
     }
     if (total > 0)
-        vm->local_disk_mib = total;
+        vm->local_disk_mib = total + sent;
 }
 
 bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp)

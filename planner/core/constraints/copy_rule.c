@@ -1,5 +1,6 @@
 #include "planner/core/constraints/copy_rule.h"
 
+#include "planner/core/constraints/fit_files.h"
 #include "proto/base/shell.h"
 
 /* Returns false if the storage rule does not apply, so that p->copy_storage alone decides. */
@@ -22,7 +23,8 @@ bool copy_rule_allows(const struct planner_problem *p, int v)
 {
     const struct model_vm *vm = &p->model->vms[v];
     struct storage_job job;
-    if (vm->host == MODEL_NONE || !fit_has_local_disk(vm, &p->model->hosts[vm->host]))
+    if (vm->host == MODEL_NONE ||
+        !(fit_has_local_disk(vm, &p->model->hosts[vm->host]) || fit_files_has_read_only(vm)))
         return false;
     if (!find_job(p, vm, &job))
         return p->copy_storage;
@@ -52,7 +54,9 @@ enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
                             struct fit_refusal *ret)
 {
     enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows(p, vm), ret);
-    if (code == FIT_LOCAL_DISK && ret != NULL && vm_can_migrate_live(&p->model->vms[vm]))
+    bool copy_helps = code != FIT_OK && ret != NULL && ret->unit != NULL &&
+                      strcmp(ret->unit, "copy_storage") == 0;
+    if (copy_helps && vm_can_migrate_live(&p->model->vms[vm]))
         recommend(p, &p->model->vms[vm], ret);
     return code;
 }

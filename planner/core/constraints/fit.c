@@ -1,4 +1,5 @@
 #include "planner/core/constraints/fit.h"
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/needs.h"
@@ -111,6 +112,7 @@ void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
         if (!inventory_lifts(accepted, needs_code(&vm->needs[i])))
             vm->needs[kept++] = vm->needs[i];
     vm->n_needs = kept;
+    fit_files_accept_losses(vm, accepted);
 }
 
 /* What stays comes before what passes. */
@@ -538,6 +540,23 @@ static enum fit_code check_carrier(const struct model_vm *vm, const struct model
     return FIT_OK;
 }
 
+static enum fit_code check_needs(const struct fit_crossing *x, int *item, struct fit_refusal *ret)
+{
+    enum fit_code c;
+    bool is_sent;
+    do {
+        c = fit_sites_are_mapped(x) ? fit_sites_check_needs(x, item, ret)
+                                    : needs_check(x->vm, x->to, item, ret);
+        is_sent = c != FIT_OK && fit_files_meet(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
+    } while (is_sent && x->copy_storage);
+    if (is_sent && (c == FIT_MEDIUM || c == FIT_FILE) && ret != NULL) {
+        _cleanup_(freep) char *other = xstrdup(ret->relax);
+        fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all", "use --copy-storage, or %s",
+                  other);
+    }
+    return c;
+}
+
 /* Lists go on at at->item, and count on; all else leaves it at 0. */
 static enum fit_code check_pair(const struct model *m, const struct model_vm *vm,
                                 const struct model_host *h, const struct model_host *from,
@@ -569,8 +588,7 @@ static enum fit_code check_pair(const struct model *m, const struct model_vm *vm
     case 10:
         return check_width(m, vm, h, ret);
     case 11:
-        return fit_sites_are_mapped(&x) ? fit_sites_check_needs(&x, &at->item, ret)
-                                        : needs_check(vm, h, &at->item, ret);
+        return check_needs(&x, &at->item, ret);
     case 12:
         return check_name(m, vm, h, ret);
     case 13:

@@ -1,5 +1,6 @@
 #include "planner/core/constraints/fit_storage.h"
 
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/needs.h"
 
@@ -31,6 +32,13 @@ const struct model_storage *fit_copy_target(const struct model *m, const struct 
         fit_sites_copy_target(&(struct fit_crossing){m, vm, from, h, true});
     if (best != NULL)
         return best;
+    for (int i = 0; i < vm->n_files; i++) { /* the pool with the least space limits the copy */
+        const struct model_storage *s = fit_files_pool(&vm->files[i], h);
+        if (s != NULL && (best == NULL || s->free_mib < best->free_mib))
+            best = s;
+    }
+    if (best != NULL)
+        return best;
     for (int i = 0; i < vm->storage.n; i++)
         if (is_local(h, vm->storage.items[i]))
             return find_storage(h, vm->storage.items[i]);
@@ -56,8 +64,9 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
                                    const struct model_host *h, const struct model_host *from,
                                    bool copy_storage, struct fit_refusal *ret)
 {
-    if (!fit_has_local_disk(vm, from))
-        return FIT_OK;
+    enum fit_code refused = copy_storage ? fit_files_check(vm, from, h, ret) : FIT_OK;
+    if (refused != FIT_OK || !fit_has_local_disk(vm, from))
+        return refused;
     if (!copy_storage) {
         enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
         if (vm->state == VM_STOPPED)

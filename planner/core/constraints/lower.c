@@ -67,13 +67,27 @@ static int64_t free_pages(const struct model_host *h, int64_t kib)
 
 static bool same_storage(const struct model *m, const struct model_vm *a, const struct model_vm *b)
 {
+    if (a->n_files != b->n_files)
+        return false;
+    for (int i = 0; i < a->n_files; i++)
+        if (a->files[i].directory != b->files[i].directory || a->files[i].pool != b->files[i].pool)
+            return false;
     return m->hosts[a->host].site == m->hosts[b->host].site && a->storage.n == b->storage.n &&
            memcmp(a->storage.items, b->storage.items,
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
-/* One VM for each list of storages that VMs with local disks have: where disks are copied to
- * depends on nothing else. */
+/* A full pool must not keep a requested VM away from a host if the VM does not use that pool. */
+static bool may_move(const struct planner_problem *p, int v)
+{
+    for (int i = 0; i < p->n_moves; i++)
+        if (p->moves[i].vm == v)
+            return true;
+    return p->mode != PLANNER_MOVES || p->model->vms[v].n_files == 0;
+}
+
+/* One VM for each list of storages and directories that VMs with local disks have: where disks are
+ * copied to depends on nothing else. */
 static void add_disk_kind(struct lower *l, int v)
 {
     const struct model *m = l->m;
@@ -81,7 +95,7 @@ static void add_disk_kind(struct lower *l, int v)
         m->vms[v].local_disk_mib > 0 && fit_has_local_disk(&m->vms[v], &m->hosts[m->vms[v].host]);
     for (int k = 0; is_new && k < l->n_disk_kinds; k++)
         is_new = !same_storage(m, &m->vms[v], &m->vms[l->disk_kinds[k]]);
-    if (is_new)
+    if (is_new && may_move(l->p, v))
         l->disk_kinds[l->n_disk_kinds++] = v;
 }
 

@@ -27,6 +27,16 @@ static inline void add_strings(struct class_key *key, const struct model_strings
     add_pointer(key, NULL);
 }
 
+/* VMs share a class if their disks go to the same pools, and no host treats one file specially. */
+static void add_file(struct class_key *key, const struct model_vm *vm,
+                     const struct model_file *file)
+{
+    bool is_unique = vm->copy_refusals.n > 0 || file->read_only == TRI_YES;
+    add_pointer(key, is_unique ? vm->id : file->directory);
+    add_pointer(key, file->pool);
+    add_number(key, file->needs_holes);
+}
+
 /* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
 static void shape_key(const struct lower *l, int v, struct class_key *b)
 {
@@ -65,6 +75,8 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
         add_number(b, vm->memory_mib);
         add_number(b, vm->vcpus);
     }
+    for (int i = 0; i < vm->n_files; i++)
+        add_file(b, vm, &vm->files[i]);
     if (numbers[1] != 0)
         add_pointer(b, from->name); /* which storages are local is the source's matter */
     for (int i = 0; i < vm->storage.n; i++)

@@ -473,6 +473,43 @@ static int read_devices(struct fields_ctx *c, const struct jnode *v, const struc
     return 0;
 }
 
+#define FILE_FIELD(member) offsetof(struct model_file, member)
+
+static const struct field file_fields[] = {
+    {"disk", FIELD_STRING, FILE_FIELD(disk), NULL},
+    {"path", FIELD_STRING, FILE_FIELD(path), NULL},
+    {"pool", FIELD_STRING, FILE_FIELD(pool), NULL},
+    {"mib", FIELD_CEIL, FILE_FIELD(mib), NULL},
+    {"read_only", FIELD_BOOL, FILE_FIELD(read_only), NULL},
+    {"deleted", FIELD_BOOL, FILE_FIELD(deleted), NULL},
+    {"needs_holes", FIELD_BOOL, FILE_FIELD(needs_holes), NULL},
+    {0},
+};
+
+static int read_files(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+{
+    struct model_vm *vm = obj;
+    int rc = fields_array(c, v, w);
+    if (rc < 0)
+        return rc;
+    vm->files = arena_array(c->arena, v->n, sizeof *vm->files);
+    for (size_t i = 0; i < v->n; i++) {
+        struct where at = {.up = w, .index = (int)i};
+        struct model_file f = {
+            .disk = "", .read_only = TRI_NO, .deleted = TRI_NO, .needs_holes = TRI_NO};
+        rc = fields_read(c, file_fields, v->items[i], &at, &f);
+        if (rc < 0)
+            return rc;
+        const char *name = f.path != NULL ? strrchr(f.path, '/') : NULL;
+        if (name == NULL)
+            return fields_bad(c, &at, "must have a \"path\" with a directory");
+        f.directory = intern(&c->strings, f.path, (size_t)(name - f.path));
+        vm->files[i] = f;
+    }
+    vm->n_files = (int)v->n;
+    return 0;
+}
+
 static int read_needs(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
 {
     struct model_vm *vm = obj;
@@ -526,6 +563,8 @@ static const struct field vm_fields[] = {
     {"memory_mib", FIELD_CEIL, VM(memory_mib), NULL},
     {"storage", FIELD_CALL, 0, read_vm_storage},
     {"local_disk_mib", FIELD_CEIL, VM(local_disk_mib), NULL},
+    {"files", FIELD_CALL, 0, read_files},
+    {"copy_refusals", FIELD_STRINGS, VM(copy_refusals), NULL},
     {"local_disks", FIELD_CEIL, VM(local_disks), NULL},
     {"largest_disk_mib", FIELD_CEIL, VM(largest_disk_mib), NULL},
     {"networks", FIELD_STRINGS, VM(networks), NULL},

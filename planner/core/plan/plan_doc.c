@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/plan/rule_changes.h"
 #include "proto/base/util.h"
@@ -92,6 +93,38 @@ static json_t *copy_json(const struct migration_choice *p)
     return o;
 }
 
+static bool copies_file(const struct model *m, const struct planner_action *a,
+                        const struct model_file *file)
+{
+    if (a->type == PLAN_COPY_STORAGE)
+        return strcmp(file->disk, a->how.disks) == 0;
+    return a->type == PLAN_MIGRATE && a->how.storage != MIGRATE_STORAGE_NONE &&
+           fit_files_sends(&m->vms[a->vm], file, &m->hosts[a->to]);
+}
+
+/* The source keeps its files after a move to another site, and if the copy may overwrite a file. */
+static void put_files(json_t *o, const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    bool keeps =
+        m->hosts[a->from].site != m->hosts[a->to].site ||
+        (a->type == PLAN_MIGRATE && inventory_has(a->how.accepted, ITEM_DESTINATION_FILES));
+    _cleanup_json_ json_t *files = json_array();
+    for (int i = 0; i < vm->n_files; i++) {
+        const struct model_file *file = &vm->files[i];
+        if (!copies_file(m, a, file))
+            continue;
+        json_t *item = json_object();
+        put(item, "disk", words(file->disk));
+        put(item, "path", words(file->path));
+        put(item, "mib", json_integer(file->mib));
+        put(item, "deleted", json_boolean(file->deleted == TRI_YES && !keeps));
+        append(files, item);
+    }
+    if (json_array_size(files) > 0)
+        put(o, "files", json_incref(files));
+}
+
 static json_t *estimate_json(const struct planner_estimate *e)
 {
     json_t *o = json_object();
@@ -142,6 +175,7 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
         put(o, "parameters", parameters_json(m, a));
     else if (a->type == PLAN_COPY_STORAGE)
         put(o, "parameters", copy_json(&a->how));
+    put_files(o, m, a);
     if (a->over_hold || a->over_cooldown)
         put(o, "overrides", overrides_json(a));
     if (a->n_alternatives > 0) {

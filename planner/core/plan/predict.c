@@ -180,6 +180,8 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
                         const struct migration_choice *how, struct planner_estimate *ret)
 {
     int64_t mib = vm->local_disk_mib == QUANTITY_UNKNOWN ? 0 : vm->local_disk_mib;
+    for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++) /* only read-only files */
+        mib = sat_add(mib, vm->files[i].mib);
     ret->mib = sat_add(ret->mib, mib);
     int64_t ms = ms_for(sat_mul(mib, 1024), kib_s);
     if (how->link_mbps > 0 && how->bandwidth_mib_s >= site_budget_mib_s(how->link_mbps)) {

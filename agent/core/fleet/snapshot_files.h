@@ -1,0 +1,27 @@
+/* snapshot_files.h - tells the planner which files a disk copy brings, and which copies the hosts
+ * would refuse (disk_check.h). Pure. */
+#ifndef SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
+#define SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
+
+#include <jansson.h>
+
+#include "agent/core/fleet/view.h"
+
+/* The files of all hosts, which are indexed when they are first needed. Initialize view only. */
+struct snapshot_files {
+    const struct view *view;
+    struct snapshot_file *items;
+    size_t n, cap;
+    bool is_indexed;
+    size_t pairs; /* of a VM and a host that were checked */
+};
+
+void snapshot_files_done(struct snapshot_files *files);
+
+/* Adds "files" and "copy_refusals" to the snapshot's VMs that have local files. */
+void snapshot_files_add(struct snapshot_files *files, json_t *vms);
+
+/* Adds "files" to one VM, with only the read-only files that a disk copy sends. */
+void snapshot_files_add_read_only(const Skein__VmDetail *vm, json_t *o);
+
+#endif
