@@ -119,6 +119,19 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
+json_t *leader_roll_terms(const struct state *state _unused_)
+{
+    return NULL;
+}
+
+int leader_request_evaluation(const struct leader *d _unused_, struct step *s _unused_,
+                              const struct view *view _unused_, const struct state *state _unused_,
+                              json_t *request _unused_, struct evaluation **ret _unused_,
+                              struct err *err)
+{
+    return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
+}
+
 static bool policy_is_blocked;
 
 json_t *leader_status(const struct leader *d _unused_)
