@@ -60,7 +60,7 @@ struct cli_option {
     const char **text; /* ... or with one; both: the value may be left out (--name=VALUE) */
 };
 
-/* The common options and these; between min and max operands. */
+/* The common options and these; between min and max operands. Commands use declare.h instead. */
 int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *options, int min,
               int max);
 /* How many of argv, from argv[1] on, are options that every command takes, with their values. */
@@ -103,10 +103,6 @@ int cli_exchange(const struct cli *cli, const char *path, const char *body, stru
 int cli_stream(const struct cli *cli, const char *path,
                size_t (*take)(char *data, size_t size, size_t n, void *arg), void *arg,
                struct err *err);
-/* A command that shows a list: command and help as in struct cli; the answer's key has what print
- * shows. Returns the exit status. */
-int cli_list(int argc, char **argv, const char *command, const char *help, const char *path,
-             const char *key, void (*print)(const json_t *list));
 
 /* Server-sent events: each is called with an event's data, a text, until it answers negatively
  * (which is returned) or the agent ends the stream (ERR_UNAVAILABLE). */

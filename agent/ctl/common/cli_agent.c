@@ -404,21 +404,3 @@ int cli_follow(const struct cli *cli, const char *path,
     *err = s.stopped ? own : ended;
     return -(int)err->code;
 }
-
-int cli_list(int argc, char **argv, const char *command, const char *help, const char *path,
-             const char *key, void (*print)(const json_t *list))
-{
-    struct cli cli = {.command = command, .help = help, .formats = CLI_JSON};
-    _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, NULL, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli_get(&cli, path, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli.format == CLI_JSON)
-        cli_print_json(doc);
-    else
-        print(json_object_get(doc, key));
-    return 0;
-}

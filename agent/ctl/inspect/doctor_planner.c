@@ -8,21 +8,9 @@
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
-static const json_t *find_by(const json_t *list, const char *key, const char *value)
-{
-    size_t i;
-    const json_t *o;
-    json_array_foreach(list, i, o)
-    {
-        if (strcmp(text_or(o, key, ""), value) == 0)
-            return o;
-    }
-    return NULL;
-}
-
 static bool is_said(const json_t *findings, const char *code)
 {
-    return find_by(findings, "code", code) != NULL;
+    return json_find(findings, "code", code) != NULL;
 }
 
 /* Advice is no refusal, and hides none. */
@@ -72,18 +60,6 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
             append(fit_code_name(c), &why, findings);
 }
 
-static bool names(const json_t *rule, const char *uuid)
-{
-    size_t i;
-    const json_t *vm;
-    json_array_foreach(json_object_get(rule, "vms"), i, vm)
-    {
-        if (json_is_string(vm) && strcmp(json_string_value(vm), uuid) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* The snapshot without the rests of VMs whose moves failed: a person's request does not wait for
  * them. *ret_rest: why this VM has one; NULL: it has none. */
 static json_t *without_back_off(const json_t *snapshot, const char *uuid, const char **ret_rest)
@@ -96,7 +72,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
         const char *name = text_or(rule, "name", "");
         if (strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) != 0)
             json_array_append(kept, rule);
-        else if (names(rule, uuid))
+        else if (json_lists(json_at(rule, "vms"), uuid))
             *ret_rest = name + strlen(MODEL_BACK_OFF);
     }
     json_object_set_new(doc, "rules", kept);

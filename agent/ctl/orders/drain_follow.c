@@ -104,18 +104,6 @@ static void seen_done(struct seen *s)
 
 /* ---- what is said ---- */
 
-static bool is_known(const json_t *plans, const char *id)
-{
-    size_t i;
-    const json_t *known;
-    json_array_foreach(plans, i, known)
-    {
-        if (strcmp(json_string_value(known), id) == 0)
-            return true;
-    }
-    return false;
-}
-
 static void say(struct watch *w, const char *line)
 {
     if (w->said != NULL && strcmp(w->said, line) == 0)
@@ -147,7 +135,7 @@ static void say_seen(struct watch *w, const struct seen *s)
 {
     bool waits = s->plan != NULL && (strcmp(s->state, "PENDING_APPROVAL") == 0 ||
                                      strcmp(s->state, "RECOMMENDED") == 0);
-    if (s->plan != NULL && !is_known(w->plans, s->plan))
+    if (s->plan != NULL && !json_lists(w->plans, s->plan))
         json_array_append_new(w->plans, json_string(s->plan));
     bool other = w->plan[0] != '\0' && (s->plan == NULL || strcmp(s->plan, w->plan) != 0);
     if (other) { /* the end of the one that ran */
@@ -298,14 +286,21 @@ int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
 
 /* ---- the report ---- */
 
-static const struct table_column columns[] = {{.name = "VM"},
-                                              {.name = "FROM"},
-                                              {.name = "TO"},
-                                              {.name = "STATE"},
-                                              {.name = "TOOK", .right = true},
-                                              {.name = "PAUSE", .right = true},
-                                              {.name = "COPIED", .right = true},
-                                              {.name = "REMARK", .wrap = true}};
+static char *to_cell(const json_t *move)
+{
+    return xstrdup(text_to(move, "?"));
+}
+
+static const struct table_column columns[] = {
+    {"VM", .path = "vm", .absent = "?"},
+    {"FROM", .path = "from", .absent = "?"},
+    {"TO", .cell = to_cell},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"TOOK", .path = "duration_ms", .unit = CELL_MS},
+    {"PAUSE", .path = "downtime_ms", .unit = CELL_MS},
+    {"COPIED", .path = "transferred_mib", .unit = CELL_MIB},
+    {"REMARK", .path = "message", .absent = "", .wrap = true},
+};
 
 static void add_moves(struct table *t, const json_t *report, size_t *moved, size_t *all)
 {
@@ -313,19 +308,9 @@ static void add_moves(struct table *t, const json_t *report, size_t *moved, size
     const json_t *move;
     json_array_foreach(json_object_get(report, "moves"), i, move)
     {
-        char text[TEXT_SIZE];
-        const char *state = text_or(move, "state", "?");
         ++*all;
-        *moved += strcmp(state, "SUCCEEDED") == 0;
-        table_line(t);
-        table_set(t, 0, text_or(move, "vm", "?"));
-        table_set(t, 1, text_or(move, "from", "?"));
-        table_set(t, 2, text_to(move, "?"));
-        table_set_state(t, 3, state);
-        table_set(t, 4, text_ms(number_at(move, "duration_ms"), text));
-        table_set(t, 5, text_ms(number_at(move, "downtime_ms"), text));
-        table_set(t, 6, text_mib(number_at(move, "transferred_mib"), text));
-        table_set(t, 7, text_or(move, "message", ""));
+        *moved += strcmp(text_of(move, "state"), "SUCCEEDED") == 0;
+        table_add(t, move);
     }
 }
 
