@@ -32,7 +32,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
     enum fit_code c;
     if (r >= l->first_limit)
         return lower_refuse_limit(l->m, &l->p->limits[r - l->first_limit], vm, host, room, ret);
-    switch (r) {
+    switch (r >= l->first_pool ? LOWER_DISK : r) {
     case LOWER_MEMORY:
         if (need > whole)
             return refuse_too_large(who, need, name, whole, lack, ret);

@@ -114,7 +114,7 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
                              : n == 0 || state_has_room(s, m->n_vms - 1, h, &r) ? ""
                              : r == LOWER_MEMORY                                ? "memory"
                              : r == LOWER_VCPUS                                 ? "vcpus"
-                             : r == LOWER_DISK                                  ? "disk"
+                             : r == LOWER_DISK || r >= l->first_pool            ? "disk"
                                                                                 : "huge pages";
     }
     verdicts_done(&none);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/lower_classes.h"
+#include "planner/core/constraints/lower_pools.h"
 #include "planner/core/model/prefetch.h"
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
@@ -77,15 +78,6 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
-/* A full pool must not keep a requested VM away from a host if the VM does not use that pool. */
-static bool may_move(const struct planner_problem *p, int v)
-{
-    for (int i = 0; i < p->n_moves; i++)
-        if (p->moves[i].vm == v)
-            return true;
-    return p->mode != PLANNER_MOVES || p->model->vms[v].n_files == 0;
-}
-
 /* One VM for each list of storages and directories that VMs with local disks have: where disks are
  * copied to depends on nothing else. */
 static void add_disk_kind(struct lower *l, int v)
@@ -95,7 +87,7 @@ static void add_disk_kind(struct lower *l, int v)
         m->vms[v].local_disk_mib > 0 && fit_has_local_disk(&m->vms[v], &m->hosts[m->vms[v].host]);
     for (int k = 0; is_new && k < l->n_disk_kinds; k++)
         is_new = !same_storage(m, &m->vms[v], &m->vms[l->disk_kinds[k]]);
-    if (is_new && may_move(l->p, v))
+    if (is_new)
         l->disk_kinds[l->n_disk_kinds++] = v;
 }
 
@@ -108,7 +100,7 @@ static bool is_lost(const struct planner_problem *p, int vm)
     return false;
 }
 
-/* Makes room for the page sizes and the limits, and sets the demands for huge pages. */
+/* Makes room for the further resources, and sets the demands for huge pages and pools. */
 static void widen_demands(struct lower *l)
 {
     struct instance *in = &l->in;
@@ -119,6 +111,7 @@ static void widen_demands(struct lower *l)
         const struct model_vm *vm = &l->m->vms[v];
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
+        lower_pools_demand(l, vm, d);
         if (l->runs[v] && d[LOWER_MEMORY] == 0 && fit_hugepages(vm) > 0)
             d[page_resource(l, vm->hugepages_kib)] = fit_hugepages(vm);
     }
@@ -155,6 +148,7 @@ static void survey_vms(struct lower *l)
             l->numa_vms[l->n_numa_vms++] = v;
     }
     lower_classes_end(l, &classes);
+    lower_pools_add(l);
     l->first_limit = in->n_resources;
     in->n_resources += l->p->n_limits;
     if (in->n_resources > LOWER_PAGES)
@@ -208,8 +202,10 @@ static void set_capacity(struct lower *l, int host)
                        : LOWER_PLENTY;
     c[LOWER_LOAD] = sat_add(load_room(l->p, host), there[LOWER_LOAD]);
     c[LOWER_DISK] = sat_add(free_disk(l, h), there[LOWER_DISK]);
-    for (int r = LOWER_PAGES; r < l->first_limit; r++)
+    for (int r = LOWER_PAGES; r < l->first_pool; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
+    for (int r = l->first_pool; r < l->first_limit; r++)
+        c[r] = sat_add(lower_pools_free(l, h, r), there[r]);
 }
 
 static void promise(struct lower *l, int host, size_t r, int64_t amount)
@@ -253,6 +249,8 @@ static void set_safety(struct lower *l, const struct planner_weights *w)
     in->resource[LOWER_CPU].load_weight = w->overload;
     in->resource[LOWER_MEMORY].load_weight = w->overload;
     in->resource[LOWER_DISK].transient = true;
+    for (int r = l->first_pool; r < l->first_limit; r++)
+        in->resource[r].transient = true;
 }
 
 /* ---- domains and rules ---- */

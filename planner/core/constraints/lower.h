@@ -9,8 +9,8 @@
 #include "planner/core/search/instance.h"
 #include "planner/core/search/state.h"
 
-/* Resources that every lowered instance has, by index; huge pages of each size follow, and
- * then the problem's limits. */
+/* Resources that every lowered instance has, by index; huge pages of each size follow, then
+ * any pools (lower_pools.h), and then the problem's limits. */
 enum lower_resource {
     LOWER_MEMORY, /* MiB for VMs, hard */
     LOWER_VCPUS,  /* hard */
@@ -22,6 +22,10 @@ enum lower_resource {
 
 #define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
 
+struct lower_pool {
+    const char *directory, *name; /* on the hosts that have its files now; each may be NULL */
+};
+
 struct lower {
     const struct planner_problem *p;
     const struct model *m;
@@ -32,7 +36,9 @@ struct lower {
     int deepest; /* components of the longest failure domain */
 
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
-    int first_limit;                          /* the resource of p->limits[0] */
+    struct lower_pool pools[INSTANCE_RESOURCES_MAX]; /* [resource] from first_pool to first_limit */
+    int first_pool;
+    int first_limit;           /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
     bool *runs;                /* [vm] it has a host, and holds resources */
     bool *arrives;             /* [vm] it runs, and is being migrated to another host */

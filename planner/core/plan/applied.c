@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/fit_files.h"
 #include "proto/base/util.h"
 
 static void *copy_array(struct arena *a, const void *from, int n, size_t size)
@@ -49,11 +50,23 @@ static void add_pages(struct model_host *h, const struct model_vm *vm, int64_t p
             h->hugepages[i].free += pages;
 }
 
+static void take_space(const struct model_storage *pool, int64_t mib)
+{
+    struct model_storage *s = (struct model_storage *)pool; /* the model is a copy */
+    if (s != NULL && s->free_mib != QUANTITY_UNKNOWN && mib != QUANTITY_UNKNOWN)
+        s->free_mib = MAX(s->free_mib - mib, 0);
+}
+
 static void take_disk(const struct model *m, struct model_host *h, const struct model_vm *vm)
 {
-    struct model_storage *s = (struct model_storage *)fit_copy_target(m, vm, h); /* m is a copy */
-    if (s != NULL && s->free_mib != QUANTITY_UNKNOWN && vm->local_disk_mib != QUANTITY_UNKNOWN)
-        s->free_mib = MAX(s->free_mib - vm->local_disk_mib, 0);
+    bool has_pool = false;
+    for (int i = 0; i < vm->n_files && m->hosts[vm->host].site == h->site; i++) {
+        const struct model_storage *pool = fit_files_pool(&vm->files[i], h);
+        has_pool = has_pool || pool != NULL;
+        take_space(pool, vm->files[i].mib);
+    }
+    if (!has_pool)
+        take_space(fit_copy_target(m, vm, h), vm->local_disk_mib);
 }
 
 bool applied_take_nodes(const struct model_vm *vm, const struct model_host *h, int64_t *free_mib)

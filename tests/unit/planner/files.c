@@ -78,6 +78,10 @@ static void only_a_host_that_can_take_the_files_is_chosen(void **state _unused_)
         {"{'local_disk_mib':2000,'files':[{'path':'/fast/db','mib':2000}]}", "{}", "STORAGE_SPACE"},
         {"{'files':[{'path':'/fast/db','pool':'fast','mib':500}]}",
          "{'offers':['directory:fast /other']}", NULL},
+        {"{'local_disk_mib':5500,'files':[" DISK ",{'path':'/big/db','mib':5000}]}", "{}", NULL},
+        {"{'local_disk_mib':2500,'files':[{'path':'/big/db','mib':500},{'path':'/fast/"
+         "db','mib':2000}]}",
+         "{}", "STORAGE_SPACE"},
         {"{'files':[{'path':'/big/db','pool':'gone','mib':500}]}", "{}", "no active local pool"},
         {"{'files':[{'path':'/fast/db','needs_holes':true}]}", "{}", NULL},
         {"{'files':[{'path':'/fast/db','needs_holes':true}]}", "{'qemu':'10.0.2'}", "DISK_LOSS"},
