@@ -407,6 +407,9 @@ enum refusal_by {
       "a failed host's Ceph client cannot be blocklisted",                                         \
       "give the Ceph user the capabilities mon 'profile rbd' and osd 'profile rbd' (ceph auth "    \
       "caps)")                                                                                     \
+    X(SOFTWARE_WATCHDOG, OF_HOST, ADVICE, BY_DOCTOR,                                               \
+      "sanlock may use a software watchdog, which cannot reset a stalled kernel",                  \
+      "load the driver of a hardware watchdog instead of softdog, and restart wdmd")               \
     X(NO_POSTCOPY, OF_HOST, ADVICE, BY_DOCTOR,                                                     \
       "the kernel does not allow QEMU to use post-copy migration",                                 \
       "set vm.unprivileged_userfaultfd = 1 (sysctl)")                                              \

@@ -89,3 +89,13 @@ void host_security_check_labels(const char *root, const char *directory, struct 
         return;
     }
 }
+
+void host_security_check_watchdog(const char *root, struct hv_findings *f)
+{
+    _cleanup_(freep) char *sanlock = xasprintf("%s/run/sanlock/sanlock.sock", root);
+    _cleanup_(freep) char *softdog = xasprintf("%s/sys/module/softdog", root);
+    if (file_exists(sanlock) && file_exists(softdog))
+        finding_advise(f, "SOFTWARE_WATCHDOG", NULL,
+                       "sanlock runs with the kernel module softdog loaded; if the kernel stalls "
+                       "until a lease has expired, the VM can run twice");
+}

@@ -1,4 +1,4 @@
-/* host_security.h - the doctor's checks of firewalld and SELinux. */
+/* host_security.h - the doctor's checks of firewalld, SELinux and sanlock's watchdog. */
 #ifndef SKEIN_AGENT_IO_CONFIG_HOST_SECURITY_H
 #define SKEIN_AGENT_IO_CONFIG_HOST_SECURITY_H
 
@@ -13,5 +13,9 @@ void host_security_check_firewalld(firewalld_run *run, const char *libvirt_direc
 /* Reports the first TLS file in directory whose SELinux label keeps QEMU from reading the file.
  * root: "", or a directory that stands for "/" when the SELinux mode is read. */
 void host_security_check_labels(const char *root, const char *directory, struct hv_findings *f);
+
+/* Reports a host that runs sanlock with the kernel module softdog, which wdmd's start script loads
+ * if the host has no other watchdog. root: as above. */
+void host_security_check_watchdog(const char *root, struct hv_findings *f);
 
 #endif

@@ -117,4 +117,5 @@ void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv
     examine_postcopy(conn, ret);
     rbd_examine(conn, ret);
     host_security_check_firewalld(NULL, LIBVIRT_CONF_DIRECTORY, ret);
+    host_security_check_watchdog("", ret);
 }

@@ -134,6 +134,28 @@ static void a_label_survives_a_rewrite_and_is_checked(void **state _unused_)
         end = strrchr(selinux, '/');
 }
 
+static void softdog_is_reported_only_beside_sanlock(void **state _unused_)
+{
+    static const char *const paths[] = {"sys/module/softdog", "run/sanlock/sanlock.sock"};
+    char root[] = "/tmp/skein-watchdog-XXXXXX";
+    struct hv_findings f = {0};
+    struct err err = {0};
+    assert_non_null(mkdtemp(root));
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", root, paths[i]);
+        assert_ok(file_make_directory(path, 0700, &err), &err);
+        host_security_check_watchdog(root, &f);
+        assert_int_equal(f.n, i);
+    }
+    assert_string_equal(f.items[0].code, "SOFTWARE_WATCHDOG");
+    assert_true(f.items[0].advice);
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s", root, paths[i]);
+        while (remove(path) == 0 && strcmp(path, root) != 0)
+            *strrchr(path, '/') = '\0';
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +163,7 @@ int main(void)
         cmocka_unit_test(only_missing_ports_are_listed),
         cmocka_unit_test(the_doctor_reports_ports_that_no_zone_opens),
         cmocka_unit_test(a_label_survives_a_rewrite_and_is_checked),
+        cmocka_unit_test(softdog_is_reported_only_beside_sanlock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
