@@ -66,7 +66,7 @@ static const struct command commands[] = {
     {"plan", "List, show, approve, reject or cancel plans", cmd_plan},
     {"report", "Report on a plan or on a month", cmd_report},
     {"hold", "Pin a VM to its host for a limited time", cmd_hold},
-    {"freeze", "Stop new migrations in the whole cluster", cmd_freeze},
+    {"freeze", "Stop new migrations, fencing and restarts in the whole cluster", cmd_freeze},
     {"unfreeze", "End a freeze", cmd_unfreeze},
     {NULL, "Maintain hosts", NULL},
     {"drain", "Migrate all VMs off a host", cmd_drain},

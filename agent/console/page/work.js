@@ -52,7 +52,7 @@ function freeze(freezes, view) {
     const form = new FormData(/** @type {HTMLFormElement} */ (event.target))
     send(view, '/v1/freezes', { type: 'freeze', seconds: Number(form.get('seconds')), reason: String(form.get('reason')) })
   }
-  return card('Freeze', h('p', {}, 'A freeze stops new migrations in the whole cluster. Running migrations finish.'),
+  return card('Freeze', h('p', {}, 'A freeze stops new migrations in the whole cluster, and suspends high availability. Running migrations finish.'),
     h('ul', { class: 'steps' }, freezes.map((one) => h('li', {}, h('p', { class: 'warning' }, `Frozen until ${time(one.until)} by ${by(one)}`),
       orderButton(view, 'End this freeze', '/v1/freezes', { type: 'unfreeze', freeze: one.id })))),
     h('form', { submit },

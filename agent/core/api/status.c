@@ -520,8 +520,11 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
     json_decref(freezes);
     if (f != NULL) {
         time_format((msec)f->until_ms, until);
-        add_health(health, CHECK_FROZEN, f->id, "frozen by %s until %s%s%s", f->vote->person, until,
-                   f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
+        const char *effect = "";
+        if (ha_consent(state_ha(c->state)) != NULL)
+            effect = ", which also suspends high availability";
+        add_health(health, CHECK_FROZEN, f->id, "frozen by %s until %s%s%s%s", f->vote->person,
+                   until, effect, f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
     }
     check_failures(c, health);
     for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;)

@@ -110,7 +110,7 @@
       "for the causes, run: skein report")                                                         \
     X(BACKING_OFF, "warning", "a VM's migration has failed", "for the cause, run: skein report")   \
     X(FROZEN, "warning", "the cluster is frozen",                                                  \
-      "wait for the freeze to expire, or run: skein unfreeze @")                                   \
+      "wait for the freeze to expire, or as its author or an admin, run: skein unfreeze @")        \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \

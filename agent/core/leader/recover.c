@@ -437,7 +437,9 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     r.vetoes = TAKE_PTR(d->recovery.vetoes);
     add_due_vms(&r);
     if (r.n_vms > 0 && admin_freeze(state_admin(state), s->now.wall) != NULL) {
-        err_set(&err, ERR_DENIED, "the cluster is frozen; to restart the VM, run: skein unfreeze");
+        err_set(&err, ERR_DENIED,
+                "the cluster is frozen; to restart the VM, an admin or the "
+                "author of the freeze must run: skein unfreeze");
     } else if (r.n_vms > 0) {
         add_starting_vms(&r);
         qsort(r.vms, r.n_vms, sizeof *r.vms, by_priority);

@@ -19,7 +19,9 @@ static const char freeze_help[] =
     "       skein freeze --list [-o json]\n\n"
     "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
     "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
-    "operator, approver or admin role.\n\n" SIGN_HELP
+    "operator, approver or admin role.\n\n"
+    "A freeze also suspends high availability: a failed host is not fenced, and its VMs are not\n"
+    "restarted. Only you or an admin can end your freeze early.\n\n" SIGN_HELP
     "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 30 days)\n"
     "  --list                  list the active freezes\n"
     "  -o json                 print the agent's response\n\n"

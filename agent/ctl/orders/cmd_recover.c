@@ -59,8 +59,10 @@ CLI_COMMAND(
         "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
         "If no voter survives, there is no log to recover. Do steps 1, 2 and 4, include at least "
         "one\n"
-        "host that was not a voter before, and start all agents. Then recreate all drains, rules,\n"
-        "standing orders and tokens.\n"),
+        "host that was not a voter before, and start all agents. Then recreate all settings, "
+        "tags,\n"
+        "rules, policies, standing orders, drains and tokens, and enable high availability "
+        "again.\n"),
     OPTION_OR("-c, --config FILE", a.config, "/etc/skein/agent.conf", NULL),
     EXAMPLES("  skein recover\n"
              "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n"))

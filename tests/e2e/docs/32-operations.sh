@@ -92,6 +92,7 @@ power_cycle() {
 }
 booted() { world | jq -e 'all(.guests[]; .running == 1)'; }
 check "shutdown: the cluster is frozen" step "skein freeze"
+check "shutdown: the status names the effect on HA" wait_until 10 prints "also suspends high availability" skein status
 check "shutdown: all hosts are switched off and on" power_cycle
 check "shutdown: the hosts boot" wait_until 60 booted
 check "shutdown: time passes normally again" sim ctl speed 1
