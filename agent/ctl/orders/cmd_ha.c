@@ -150,7 +150,7 @@ static CLI_COMMAND(
            "how many running hosts may be powered off per hour (default: 1)"),
     OPTION("--power-on", a.power_on, "power a fenced host on again"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha enable\n"
-             "  skein ha enable --tag tier=gold --tag ha --yes\n"))
+             "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {
     int64_t seconds = 0;
     int rc;

@@ -21,6 +21,14 @@ def subcommands(words: list[str], text: str) -> list[str]:
     return list(dict.fromkeys(re.findall(rf"^(?:usage:| {{6}}) skein {words[0]} ([a-z][a-z-]*)", text, re.M)))
 
 
+def signing_options(skein: str) -> str:
+    """Return the lines that the help of every signing command repeats."""
+    found = re.search(r"^  --key FILE .*?^  --yes [^\n]*\n", help_of(skein, ["freeze"]), re.M | re.S)
+    if found is None:
+        raise SystemExit("reference: skein freeze --help has no signing options")
+    return found[0]
+
+
 def command(skein: str, name: str) -> list[str]:
     text = help_of(skein, [name])
     blocks = [f"### skein {name}", f"```text\n{text}```"]
@@ -41,10 +49,14 @@ def page(skein: str, manual: str) -> list[str]:
     blocks.append(table(["Task", "Command", "Description"], [
         [title if i == 0 else "", f"[`{name}`](#skein-{name})", escape(summary)]
         for title, lines in groups for i, (name, summary) in enumerate(COMMAND_LINE.findall(lines))]))
+    signing = signing_options(skein)
+    blocks += ["## Signing options",
+               "These options apply to each command that lists `SIGNING OPTIONS` on this page.",
+               f"```text\n{signing}```"]
     for title, lines in groups:
         blocks.append(f"## {title}")
         for name, _ in COMMAND_LINE.findall(lines):
-            blocks += command(skein, name)
+            blocks += [block.replace(signing, "  SIGNING OPTIONS\n") for block in command(skein, name)]
     sections = mdoc.sections(manual)
     for name, title in MANUAL_SECTIONS.items():
         blocks += [f"## {title}", mdoc.to_markdown(sections[name])]
