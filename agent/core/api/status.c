@@ -16,6 +16,7 @@
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/blocker.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/local_hold.h"
 
 #define NAMED_VMS 10   /* with a finding of their own, if many have the same problem */
@@ -610,19 +611,6 @@ json_t *api_status(const struct api_context *c)
     return status;
 }
 
-static json_t *find_check(const json_t *health, const json_t *check)
-{
-    size_t i;
-    json_t *other;
-    json_array_foreach(health, i, other)
-    {
-        if (json_equal(json_object_get(other, "code"), json_object_get(check, "code")) &&
-            json_equal(json_object_get(other, "about"), json_object_get(check, "about")))
-            return other;
-    }
-    return NULL;
-}
-
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
@@ -644,7 +632,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
     size_t i;
     json_array_foreach(json_object_get(planner, "health"), i, check)
     {
-        json_t *same = find_check(health, check);
+        json_t *same = json_find_like(health, check, "code", "about");
         if (same == NULL)
             json_array_append(health, check);
         else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */

@@ -2,7 +2,6 @@
 
 #define OPTIONS_MAX 32
 #define NAME_SIZE 32
-#define GROUP_COLUMN 26 /* of the help in shared groups of options, such as the signing options */
 
 /* ---- help ---- */
 
@@ -10,8 +9,6 @@ static int help_column(const struct cli_row *rows)
 {
     int column = 0;
     for (const struct cli_row *row = rows; row->kind != CLI_ROW_END; row++) {
-        if (row->group != NULL)
-            return GROUP_COLUMN;
         if (row->label != NULL && row->help != NULL)
             column = MAX(column, (int)strlen(row->label) + 4);
     }
@@ -50,7 +47,7 @@ static char *make_help(const struct cli_settings *settings, const struct cli_row
 struct parser {
     struct cli_option options[OPTIONS_MAX + 1];
     size_t n;
-    /* For each option that has a row of its own: */
+    /* For each option: */
     const struct cli_row *rows[OPTIONS_MAX];
     char flags[OPTIONS_MAX][NAME_SIZE]; /* "--limit" */
     const char *numbers[OPTIONS_MAX];   /* the value of a CLI_ROW_NUMBER, as it was typed */
@@ -64,7 +61,8 @@ static void add_option(struct parser *p, const struct cli_row *row)
     struct cli_option *option = &p->options[i];
     p->rows[i] = row;
     snprintf(p->flags[i], NAME_SIZE, "%.*s", (int)strcspn(flag, " ["), flag);
-    *option = (struct cli_option){.name = p->flags[i] + 2, .set = row->given};
+    *option =
+        (struct cli_option){.name = p->flags[i] + 2, .letter = row->letter, .set = row->given};
     if (flag != row->label)
         option->letter = row->label[1];
     if (row->kind == CLI_ROW_TEXTS)
@@ -84,7 +82,7 @@ static int read_numbers(const struct cli *cli, const struct parser *p)
 {
     for (size_t i = 0; i < p->n; i++) {
         const struct cli_row *row = p->rows[i];
-        if (row == NULL || row->kind != CLI_ROW_NUMBER)
+        if (row->kind != CLI_ROW_NUMBER)
             continue;
         int *number = row->variable;
         *number = row->usual;
@@ -100,10 +98,6 @@ int cli_begin(struct cli *cli, const struct cli_settings *settings, const struct
     struct parser p = {0};
     struct sign_args *signer = NULL;
     for (const struct cli_row *row = rows; row->kind != CLI_ROW_END; row++) {
-        for (const struct cli_option *o = row->group; o != NULL && o->name != NULL; o++) {
-            REQUIRE(p.n < OPTIONS_MAX);
-            p.options[p.n++] = *o;
-        }
         if (row->kind == CLI_ROW_SIGNER)
             signer = row->variable;
         else if (row->kind != CLI_ROW_HELP)

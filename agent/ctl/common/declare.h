@@ -45,10 +45,10 @@ struct cli_row {
     const char *label; /* "-n, --limit N", which also names the option; NULL: help is plain text */
     const char *help;  /* of an option: lines without indentation; NULL: the option is not listed */
     void *variable;
-    bool *given;                    /* not NULL: the value is optional, as in --wait[=SECONDS] */
-    const char *fallback;           /* the text without the option */
-    int usual, max;                 /* the number without the option, and its limit */
-    const struct cli_option *group; /* options that the plain text describes */
+    bool *given;          /* not NULL: the value is optional, as in --wait[=SECONDS] */
+    const char *fallback; /* the text without the option */
+    int usual, max;       /* the number without the option, and its limit */
+    char letter;          /* a short form that the help does not show */
 };
 
 // clang-format off
@@ -64,13 +64,9 @@ struct cli_row {
 #define OPTION_NUMBER(label, to, number, limit, help) \
     {_Generic((to), int: CLI_ROW_NUMBER), label, help, .variable = &(to), .usual = (number), \
      .max = (limit)}
-#define OPTION_GROUP(text, ...) \
-    {CLI_ROW_HELP, .help = (text), .group = (const struct cli_option[]){__VA_ARGS__, {0}}}
-
-/* The options of a command that signs. With SIGNED_BY, the body runs only if there is a key. A
- * command that does not always sign uses SIGNING_OPTIONS, and calls sign_check() itself. */
-#define SIGNING_OPTIONS(sign) OPTION_GROUP(SIGN_HELP, SIGN_OPTIONS(sign))
-#define SIGNED_BY(sign) SIGNING_OPTIONS(sign), {CLI_ROW_SIGNER, .variable = &(sign)}
+#define OPTION_SHORT(short_form, label, to, help) \
+    {CLI_ROW_OF(to), label, help, .variable = &(to), .letter = (short_form)}
+#define CHECK_SIGNER(sign) {CLI_ROW_SIGNER, .variable = &(sign)} /* see SIGNED_BY in sign.h */
 
 /* An entry in the list of options that declares nothing, such as "-o json". */
 #define HELP_ENTRY(label, text) {CLI_ROW_HELP, label, .help = (text)}

@@ -6,29 +6,28 @@
 
 #include "agent/ctl/common/cli.h"
 
-/* Options that every signing command takes; put SIGN_OPTIONS(args) into its table. */
+/* Options that every signing command takes. */
 struct sign_args {
     const char *key, *certificate, *passphrase_file, *reason, *lifetime;
     int lifetime_default, lifetime_max; /* seconds; 0: an hour, a week */
     bool yes;                           /* what would be asked is not */
 };
 
-#define SIGN_OPTIONS(a)                                                                            \
-    {"key", '\0', NULL, &(a).key}, {"cert", '\0', NULL, &(a).certificate},                         \
-        {"passphrase-file", '\0', NULL, &(a).passphrase_file},                                     \
-        {"reason", '\0', NULL, &(a).reason}, {"yes", 'y', &(a).yes, NULL},                         \
-    {                                                                                              \
-        "lifetime", '\0', NULL, &(a).lifetime                                                      \
-    }
-
-#define SIGN_HELP                                                                                  \
-    "  --key FILE              your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"        \
-    "                          default: the key of the current context)\n"                         \
-    "  --cert FILE             your certificate (SKEIN_CERT; default: next to the key)\n"          \
-    "  --passphrase-file FILE  read the passphrase or PIN from FILE (default: prompt)\n"           \
-    "  --reason TEXT           record this reason with your signature\n"                           \
-    "  --lifetime TIME         how long your signature is valid, such as 30m (default: 1h)\n"      \
-    "  --yes                   do not ask for confirmation\n"
+/* The rows (declare.h) of a command that signs. With SIGNED_BY, the body runs only if there is a
+ * key. A command that does not always sign uses SIGNING_OPTIONS, and calls sign_check() itself. */
+#define SIGNING_OPTIONS(a)                                                                         \
+    OPTION("--key FILE", (a).key,                                                                  \
+           "your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"                           \
+           "default: the key of the current context)"),                                            \
+        OPTION("--cert FILE", (a).certificate,                                                     \
+               "your certificate (SKEIN_CERT; default: next to the key)"),                         \
+        OPTION("--passphrase-file FILE", (a).passphrase_file,                                      \
+               "read the passphrase or PIN from FILE (default: prompt)"),                          \
+        OPTION("--reason TEXT", (a).reason, "record this reason with your signature"),             \
+        OPTION("--lifetime TIME", (a).lifetime,                                                    \
+               "how long your signature is valid, such as 30m (default: 1h)"),                     \
+        OPTION_SHORT('y', "--yes", (a).yes, "do not ask for confirmation")
+#define SIGNED_BY(a) SIGNING_OPTIONS(a), CHECK_SIGNER(a)
 
 /* Takes the key, the certificate and the passphrase file from variables or from the context, if no
  * option names them. sign_check does this too. */

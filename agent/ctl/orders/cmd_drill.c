@@ -34,7 +34,7 @@ CLI_COMMAND(
     "with running VMs cannot be put into standby.\n\n"
     "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
     "role. To test a host's fence devices instead, use skein fence drill.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n"))
 {

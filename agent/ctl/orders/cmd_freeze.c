@@ -1,10 +1,10 @@
 /* skein freeze, unfreeze, hold, except: signed orders that something is left alone, or let off, for
  * a time. */
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/sign.h"
+#include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/local_hold.h"
 #include "agent/ctl/show/table.h"
@@ -14,104 +14,17 @@
 #define FREEZE_MAX_S (30 * 86400)
 #define HOLD_MAX_S (365 * 86400)
 
-static const char freeze_help[] =
-    "usage: skein freeze [--key FILE] --for TIME [--reason TEXT]\n"
-    "       skein freeze --list [-o json]\n\n"
-    "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
-    "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
-    "operator, approver or admin role.\n\n"
-    "A freeze also suspends high availability: a failed host is not fenced, and its VMs are not\n"
-    "restarted. Only you or an admin can end your freeze early.\n\n" SIGN_HELP
-    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 30 days)\n"
-    "  --list                  list the active freezes\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein freeze --key olga.key --for 4h --reason \"end of quarter\"\n";
-
-static const char unfreeze_help[] =
-    "usage: skein unfreeze [--key FILE] [--reason TEXT] [FREEZE]\n\n"
-    "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
-    "freeze, or an admin, can end it.\n\n" SIGN_HELP
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein unfreeze --key olga.key\n"
-    "  skein unfreeze --key adam.key 3f2a9c1b7d10\n";
-
-static const char hold_help[] =
-    "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
-    "       skein hold [--key FILE] --release VM\n"
-    "       skein hold --list [-o json]\n"
-    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n"
-    "       skein hold --local --release VM\n\n"
-    "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
-    "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
-    "override the hold.\n\n"
-    "VM is a name or a UUID. Requires the operator, approver or admin role. Only the user who\n"
-    "created a hold, or an admin, can release it.\n\n"
-    "A local hold is for backup scripts on the VM's host. It needs access to libvirt, but no key.\n"
-    "No plan overrides a local hold. A VM that got an overlay while it was running waits in the\n"
-    "same way, until the overlay is committed.\n\n" SIGN_HELP
-    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365 days)\n"
-    "  --release               end the hold\n"
-    "  --list                  list the active holds, without the local ones\n"
-    "  --local                 set or release a local hold\n"
-    "  --ignore-overlays       with --local: let the VM migrate with its current overlays for\n"
-    "                          TIME; use this only if no backup is running\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein hold --key olga.key --for 2h --reason \"vendor is debugging\" db1\n"
-    "  skein hold --key olga.key --release db1\n"
-    "  skein hold --local --for 4h --reason \"nightly backup\" db1\n";
-
-static const char except_help[] =
-    "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
-    "       skein except [--key FILE] --end VM\n"
-    "       skein except --list [-o json]\n\n"
-    "Exempt a VM from a safety requirement of migrations for a limited time. The exception is\n"
-    "recorded in the audit log. VM is a name or a UUID. Requires the admin role.\n\n"
-    "WHAT is one or both of these requirements:\n"
-    "  disk-lock  A disk lock prevents the VM from running twice. Without it, a host that\n"
-    "             recovers at the wrong moment can run a second copy that writes to the same\n"
-    "             disk.\n"
-    "  tls        TLS encrypts the migration. Without it, anyone on the network can read the VM's\n"
-    "             memory. You must request each such migration with skein migrate "
-    "--no-tls.\n\n" SIGN_HELP "  --without WHAT          disk-lock, tls or disk-lock,tls\n"
-    "  --for TIME              the duration, such as 90s, 30m, 2h or 7d (at most 365 days)\n"
-    "  --end                   end the VM's exception\n"
-    "  --list                  list the active exceptions\n"
-    "  -o json                 print the agent's response\n\n"
-    "Examples:\n"
-    "  skein except --key adam.key --without disk-lock --for 30d --reason \"test lab\" web1\n"
-    "  skein except --key adam.key --end web1\n";
-
 /* ---- listing ---- */
-
-static const struct table_column columns[] = {
-    {.name = "FREEZE OR VM"}, {.name = "BY"}, {.name = "UNTIL"}, {.name = "REASON", .wrap = true}};
 
 static int list(const struct cli *cli, const char *path, const char *key, const char *name)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    size_t i;
-    const json_t *one;
-    if (cli_get(cli, path, &doc, &err) < 0)
-        return cli_failed(&err);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
-        return 0;
-    }
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(json_object_get(doc, key), i, one)
-    {
-        table_line(t);
-        table_set(t, 0, text_or(one, name, "?"));
-        table_set(t, 1, text_or(one, "person", "?"));
-        table_set(t, 2, text_or(one, "until", "?"));
-        table_set(t, 3, text_or(one, "reason", ""));
-    }
-    table_print(t, stdout);
-    return 0;
+    const struct table_column columns[] = {
+        {"FREEZE OR VM", .path = name, .absent = "?"},
+        {"BY", .path = "person", .absent = "?"},
+        {"UNTIL", .path = "until", .absent = "?"},
+        {"REASON", .path = "reason", .absent = "", .wrap = true},
+    };
+    return listing_show(cli, &(struct listing){path, key, columns, ARRAY_SIZE(columns), NULL});
 }
 
 /* ---- signing ---- */
@@ -131,52 +44,62 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
     return 0;
 }
 
-int cmd_freeze(int argc, char **argv)
+struct timed_args {
+    struct sign_args sign;
+    const char *time, *without;
+    bool lists, release, ends, local, ignores_overlays;
+};
+
+CLI_COMMAND(
+    cmd_freeze, struct timed_args, a, (.name = "freeze", .formats = CLI_JSON),
+    "usage: skein freeze [--key FILE] --for TIME [--reason TEXT]\n"
+    "       skein freeze --list [-o json]\n\n"
+    "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
+    "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
+    "operator, approver or admin role.\n\n"
+    "A freeze also suspends high availability: a failed host is not fenced, and its VMs are not\n"
+    "restarted. Only you or an admin can end your freeze early.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
+    OPTION("--list", a.lists, "list the active freezes"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein freeze --key olga.key --for 4h --reason \"end of quarter\"\n"))
 {
-    struct sign_args sign = {0};
-    const char *time = NULL;
-    bool lists = false;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign), {"for", '\0', NULL, &time}, {"list", '\0', &lists, NULL}, {0}};
-    struct cli cli = {.command = "freeze", .help = freeze_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     int64_t seconds;
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (lists)
-        return list(&cli, "/v1/freezes", "freezes", "id");
-    if (time == NULL)
-        return cli_usage(&cli, "--for is missing: a freeze needs a duration");
-    if (duration_parse("--for", time, FREEZE_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if ((rc = sign_check(&cli, &sign)) != 0)
+    int rc;
+    if (a.lists)
+        return list(cli, "/v1/freezes", "freezes", "id");
+    if (a.time == NULL)
+        return cli_usage(cli, "--for is missing: a freeze needs a duration");
+    if (duration_parse("--for", a.time, FREEZE_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     json_t *command = json_pack("{s:s, s:I}", "type", "freeze", "seconds", (json_int_t)seconds);
-    if (sign_command(&cli, &sign, command, "/v1/freezes", &answer, &err) < 0)
-        return cli_failed(&err);
+    if (sign_command(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
-    return say(&cli, answer, what);
+    return say(cli, answer, what);
 }
 
-int cmd_unfreeze(int argc, char **argv)
+CLI_COMMAND(
+    cmd_unfreeze, struct sign_args, sign, (.name = "unfreeze", .formats = CLI_JSON, .max = 1),
+    "usage: skein unfreeze [--key FILE] [--reason TEXT] [FREEZE]\n\n"
+    "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
+    "freeze, or an admin, can end it.\n\n",
+    SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein unfreeze --key olga.key\n"
+             "  skein unfreeze --key adam.key 3f2a9c1b7d10\n"))
 {
-    struct sign_args sign = {0};
-    const struct cli_option options[] = {SIGN_OPTIONS(sign), {0}};
-    struct cli cli = {.command = "unfreeze", .help = unfreeze_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO || (rc = sign_check(&cli, &sign)) != 0)
-        return rc;
     json_t *command = json_pack("{s:s, s:s}", "type", "unfreeze", "freeze",
-                                cli.n_operands > 0 ? cli.operands[0] : "");
+                                cli->n_operands > 0 ? cli->operands[0] : "");
     if (command == NULL)
-        return cli_usage(&cli, "the freeze ID is not UTF-8");
-    if (sign_command(&cli, &sign, command, "/v1/freezes", &answer, &err) < 0)
-        return cli_failed(&err);
-    return say(&cli, answer, "unfrozen");
+        return cli_usage(cli, "the freeze ID is not UTF-8");
+    if (sign_command(cli, &sign, command, "/v1/freezes", &answer, err) < 0)
+        return cli_failed(err);
+    return say(cli, answer, "unfrozen");
 }
 
 /* Of one VM; command has its type, and gets its names. Takes it. */
@@ -233,46 +156,58 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
     return 0;
 }
 
-int cmd_hold(int argc, char **argv)
+CLI_COMMAND(
+    cmd_hold, struct timed_args, a, (.name = "hold", .formats = CLI_JSON, .max = 1),
+    "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
+    "       skein hold [--key FILE] --release VM\n"
+    "       skein hold --list [-o json]\n"
+    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n"
+    "       skein hold --local --release VM\n\n"
+    "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
+    "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
+    "override the hold.\n\n"
+    "VM is a name or a UUID. Requires the operator, approver or admin role. Only the user who\n"
+    "created a hold, or an admin, can release it.\n\n"
+    "A local hold is for backup scripts on the VM's host. It needs access to libvirt, but no key.\n"
+    "No plan overrides a local hold. A VM that got an overlay while it was running waits in the\n"
+    "same way, until the overlay is committed.\n\n",
+    SIGNING_OPTIONS(a.sign),
+    OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
+    OPTION("--release", a.release, "end the hold"),
+    OPTION("--list", a.lists, "list the active holds, without the local ones"),
+    OPTION("--local", a.local, "set or release a local hold"),
+    OPTION("--ignore-overlays", a.ignores_overlays,
+           "with --local: let the VM migrate with its current overlays for\n"
+           "TIME; use this only if no backup is running"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein hold --key olga.key --for 2h --reason \"vendor is debugging\" db1\n"
+             "  skein hold --key olga.key --release db1\n"
+             "  skein hold --local --for 4h --reason \"nightly backup\" db1\n"))
 {
-    struct sign_args sign = {0};
-    const char *time = NULL;
-    bool lists = false, release = false, local = false, ignores_overlays = false;
-    const struct cli_option options[] = {SIGN_OPTIONS(sign),
-                                         {"for", '\0', NULL, &time},
-                                         {"release", '\0', &release, NULL},
-                                         {"local", '\0', &local, NULL},
-                                         {"ignore-overlays", '\0', &ignores_overlays, NULL},
-                                         {"list", '\0', &lists, NULL},
-                                         {0}};
-    struct cli cli = {.command = "hold", .help = hold_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     int64_t seconds = 0;
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
+    int rc;
+    if (a.ignores_overlays && (!a.local || a.time == NULL))
+        return cli_usage(cli, "--ignore-overlays needs --local and --for TIME");
+    if (a.local && a.lists)
+        return cli_usage(cli, "local holds have no list; skein doctor VM HOST shows a VM's hold");
+    if (a.lists)
+        return list(cli, "/v1/holds", "holds", "vm");
+    if (cli->n_operands == 0)
+        return cli_usage(cli, "specify a VM");
+    if ((a.time == NULL) != a.release)
+        return cli_usage(cli, "specify either --for TIME or --release");
+    if (!a.release && duration_parse("--for", a.time, HOLD_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.local)
+        return hold_locally(cli, seconds, a.sign.reason, a.ignores_overlays);
+    if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (ignores_overlays && (!local || time == NULL))
-        return cli_usage(&cli, "--ignore-overlays needs --local and --for TIME");
-    if (local && lists)
-        return cli_usage(&cli, "local holds have no list; skein doctor VM HOST shows a VM's hold");
-    if (lists)
-        return list(&cli, "/v1/holds", "holds", "vm");
-    if (cli.n_operands == 0)
-        return cli_usage(&cli, "specify a VM");
-    if ((time == NULL) != release)
-        return cli_usage(&cli, "specify either --for TIME or --release");
-    if (!release && duration_parse("--for", time, HOLD_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (local)
-        return hold_locally(&cli, seconds, sign.reason, ignores_overlays);
-    if ((rc = sign_check(&cli, &sign)) != 0)
-        return rc;
-    if (order_vm(&cli, &sign, timed("hold", "release", seconds), "/v1/holds", &answer, &err) < 0)
-        return cli_failed(&err);
+    if (order_vm(cli, &a.sign, timed("hold", "release", seconds), "/v1/holds", &answer, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *what =
-        xasprintf("%s is %s", cli.operands[0], release ? "released" : "held");
-    return say(&cli, answer, what);
+        xasprintf("%s is %s", cli->operands[0], a.release ? "released" : "held");
+    return say(cli, answer, what);
 }
 
 /* "disk-lock,tls" */
@@ -287,38 +222,48 @@ static json_t *words_of(const char *text)
     return list;
 }
 
-int cmd_except(int argc, char **argv)
+CLI_COMMAND(
+    cmd_except, struct timed_args, a, (.name = "except", .formats = CLI_JSON, .max = 1),
+    "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
+    "       skein except [--key FILE] --end VM\n"
+    "       skein except --list [-o json]\n\n"
+    "Exempt a VM from a safety requirement of migrations for a limited time. The exception is\n"
+    "recorded in the audit log. VM is a name or a UUID. Requires the admin role.\n\n"
+    "WHAT is one or both of these requirements:\n"
+    "  disk-lock  A disk lock prevents the VM from running twice. Without it, a host that\n"
+    "             recovers at the wrong moment can run a second copy that writes to the same\n"
+    "             disk.\n"
+    "  tls        TLS encrypts the migration. Without it, anyone on the network can read the VM's\n"
+    "             memory. You must request each such migration with skein migrate --no-tls.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION("--without WHAT", a.without, "disk-lock, tls or disk-lock,tls"),
+    OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
+    OPTION("--end", a.ends, "end the VM's exception"),
+    OPTION("--list", a.lists, "list the active exceptions"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES(
+        "  skein except --key adam.key --without disk-lock --for 30d --reason \"test lab\" web1\n"
+        "  skein except --key adam.key --end web1\n"))
 {
-    struct sign_args sign = {0};
-    const char *time = NULL, *without = NULL;
-    bool lists = false, ends = false;
-    const struct cli_option options[] = {
-        SIGN_OPTIONS(sign),         {"for", '\0', NULL, &time},   {"without", '\0', NULL, &without},
-        {"end", '\0', &ends, NULL}, {"list", '\0', &lists, NULL}, {0}};
-    struct cli cli = {.command = "except", .help = except_help, .formats = CLI_JSON};
     _cleanup_json_ json_t *answer = NULL;
-    struct err err = {0};
     int64_t seconds = 0;
-    int rc = cli_parse(&cli, argc, argv, options, 0, 1);
-    if (rc != CLI_GO)
-        return rc;
-    if (lists)
-        return list(&cli, "/v1/exceptions", "exceptions", "vm");
-    if (cli.n_operands == 0)
-        return cli_usage(&cli, "specify a VM");
-    if ((time == NULL) != ends || (without == NULL) != ends)
-        return cli_usage(&cli, "specify either --without WHAT and --for TIME, or --end");
-    if (!ends && duration_parse("--for", time, HOLD_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if ((rc = sign_check(&cli, &sign)) != 0)
+    int rc;
+    if (a.lists)
+        return list(cli, "/v1/exceptions", "exceptions", "vm");
+    if (cli->n_operands == 0)
+        return cli_usage(cli, "specify a VM");
+    if ((a.time == NULL) != a.ends || (a.without == NULL) != a.ends)
+        return cli_usage(cli, "specify either --without WHAT and --for TIME, or --end");
+    if (!a.ends && duration_parse("--for", a.time, HOLD_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     json_t *command = timed("except", "include", seconds);
-    if (!ends)
-        json_object_set_new(command, "without", words_of(without));
-    if (order_vm(&cli, &sign, command, "/v1/exceptions", &answer, &err) < 0)
-        return cli_failed(&err);
+    if (!a.ends)
+        json_object_set_new(command, "without", words_of(a.without));
+    if (order_vm(cli, &a.sign, command, "/v1/exceptions", &answer, err) < 0)
+        return cli_failed(err);
     _cleanup_(freep) char *what =
-        xasprintf("%s %s %s", cli.operands[0],
-                  ends ? "had its exception ended" : "may move without", ends ? "" : without);
-    return say(&cli, answer, what);
+        xasprintf("%s %s %s", cli->operands[0],
+                  a.ends ? "had its exception ended" : "may move without", a.ends ? "" : a.without);
+    return say(cli, answer, what);
 }

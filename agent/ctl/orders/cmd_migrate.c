@@ -209,7 +209,7 @@ CLI_COMMAND(
            "move one disk of a running VM to another storage pool on the same\n"
            "host; the old file is deleted if nothing else uses it"),
     HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
-    OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein migrate --key olga.key web1 hv3\n"
              "  skein migrate --key olga.key --reason \"noisy neighbour\" --wait web1 hv3\n"

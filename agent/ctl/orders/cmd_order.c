@@ -167,7 +167,7 @@ static CLI_COMMAND(
            "cover the policy version that has this parameter (repeatable)"),
     OPTION("--name NAME", args.name, "the name of the order (default: the policy's name)"),
     OPTION("--classes LIST", args.classes, "approve only plans of these comma-separated classes"),
-    OPTION_GROUP(ORDER_LIMITS_HELP, ORDER_LIMITS_OPTIONS(args.limits)), SIGNING_OPTIONS(args.sign),
+    ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES(
         "  skein order add --policy-file thermal_relief --moves-per-hour 20 --key admin.key\n"
         "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"

@@ -77,7 +77,7 @@ CLI_COMMAND(
     "admin role.\n\n" SELF_APPROVAL_HELP,
     OPTION("--xml FILE", a.file, "the libvirt domain XML of a new VM (-: standard input)"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein start db2\n"
              "  skein start --xml web9.xml --yes --wait\n"))

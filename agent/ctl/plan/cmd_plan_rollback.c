@@ -207,7 +207,7 @@ CLI_COMMAND(
     "If VMs return to a site that is being drained, the request pauses that drain.\n\n",
     SIGNING_OPTIONS(args.sign),
     OPTION("--dry-run", args.dry_run, "show the migrations without requesting them"),
-    OPTION_GROUP(WAIT_HELP, WAIT_OPTION(args.wait)),
+    WAIT_OPTION(args.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein plan rollback --dry-run 3f2a9c1b7d10\n"
              "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n"))

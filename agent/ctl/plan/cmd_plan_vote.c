@@ -113,7 +113,7 @@ CLI_COMMAND(
     "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
     "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
     "covers exactly the actions that are shown. Requires the approver or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     OPTION("--rollback", a.rollback, "also approve a later rollback of this plan"),
     OPTION("--ticket TEXT", a.ticket, "the change ticket, if an approval rule requires one"),
@@ -133,7 +133,7 @@ CLI_COMMAND(
     "usage: skein plan reject [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
     "admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_END_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     APPROVAL_OPTIONS(a),
     EXAMPLES("  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n"))
@@ -149,7 +149,7 @@ CLI_COMMAND(
     "safe. Requires the operator, approver or admin role.\n\n"
     "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
     "cordon or skein restore.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_END_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     APPROVAL_OPTIONS(a), EXAMPLES("  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n"))
 {
@@ -162,7 +162,7 @@ CLI_COMMAND(
     "usage: skein plan pause [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
     "migrations finish. Requires the operator, approver or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     APPROVAL_OPTIONS(a),
     EXAMPLES("  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n"))
@@ -176,7 +176,7 @@ CLI_COMMAND(
     "usage: skein plan resume [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
     "the operator, approver or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION_GROUP(WAIT_HELP, WAIT_OPTION(a.wait)),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     APPROVAL_OPTIONS(a), EXAMPLES("  skein plan resume --key olga.key --wait 3f2a9c1b7d10\n"))
 {

@@ -11,13 +11,12 @@ struct wait_args {
 };
 
 #define WAIT_OPTION(a)                                                                             \
-    {                                                                                              \
-        "wait", '\0', &(a).given, &(a).seconds                                                     \
-    }
-#define WAIT_END_HELP "  --wait[=SECONDS]        wait until the plan ends, at most SECONDS\n"
-#define WAIT_HELP                                                                                  \
-    "  --wait[=SECONDS]        wait until the plan ends, at most SECONDS; the exit status is 0\n"  \
-    "                          only if the plan succeeded\n"
+    OPTION_MAYBE("--wait[=SECONDS]", (a).given, (a).seconds,                                       \
+                 "wait until the plan ends, at most SECONDS; the exit status is 0\n"               \
+                 "only if the plan succeeded")
+#define WAIT_END_OPTION(a)                                                                         \
+    OPTION_MAYBE("--wait[=SECONDS]", (a).given, (a).seconds,                                       \
+                 "wait until the plan ends, at most SECONDS")
 
 int wait_check(const struct cli *cli, const struct wait_args *args); /* 0, or 2: said */
 msec wait_limit_ms(const struct wait_args *args);                    /* 0: no limit */

@@ -227,7 +227,7 @@ CLI_COMMAND(
     OPTION("--upgrade", args.upgrade,
            "first activate the shipped version, with the stored parameters"),
     OPTION("--reset-limits", args.reset, "do not copy the limits of the current standing order"),
-    OPTION_GROUP(ORDER_LIMITS_HELP, ORDER_LIMITS_OPTIONS(args.limits)), SIGNING_OPTIONS(args.sign),
+    ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES(
         "  skein policy auto --key admin.key thermal_relief\n"
         "  skein policy auto --key admin.key --param limit=70 --moves-per-hour 20 thermal_relief\n"

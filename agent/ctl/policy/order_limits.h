@@ -12,24 +12,19 @@ struct order_limits {
 };
 
 #define ORDER_LIMITS_OPTIONS(l)                                                                    \
-    {"moves-per-hour", '\0', NULL, &(l).moves}, {"hosts", '\0', NULL, &(l).hosts},                 \
-        {"max-actions", '\0', NULL, &(l).max_actions}, {"windows", '\0', NULL, &(l).windows},      \
-        {"alerts-from", '\0', NULL, &(l).alerts_from},                                             \
-    {                                                                                              \
-        "rollback", '\0', &(l).rollback, NULL                                                      \
-    }
-
-#define ORDER_LIMITS_HELP                                                                          \
-    "  --moves-per-hour N      allow at most N migrations per hour; the cluster and each host\n"   \
-    "                          enforce this limit\n"                                               \
-    "  --hosts LIST            approve only migrations between these hosts\n"                      \
-    "  --max-actions N         approve only plans with at most N actions\n"                        \
-    "  --windows LIST          approve only within these time windows, for example\n"              \
-    "                          \"mon-fri 22:00-06:00,sat 00:00-24:00\" in UTC, or\n"               \
-    "                          \"22:00-06:00 Europe/Berlin\"\n"                                    \
-    "  --alerts-from PERSON    pass the policy the alerts that Alertmanager sends with this\n"     \
-    "                          user's certificate\n"                                               \
-    "  --rollback              also approve rollbacks of the plans\n"
+    OPTION("--moves-per-hour N", (l).moves,                                                        \
+           "allow at most N migrations per hour; the cluster and each host\n"                      \
+           "enforce this limit"),                                                                  \
+        OPTION("--hosts LIST", (l).hosts, "approve only migrations between these hosts"),          \
+        OPTION("--max-actions N", (l).max_actions, "approve only plans with at most N actions"),   \
+        OPTION("--windows LIST", (l).windows,                                                      \
+               "approve only within these time windows, for example\n"                             \
+               "\"mon-fri 22:00-06:00,sat 00:00-24:00\" in UTC, or\n"                              \
+               "\"22:00-06:00 Europe/Berlin\""),                                                   \
+        OPTION("--alerts-from PERSON", (l).alerts_from,                                            \
+               "pass the policy the alerts that Alertmanager sends with this\n"                    \
+               "user's certificate"),                                                              \
+        OPTION("--rollback", (l).rollback, "also approve rollbacks of the plans")
 
 /* The command for a standing order that covers this version and has no limits yet. NULL if a name
  * is not UTF-8. */
