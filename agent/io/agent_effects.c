@@ -106,7 +106,7 @@ static void do_evaluate(void *arg, struct effect *e)
 {
     struct agent *a = arg;
     const struct evaluation *question = e->evaluation;
-    if (question->request == NULL && question->validate == NULL)
+    if (!question->is_trial && question->request == NULL && question->validate == NULL)
         recorder_offer(a->recorder, (msec)uv_now(&a->loop), clock_wall(), question->snapshot,
                        question->snapshot_len);
     evaluator_run(a->evaluator, e->token, TAKE_PTR(e->evaluation));

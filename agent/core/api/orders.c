@@ -116,7 +116,8 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
     bool read = false;
     for (size_t i = state_plans(c->state, &plans); i-- > 0;) {
         const struct plan *p = plans[i];
-        if (strcmp(p->body->policy, ADMIN_DRAIN_POLICY) != 0 || plan_state_ended(p->state))
+        if (strcmp(p->body->policy, leader_drain_policy(c->duty)) != 0 ||
+            plan_state_ended(p->state))
             continue;
         if (leaves(p, host))
             json_array_append_new(list, plan_summary(p));
@@ -139,7 +140,7 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
     json_array_foreach(json_object_get(duty, "policies"), i, policy)
     {
         const char *name = json_string_value(json_object_get(policy, "name"));
-        if (name == NULL || strcmp(name, ADMIN_DRAIN_POLICY) != 0)
+        if (name == NULL || strcmp(name, leader_drain_policy(c->duty)) != 0)
             continue;
         add_blocked(blocked, json_object_get(policy, "refused"), vms);
         json_object_set(o, "outcome", json_object_get(policy, "outcome"));
@@ -200,7 +201,7 @@ int api_show_maintenance(const struct api_context *c, const struct api_request *
     size_t n = admin_hosts(state_admin(c->state), &hosts);
     for (size_t i = 0; i < n; i++)
         json_array_append_new(list, host_json(c, hosts[i]));
-    *ret = json_pack("{s:o}", "hosts", list);
+    *ret = json_pack("{s:o, s:s}", "hosts", list, "policy", leader_drain_policy(c->duty));
     return 0;
 }
 

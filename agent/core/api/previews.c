@@ -62,7 +62,7 @@ static bool may_begin(const struct api_previews *all, const struct preview *p,
                       const struct api_context *c)
 {
     struct err ignored;
-    if (p->token != 0 || p->has_ended)
+    if (p->token != 0 || p->has_ended || !leader_knows_drain_policy(c->duty))
         return false;
     for (const struct preview *other = all->items; other < all->items + all->n; other++)
         if (other->is_forecast == p->is_forecast &&

@@ -184,6 +184,7 @@ struct evaluation {
     char *source; /* its text; owned */
     size_t source_len;
     bool shadow;       /* nothing is done with the answer: it can wait */
+    bool is_trial;     /* no snapshot: only try the policy; the outcome is its manifest */
     json_t *request;   /* planner/core/plan_request.h; owned. NULL asks for the policy's plan */
     char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
     const char *class; /* "placement" if `validate` describes a placement instead */
@@ -272,11 +273,10 @@ enum event_kind {
 struct evaluated {
     char *body; /* canonical plan body, or NULL */
     size_t body_len;
-    char *nothing;       /* why there is no plan */
-    char *refusals;      /* of evaluation.validate: JSON [{"action", "code", "message"}] */
-    char *outcome;       /* of evaluation.request: JSON (planner/worker/plan/planning_priv.h) */
-    bool answers_drains; /* the policy empties hosts that are draining */
-    char *health;        /* JSON of the policy's health, or NULL */
+    char *nothing;  /* why there is no plan */
+    char *refusals; /* of evaluation.validate: JSON [{"action", "code", "message"}] */
+    char *outcome;  /* of evaluation.request: JSON (planner/worker/plan/planning_priv.h) */
+    char *health;   /* JSON of the policy's health, or NULL */
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;
     msec hold;

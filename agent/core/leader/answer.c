@@ -55,12 +55,12 @@ static int check_body(const struct question *q, const struct evaluated *answer, 
                    text.data != NULL ? text.data : "without a finding");
 }
 
-static msec cooldown_time(const char *policy)
+static msec cooldown_time(const struct leader *d, const char *policy)
 {
-    return strcmp(policy, ADMIN_DRAIN_POLICY) == 0 ? 0 : LEADER_COOLDOWN_MS;
+    return leader_is_drain_policy(d, policy) ? 0 : LEADER_COOLDOWN_MS;
 }
 
-static bool moved_lately(const struct step *s, const struct state *state,
+static bool moved_lately(const struct leader *d, const struct step *s, const struct state *state,
                          const struct plan_body *body, const char **ret_vm)
 {
     struct plan *const *plans;
@@ -69,7 +69,7 @@ static bool moved_lately(const struct step *s, const struct state *state,
         for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
             const struct plan_item *item = &plans[i]->items[k];
             if (item->permit == NULL || item->report == NULL ||
-                !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(body->policy)))
+                !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
             for (size_t j = 0; j < body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[j], item->move)) {
@@ -192,11 +192,12 @@ int leader_body_read(const struct step *s, const struct question *q, const char 
 }
 
 /* Have people ordered something else of hosts since this plan to empty some was made? */
-static bool ordered_otherwise(const struct state *state, const struct plan *waiting)
+static bool ordered_otherwise(const struct leader *d, const struct state *state,
+                              const struct plan *waiting)
 {
     const struct admin *admin = state_admin(state);
     Skein__HostAdmin *const *hosts;
-    if (strcmp(waiting->body->policy, ADMIN_DRAIN_POLICY) != 0)
+    if (!leader_is_drain_policy(d, waiting->body->policy))
         return false;
     for (size_t i = admin_hosts(admin, &hosts); i-- > 0;)
         if ((msec)hosts[i]->since_ms > waiting->made_at)
@@ -214,10 +215,10 @@ static bool ordered_otherwise(const struct state *state, const struct plan *wait
 /* Has the waiting plan been contradicted often and long enough to make way? People read plans
  * before they sign them: noise in what is measured must not pull one from under their eyes. What
  * people order is no noise. */
-static bool contradicted(struct evaluator *e, const struct step *s, const struct state *state,
-                         const struct plan *waiting)
+static bool contradicted(const struct leader *d, struct evaluator *e, const struct step *s,
+                         const struct state *state, const struct plan *waiting)
 {
-    if (ordered_otherwise(state, waiting)) {
+    if (ordered_otherwise(d, state, waiting)) {
         e->disagreed = 0;
         return true;
     }
@@ -260,17 +261,18 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     leader_wanted(e, s);
     if (busy != NULL) {
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
-    } else if ((text = leader_gives_way(state, body, NULL)) != NULL) {
+    } else if ((text = leader_drain_objection(d, state, body)) != NULL ||
+               (text = leader_gives_way(state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
     } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
         text = xasprintf("approved, but %s", later.msg);
-    } else if (moved_lately(s, state, body, &vm)) {
-        text =
-            xasprintf("%s moved less than %d s ago", vm, (int)(cooldown_time(body->policy) / 1000));
+    } else if (moved_lately(d, s, state, body, &vm)) {
+        text = xasprintf("%s moved less than %d s ago", vm,
+                         (int)(cooldown_time(d, body->policy) / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
         e->disagreed = 0;
         text = xasprintf("plan %s is waiting for approval", waiting->body->id);
-    } else if (waiting != NULL && !contradicted(e, s, state, waiting)) {
+    } else if (waiting != NULL && !contradicted(d, e, s, state, waiting)) {
         text = xasprintf("plan %s is being checked against the current state, and may be replaced",
                          waiting->body->id);
     } else if (waiting != NULL || (text = leader_held(d, s, e, answer, body->class)) == NULL) {
@@ -292,7 +294,7 @@ static void hear_nothing(struct leader *d, struct step *s, const struct state *s
         effect_trace(s, "duty: %s: %s", e->policy, why);
     leader_outcome(&e->q, s, why);
     const struct plan *waiting = leader_find_waiting(state, e->policy);
-    if (waiting == NULL || !contradicted(e, s, state, waiting))
+    if (waiting == NULL || !contradicted(d, e, s, state, waiting))
         return;
     _cleanup_(freep) char *reason = xasprintf("the plan is not needed any more: %s", why);
     leader_change(d, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
@@ -454,6 +456,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
+        leader_drain_trial_heard(d, s, state, token, answer) ||
         leader_roll_heard(d, s, view, state, token, err, answer) || token == 0 ||
         q->token != token || !d->leads)
         return;

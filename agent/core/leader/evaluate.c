@@ -132,11 +132,6 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     return 0;
 }
 
-static bool is_drain(const struct evaluator *e)
-{
-    return strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
-}
-
 /* NULL if the snapshot cannot be written. */
 static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
                                          const struct view *view, const struct state *state,
@@ -160,7 +155,7 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
                                         const char *policy, bool asked)
 {
     const struct purpose purpose = {
-        .policy = policy, .drains = strcmp(policy, ADMIN_DRAIN_POLICY) == 0, .asked = asked};
+        .policy = policy, .drains = leader_is_drain_policy(d, policy), .asked = asked};
     struct err err;
     struct evaluation *question = new_evaluation(d, s, view, state, &purpose, &err);
     if (question == NULL) {
@@ -251,7 +246,8 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
-    bool shares = !is_drain(e) && !sees_alerts(state, e->policy, s->now.wall) &&
+    bool shares = !leader_is_drain_policy(d, e->policy) &&
+                  !sees_alerts(state, e->policy, s->now.wall) &&
                   !leader_policy_reserves(state, e->policy);
     struct evaluation *question =
         shares && *shared != NULL
@@ -266,9 +262,9 @@ static void ask(const struct leader *d, struct evaluator *e, struct step *s,
 }
 
 /* A drain measures nothing that has to settle: only what was seen before the moves must be gone. */
-static msec settle_time(const char *policy)
+static msec settle_time(const struct leader *d, const char *policy)
 {
-    return strcmp(policy, ADMIN_DRAIN_POLICY) == 0 ? 0 : LEADER_SETTLE_MS;
+    return leader_is_drain_policy(d, policy) ? 0 : LEADER_SETTLE_MS;
 }
 
 static bool anything_drains(const struct state *state)
@@ -290,8 +286,8 @@ bool leader_lately(const struct step *s, msec wall, msec world_time)
 /* A policy whose plan runs, or ran until just now, waits for what the plan does: a host cools for
  * minutes after its guests left, and what is measured meanwhile would ask for too much. That takes
  * the world's time; that agents see it and say so takes real time, too. The plan, or NULL. */
-static const struct plan *settling(const struct step *s, const struct state *state,
-                                   const char *policy)
+static const struct plan *settling(const struct leader *d, const struct step *s,
+                                   const struct state *state, const char *policy)
 {
     struct plan *const *plans;
     for (size_t i = state_plans(state, &plans); i-- > 0;) {
@@ -301,7 +297,7 @@ static const struct plan *settling(const struct step *s, const struct state *sta
                            p->state == SKEIN__PLAN_STATE__PLAN_FAILED;
         if (strcmp(p->body->policy, policy) == 0 &&
             (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED || plan_state_running(p->state) ||
-             (carried_out && leader_lately(s, p->changed_at, settle_time(policy)))))
+             (carried_out && leader_lately(s, p->changed_at, settle_time(d, policy)))))
             return p;
     }
     return NULL;
@@ -389,7 +385,7 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
 static char *waits_for(const struct leader *d, const struct step *s, const struct evaluator *e,
                        const struct view *view, const struct state *state)
 {
-    const struct plan *plan = settling(s, state, e->policy);
+    const struct plan *plan = settling(d, s, state, e->policy);
     if (plan != NULL)
         return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"
                                                        : "plan %s is running",
@@ -398,7 +394,7 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
     if (moved != NULL)
         return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
                          moved->vm);
-    const char *silent = is_drain(e) ? untold(d, s, view, state) : NULL;
+    const char *silent = leader_is_drain_policy(d, e->policy) ? untold(d, s, view, state) : NULL;
     return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
 }
 
@@ -407,9 +403,10 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         struct question **shared)
 {
     take_version(d, s, e, state);
-    e->resting = e->implicit && !anything_drains(state);
+    bool drains = anything_drains(state);
+    e->resting = (e->implicit && !drains) || leader_drain_policy_is_idle(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
-    if (is_drain(e)) /* people wait for it */
+    if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */
         e->q.next = s->now.mono + MIN(d->conf->evaluate_every, (msec)LEADER_RESEND_MS);
     if (e->resting) {
         e->q.failures = 0;
@@ -453,7 +450,9 @@ void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
         expire(&e->q, s);
         if (e->in_shadow && has_active(d, e)) /* asked with the active version */
             continue;
-        if (fresh && e->q.token == 0 && s->now.mono >= e->q.next) {
+        bool awaits_trial = e->trial.token != 0 ||
+                            (leader_is_drain_policy(d, e->policy) && !leader_knows_drain_policy(d));
+        if (fresh && !awaits_trial && e->q.token == 0 && s->now.mono >= e->q.next) {
             tick_policy(d, s, e, view, state, &shared);
             d->explain_at = 0;
         }

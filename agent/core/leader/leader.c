@@ -215,9 +215,10 @@ static const struct plan *find_successor(const struct state *state, const struct
 }
 
 /* A plan to empty hosts none of which is being emptied any more. */
-static bool drain_taken_back(const struct state *state, const struct plan *p)
+static bool drain_taken_back(const struct leader *d, const struct state *state,
+                             const struct plan *p)
 {
-    if (strcmp(p->body->policy, ADMIN_DRAIN_POLICY) != 0)
+    if (!leader_is_drain_policy(d, p->body->policy))
         return false;
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (admin_drains(state_admin(state), p->body->moves[i].from))
@@ -254,7 +255,7 @@ static void tend_waiting(struct leader *d, struct step *s, const struct state *s
                       "the plan was not approved in time");
         return;
     }
-    if (drain_taken_back(state, p))
+    if (drain_taken_back(d, state, p))
         reason = xasprintf("%s is not being drained any more", p->body->moves[0].from);
     else if (busy != NULL)
         reason = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
@@ -276,7 +277,7 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
     struct err err;
     if (state_gate(state, p, s->now.wall, &verdict, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_EXPIRED, err.msg);
-    else if (drain_taken_back(state, p))
+    else if (drain_taken_back(d, state, p))
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, "the drain was cancelled");
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);

@@ -92,6 +92,16 @@ const char *leader_roll_news(const struct leader *d, const struct step *s,
 /* Why the site drain with this digest got no wave at the last attempt, or NULL. */
 const char *leader_site_drain_obstacle(const struct leader *d, const char *digest);
 
+#define LEADER_DRAIN_SETTING "policies.drain"
+
+/* The name of the policy that answers drains. */
+const char *leader_drain_policy(const struct leader *d);
+/* False while the worker tries a new policy that may become the drain policy. */
+bool leader_knows_drain_policy(const struct leader *d);
+/* Refuses the approval of a user's own drain. The voters do that only for maintenance_drain. */
+int leader_check_drain_approval(const struct leader *d, const struct state *state,
+                                const struct gate_vote *vote, struct err *err);
+
 /* The work for the worker that answers a planning request (planner/core/plan_request.h) on the
  * current snapshot. Plans and previews both come from this function. request is borrowed. */
 int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,

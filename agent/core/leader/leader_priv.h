@@ -105,6 +105,14 @@ struct question {
     json_t *refused;   /* owned; of the last outcome, or NULL */
 };
 
+/* The worker's trial of a version, for leader/drain_policy.c. */
+struct drain_trial {
+    char digest[HASH_HEX_SIZE]; /* of the version */
+    uint64_t token;             /* awaited; 0: none */
+    msec asked;                 /* mono */
+    bool has_drain_class, empties_draining_hosts;
+};
+
 /* One version of a policy. */
 struct evaluator {
     struct question q;
@@ -118,6 +126,7 @@ struct evaluator {
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
     struct shadow shadow;
+    struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
     bool resting;         /* ... rests while no host is being drained */
     unsigned disagreed;   /* evaluations in a row that did not repeat the plan that waits */
@@ -222,6 +231,7 @@ struct leader {
     uint64_t ticks; /* counts the calls of leader_tick() */
     struct evaluator *evaluators;
     size_t n_evaluators, cap_evaluators;
+    char drain_policy[LIBRARY_NAME_SIZE]; /* as last chosen; read it with leader_drain_policy() */
     struct requests requests;
     struct reservations *reservations; /* for placements */
     unsigned library;                  /* its generation when they were made; 0: none yet */
@@ -254,6 +264,20 @@ struct purpose {
     bool drains;                        /* the policy is the drain policy */
     bool asked;                         /* a user has named the VM */
 };
+
+/* ---- leader/drain_policy.c ---- */
+
+void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
+/* True if the evaluation with this token was the trial of a version. */
+bool leader_drain_trial_heard(struct leader *d, struct step *s, const struct state *state,
+                              uint64_t token, const struct evaluated *answer);
+const struct evaluator *leader_drain_evaluator(const struct leader *d); /* never NULL */
+bool leader_is_drain_policy(const struct leader *d, const char *policy);
+/* Is it a policy for drains, but not the one that answers them? It is then not evaluated. */
+bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator *e);
+/* Why this plan competes with the drain policy, or NULL; to be freed. */
+char *leader_drain_objection(const struct leader *d, const struct state *state,
+                             const struct plan_body *body);
 
 /* ---- leader/planned.c ---- */
 
@@ -326,8 +350,6 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
 /* A version that fails before it ever answered makes way for the one before it. */
 void leader_policy_failed(struct step *s, struct evaluator *e, const struct state *state,
                           const char *why);
-/* The policy that answers drains; never NULL. */
-const struct evaluator *leader_drain_evaluator(const struct leader *d);
 struct evaluator *leader_shadow_of(struct leader *d, const char *policy); /* or NULL */
 /* A shadow's answer, or its active version's, came: counts, compares, records. */
 void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *shadow);

@@ -58,11 +58,6 @@ static bool is_drain(const char *policy)
     return strcmp(policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
-const struct evaluator *leader_drain_evaluator(const struct leader *d)
-{
-    return find(d, ADMIN_DRAIN_POLICY, false);
-}
-
 void leader_evaluators_new(struct leader *d)
 {
     for (size_t i = 0; i < d->conf->n_policies; i++)
@@ -145,10 +140,10 @@ void leader_policies(struct leader *d, struct step *s, const struct state *state
 {
     const struct library *l = state_library(state);
     put_next(d, s, l);
-    if (d->library == library_generation(l))
-        return;
-    follow(d, l);
+    if (d->library != library_generation(l))
+        follow(d, l);
     d->library = library_generation(l);
+    leader_choose_drain_policy(d, s, state);
 }
 
 /* ---- versions ---- */

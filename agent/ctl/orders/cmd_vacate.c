@@ -12,6 +12,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/fit.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define TIMEOUT_S 600
@@ -81,7 +82,7 @@ static int find(const struct cli *cli, const char *path, const char *member, con
 }
 
 /* A roll's order is for the roll's own drains. False also where it is not known. */
-static bool nobody_approves(const struct cli *cli)
+static bool nobody_approves(const struct cli *cli, const char *policy)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err err;
@@ -90,7 +91,7 @@ static bool nobody_approves(const struct cli *cli)
     int rc = cli_get(cli, "/v1/orders", &doc, &err);
     json_array_foreach(json_object_get(doc, "orders"), i, order)
     {
-        if (strcmp(text_or(order, "policy", ""), "maintenance_drain") == 0 &&
+        if (strcmp(text_or(order, "policy", ""), policy) == 0 &&
             text_at(order, "policy_digest") != NULL && number_at(order, "moves_per_hour") > 0 &&
             text_at(order, "problem") == NULL)
             return false;
@@ -166,12 +167,14 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
         printf("%s: no VMs are running\n", host);
         return 0;
     }
-    if (nobody_approves(cli)) {
+    _cleanup_json_ json_t *drains = NULL;
+    cli_get(cli, "/v1/maintenance", &drains, &(struct err){0});
+    const char *policy = text_or(drains, "policy", "maintenance_drain");
+    if (nobody_approves(cli, policy)) {
         tell_agent(cli, SIGUSR2, err);
         return err_set(err, ERR_DENIED,
-                       "cannot drain %s, because no standing order approves drains; try: skein "
-                       "policy auto maintenance_drain",
-                       host);
+                       "cannot drain %s, because no standing order approves drains; try: %s", host,
+                       SHELL("skein policy auto %s", policy));
     }
     return follow(cli, host, limit, err);
 }

@@ -49,6 +49,7 @@ struct policy_version {
     size_t len;
     char digest[HASH_HEX_SIZE];
     char class[16]; /* of its plans */
+    bool empties_draining_hosts;
 };
 
 void policy_version_done(struct policy_version *v);

@@ -177,6 +177,7 @@ static int check_version(const char *what, struct policy_version *v, struct err 
         return rc;
     v->name = xstrdup(text_or(r.manifest, "name", ""));
     snprintf(v->class, sizeof v->class, "%s", text_or(r.manifest, "class", ""));
+    v->empties_draining_hosts = flag_at(r.manifest, "empties_draining_hosts");
     settings_digest(v->source, v->len, v->digest);
     return 0;
 }
@@ -401,6 +402,22 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
                SHELL("skein policy revert --shadow %s", v->name));
 }
 
+/* Only one policy answers drains (agent/core/leader/drain_policy.c). */
+static void tell_drains(const struct policy_version *v)
+{
+    if (strcmp(v->class, "drain") != 0 || strcmp(v->name, "maintenance_drain") == 0)
+        return;
+    if (v->empties_draining_hosts)
+        printf("%s now answers drains instead of maintenance_drain, unless the setting "
+               "policies.drain names another policy; rolling updates need its plans to be "
+               "approved, for example by: %s\n",
+               v->name, SHELL("skein policy auto %s", v->name));
+    else
+        printf("%s does not empty every draining host, so it does not answer drains; to use it for "
+               "all drains, run: %s\n",
+               v->name, SHELL("skein config set policies.drain %s", v->name));
+}
+
 static const char *const held_shadow[] = {"shadow", NULL};
 static const char *const held[] = {"shadow", "active", NULL}; /* to be given other parameters */
 
@@ -443,6 +460,7 @@ CLI_COMMAND(
     if (cli->format != CLI_JSON) {
         warn_of_orders(cli, &v);
         tell_shadow(cli, &v);
+        tell_drains(&v);
     }
     return 0;
 }

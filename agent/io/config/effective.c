@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "agent/core/fleet/sites.h"
+#include "agent/core/leader/leader.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
 #include "agent/io/config/check_values.h"
@@ -351,6 +352,20 @@ static void describe_sites(struct effective *e, json_t *values, struct err *prob
     }
 }
 
+/* The leader ignores the name of a policy that is not active or not of the class drain. */
+static void describe_drain_policy(struct effective *e, json_t *values, struct err *problem)
+{
+    const char *name = json_string_value(json_object_get(values, LEADER_DRAIN_SETTING));
+    if (name == NULL)
+        show(e, LEADER_DRAIN_SETTING, json_string(""), "default", false);
+    else if (name[0] != '\0' && name[strspn(name, NAME_CHARACTERS)] == '\0' &&
+             strstr(name, ".lua") == NULL)
+        show(e, LEADER_DRAIN_SETTING, json_string(name), "cluster", false);
+    else if (problem->code == ERR_OK)
+        err_set(problem, ERR_INVALID, "%s: must be the name of a policy; try: skein policy list",
+                LEADER_DRAIN_SETTING);
+}
+
 static void describe_storage(struct effective *e, json_t *values, struct err *problem)
 {
     static const char *const defaults[][2] = {{STORAGE_LOCAL_KEY, "stay"},
@@ -413,6 +428,7 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
     describe_prometheus(e, values, problem);
     describe_sites(e, values, problem);
     describe_storage(e, values, problem);
+    describe_drain_policy(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
                         count_and_checksum(json_array_size(file->policies_params), "group",
@@ -449,11 +465,12 @@ json_t *effective_compared(const struct effective *e)
 
 static int check_key(const char *key, struct err *err)
 {
-    const char *names[ARRAY_SIZE(shared) + 3] = {STORAGE_LOCAL_KEY, STORAGE_UNLOCKED_KEY};
+    const char *names[ARRAY_SIZE(shared) + 4] = {STORAGE_LOCAL_KEY, STORAGE_UNLOCKED_KEY,
+                                                 LEADER_DRAIN_SETTING};
     for (size_t i = 0; i < ARRAY_SIZE(foreign_prefixes); i++)
         if (starts_with(key, foreign_prefixes[i]))
             return 0;
-    if (shared_of(key) != NULL || storage_is_setting(key))
+    if (shared_of(key) != NULL || storage_is_setting(key) || strcmp(key, LEADER_DRAIN_SETTING) == 0)
         return 0;
     if (sites_is_setting(key))
         return sites_check_setting(key, NULL, err);
@@ -464,7 +481,7 @@ static int check_key(const char *key, struct err *err)
                        "%.*s is not a cluster setting; change it in each host's agent.conf",
                        (int)strspn(key, NAME_CHARACTERS "[]"), key);
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-        names[i + 2] = shared[i].name;
+        names[i + 3] = shared[i].name;
     const char *near = nearest_word(key, names);
     /* What follows the name could be a secret in the wrong place. */
     return err_set(err, ERR_NOT_FOUND, "there is no setting \"%.*s%s\"; %s%s%s",

@@ -152,7 +152,7 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
         return &ev->lanes[PLACEMENT];
     if (e->request != NULL)
         return lane_of_request(ev, e->request);
-    if (e->validate != NULL)
+    if (e->validate != NULL || e->is_trial)
         return &ev->lanes[URGENT];
     if (e->shadow || e->source == NULL)
         return &ev->lanes[PATIENT];
@@ -163,8 +163,9 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
 
 static bool same_question(const struct evaluation *a, const struct evaluation *b)
 {
-    return a->request == NULL && b->request == NULL && strcmp(a->policy, b->policy) == 0 &&
-           a->shadow == b->shadow && a->validate == NULL && b->validate == NULL;
+    return !a->is_trial && !b->is_trial && a->request == NULL && b->request == NULL &&
+           strcmp(a->policy, b->policy) == 0 && a->shadow == b->shadow && a->validate == NULL &&
+           b->validate == NULL;
 }
 
 /* A policy is asked anew when nobody waits for the old answer any more: where that question has not
@@ -210,6 +211,10 @@ static void worker_ended(struct lane *l)
     int rc = worker_finish(TAKE_PTR(l->worker), &result, &err);
     if (!l->queue[0].introduced) {
         introduced(l, &result);
+    } else if (l->queue[0].evaluation->is_trial) {
+        if (rc == 0)
+            canon_dump(result.manifest, &evaluated.outcome, NULL, &err);
+        answer(l, &err, &evaluated);
     } else if (l->queue[0].evaluation->request != NULL) {
         if (rc == 0)
             outcome_of(&result, &evaluated, &err);
@@ -314,7 +319,7 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
                        e->policy);
     struct worker_request request = {
         .stem = l->stem,
-        .task = p->introduced ? WORKER_PLAN : WORKER_CHECK,
+        .task = p->introduced && !e->is_trial ? WORKER_PLAN : WORKER_CHECK,
         .snapshot = p->introduced ? e->snapshot : NULL,
         .snapshot_len = p->introduced ? e->snapshot_len : 0,
         .policy = e->source != NULL ? e->source : "",

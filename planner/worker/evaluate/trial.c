@@ -91,6 +91,26 @@ static bool never_looks_at_window(const struct evaluation *e)
     return e->policy.has_schedule && strstr(e->req->policy, "window") == NULL;
 }
 
+/* Is the policy triggered, with the trial's source among its sources, if that host has this state?
+ * Each answer needs a sandbox of its own, because a policy can remember the first. */
+static bool takes_source(const struct worker_request *req, struct sandbox_clock *clock,
+                         enum host_state state)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    struct err err;
+    if (model_parse(req->snapshot, req->snapshot_len, &m, &err) < 0)
+        return false;
+    complete_metrics(m);
+    m->hosts[TRIAL_FROM].state = state;
+    _cleanup_(evaluation_done) struct evaluation e = {.req = req, .clock = clock, .model = m};
+    _cleanup_(freep) bool *is_source = xcalloc((size_t)m->n_hosts, sizeof *is_source);
+    char why[FIT_TEXT_MAX];
+    bool triggered = false;
+    return evaluation_load(&e, &err) == 0 && hook_trigger(&e.hooks, &triggered, why, &err) == 0 &&
+           triggered && e.policy.has[HOOK_SOURCES] &&
+           hook_sources(&e.hooks, is_source, &err) == 0 && is_source[TRIAL_FROM];
+}
+
 int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, json_t **ret,
                  struct err *err)
 {
@@ -122,6 +142,10 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
                 req->policy_name));
     json_t *manifest = policy_manifest(&e.policy);
     json_object_set_new(manifest, "parameters", policy_parameters(&e.policy));
+    if (strcmp(e.policy.class, "drain") == 0)
+        json_object_set_new(manifest, "empties_draining_hosts",
+                            json_boolean(takes_source(&with, clock, HOST_DRAINING) &&
+                                         !takes_source(&with, clock, HOST_UP)));
     *ret = json_pack("{s:o, s:O}", "manifest", manifest, "warnings", warnings);
     return 0;
 }
