@@ -4,7 +4,6 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/constraints/fit.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -33,68 +32,6 @@ json_t *shut_off_of_records(const json_t *records)
     for (size_t i = 0; i < json_array_size(records); i++)
         json_array_extend(list, json_object_get(json_array_get(records, i), "shut_off"));
     return list;
-}
-
-/* ---- where to ---- */
-
-static bool rules_allow(const struct model *m, int vm, int host, struct fit_refusal *why)
-{
-    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
-        bool member = false, named = false;
-        if (!r->must || (r->type != RULE_RUN_ON && r->type != RULE_NOT_ON))
-            continue;
-        for (int i = 0; i < r->n_vms; i++)
-            member = member || r->vms[i] == vm;
-        for (int i = 0; i < r->n_hosts; i++)
-            named = named || r->hosts[i] == host;
-        if (member && named == (r->type == RULE_NOT_ON)) {
-            fit_refuse(why, FIT_RULE, "placement rule %s forbids the VM on %s", r->name,
-                       m->hosts[host].name);
-            return false;
-        }
-    }
-    return true;
-}
-
-/* [host] memory that is not allocated to VMs; to be freed. */
-static int64_t *free_memory(const struct model *m)
-{
-    int64_t *mib = xcalloc((size_t)m->n_hosts + 1, sizeof *mib);
-    for (int h = 0; h < m->n_hosts; h++)
-        mib[h] = MAX(host_memory_for_vms_mib(&m->hosts[h]), 0);
-    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++)
-        if (vm->host != MODEL_NONE && vm_takes_resources(vm))
-            mib[vm->host] -= MAX(vm->memory_mib, 0);
-    return mib;
-}
-
-/* The host with the most free memory is the likeliest to be able to start the VM later. */
-void shut_off_place(const struct model *m, const struct drain_hosts *hosts, json_t *list)
-{
-    _cleanup_(freep) int64_t *mib = free_memory(m);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *o = json_array_get(list, i);
-        struct fit_refusal why;
-        struct err line;
-        int vm = model_find_vm(m, text_or(o, "uuid", "")), best = MODEL_NONE;
-        err_set(&line, ERR_CONFLICT, "there is no other host");
-        for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
-            if (drain_names(hosts, m->hosts[h].name) || m->hosts[h].state != HOST_UP)
-                continue;
-            if (fit_offline(m, vm, h, &why) != FIT_OK || !rules_allow(m, vm, h, &why)) {
-                _cleanup_(freep) char *text = fit_sentence(fit_code_name(why.code), &why);
-                err_set(&line, ERR_CONFLICT, "%s", text);
-            } else if (best == MODEL_NONE || mib[h] > mib[best]) {
-                best = h;
-            }
-        }
-        if (best == MODEL_NONE) {
-            json_object_set_new(o, "message", json_string(line.msg));
-            continue;
-        }
-        json_object_set_new(o, "to", json_string(m->hosts[best].name));
-        mib[best] -= MAX(m->vms[vm].memory_mib, 0);
-    }
 }
 
 /* ---- for people ---- */

@@ -5,7 +5,6 @@
 
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/orders/drain.h"
-#include "planner/core/model/model.h"
 
 /* Every list below is [{"vm", "uuid", "host", "autostart"}]. Results are new references. */
 
@@ -13,9 +12,6 @@
 json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts);
 /* Of the hosts' records in /v1/maintenance. */
 json_t *shut_off_of_records(const json_t *records);
-
-/* Adds to each VM either "to", the host that is to take it, or "message", why no host can. */
-void shut_off_place(const struct model *m, const struct drain_hosts *hosts, json_t *list);
 
 /* Says which VMs stay and which move. Prints nothing for an empty list. */
 void shut_off_print(FILE *to, const json_t *list);

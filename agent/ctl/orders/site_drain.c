@@ -60,22 +60,15 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
 {
     _cleanup_json_ json_t *snapshot = NULL;
     const char *site = text_or(order, "site", ""), *to_site = text_or(order, "to_site", "");
-    _cleanup_(freep) char *path = site_is_name(site) && site_is_name(to_site)
-                                      ? xasprintf("/v1/snapshot?site=%s&to_site=%s", site, to_site)
-                                      : xstrdup("/v1/snapshot");
+    bool checks_tag = text_at(order, "type") != NULL && text_at(order, "together") != NULL;
+    const char *path = checks_tag ? "/v1/snapshot?fields=hosts,vms" : "/v1/snapshot?fields=hosts";
     if (cli_call(cli, path, NULL, &snapshot, err) < 0 ||
         put_hosts(snapshot, site, order, "hosts", err) < 0 ||
         put_hosts(snapshot, to_site, order, "to_hosts", err) < 0)
         return -(int)err->code;
-    if (text_at(order, "type") != NULL && text_at(order, "together") != NULL &&
-        check_tag(snapshot, text_at(order, "together"), err) < 0)
+    if (checks_tag && check_tag(snapshot, text_at(order, "together"), err) < 0)
         return -(int)err->code;
-    _cleanup_json_ json_t *command = json_copy(order);
-    json_object_set(command, "refusals", json_object_get(snapshot, "site_refusals"));
-    json_object_del(snapshot, "site_refusals");
-    if (site_forecast(snapshot, command, ret, err) < 0)
-        return -(int)err->code;
-    return with_shut_off ? site_place_shut_off(snapshot, *ret, err) : 0;
+    return site_forecast(cli, order, with_shut_off, ret, err);
 }
 
 static int not_drained(const char *site, struct err *err)

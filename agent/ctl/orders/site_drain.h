@@ -31,15 +31,14 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
  * Only a report has "migrations", and in its moves "uuid" and, after a rollback, "rolled_back_by".
  */
 
-/* order: the command of agent/core/orders/site_drain.h. */
-int site_forecast(const json_t *snapshot, const json_t *order, json_t **ret, struct err *err);
+/* order: the command of agent/core/orders/site_drain.h. With with_shut_off, the shut-off VMs that
+ * get a host in the new site are in the forecast's "shut_off" instead of its "blocked". */
+int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json_t **ret,
+                  struct err *err);
 /* remaining: the forecast for the VMs that have not moved yet. */
 int site_report(const struct cli *cli, const json_t *remaining, json_t **ret, struct err *err);
 
-/* Chooses hosts of the new site for the VMs that are shut off, and moves those that have one from
- * the forecast's "blocked" to its "shut_off". */
-int site_place_shut_off(const json_t *snapshot, json_t *forecast, struct err *err);
-/* Requests their offline migrations. With --wait, also waits for them. */
+/* Requests the offline migrations of a forecast's "shut_off". With --wait, also waits for them. */
 int site_move_shut_off(const struct cli *cli, const struct signer *signer,
                        const struct sign_args *sign, const struct wait_args *wait, json_t *list,
                        FILE *to, struct err *err);

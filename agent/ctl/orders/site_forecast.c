@@ -1,16 +1,9 @@
 /* site_forecast.c - builds the forecast and the report of a site drain. */
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/orders/site_drain.h"
-#include "agent/ctl/orders/snapshot_model.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/model/site_map.h"
-#include "planner/core/model/sites.h"
-#include "planner/core/planner.h"
 #include "planner/core/site_waves.h"
-#include "proto/base/shell.h"
 #include "proto/canon.h"
-
-/* The leader verifies a wave and plans the next one within this time. */
-#define BETWEEN_WAVES_MS 1500
 
 static json_t *number_or_null(int64_t value)
 {
@@ -46,171 +39,13 @@ static void put_totals(json_t *doc, const char *key)
 
 /* ---- the forecast ---- */
 
-/* Advances *now to the end of the wave. */
-static json_t *wave_json(const struct model *m, const struct planner_result *wave, msec *now)
+int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json_t **ret,
+                  struct err *err)
 {
-    json_t *moves = json_array();
-    json_t *o = json_pack("{s:o, s:o}", "starts_at", canon_time((uint64_t)*now), "moves", moves);
-    for (int i = 0; i < wave->n_actions; i++) {
-        const struct planner_action *a = &wave->actions[i];
-        json_array_append_new(
-            moves, json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(&m->vms[a->vm]), "from",
-                             m->hosts[a->from].name, "to", m->hosts[a->to].name, "predicted",
-                             figures(a->estimate.mib, a->estimate.ms, a->estimate.downtime_ms)));
-    }
-    *now = sat_add(*now, sat_add(wave->makespan_ms, BETWEEN_WAVES_MS));
-    return o;
-}
-
-/* Between sites, a mapping is the usual remedy for a missing network or pool. */
-static char *remedy_of(const struct fit_refusal *why, const json_t *order)
-{
-    char *remedy = text_label(why->relax, sizeof why->relax);
-    if (why->code != FIT_NETWORK && why->code != FIT_DISK_NO_POOL)
-        return remedy;
-    const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
-    char *longer =
-        xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
-                  SHELL("skein config set links.%s.%s.%ss OLD=NEW", text_or(order, "site", "?"),
-                        text_or(order, "to_site", "?"), kind));
-    free(remedy);
-    return longer;
-}
-
-static json_t *blocked_json(const struct model *m, const struct site_waves *waves,
-                            const json_t *order)
-{
-    json_t *list = json_array();
-    for (int v = 0; v < m->n_vms; v++) {
-        const struct fit_refusal *why = site_waves_obstacle(waves, v);
-        if (why == NULL)
-            continue;
-        bool is_temporary = refusal_get(why->code)->lasts == PASSES &&
-                            why->code != FIT_VM_NOT_RUNNING && why->code != FIT_GROUP_STAYS &&
-                            why->code != FIT_DEADLINE;
-        _cleanup_(freep) char *message = text_label(why->message, sizeof why->message);
-        _cleanup_(freep) char *remedy = remedy_of(why, order);
-        json_array_append_new(
-            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "vm", vm_label(&m->vms[v]), "host",
-                            m->hosts[m->vms[v].host].name, "code", fit_code_name(why->code),
-                            "message", message, "remedy", remedy, "temporary", is_temporary));
-    }
-    return list;
-}
-
-static const char *site_of_hosts(const struct model *m, const json_t *names)
-{
-    return m->hosts[model_find_host(m, json_string_value(json_array_get(names, 0)))].site;
-}
-
-static json_t *link_json(const struct model_link *link)
-{
-    return link == NULL ? json_null()
-                        : json_pack("{s:o, s:s?}", "mbps", number_or_null(link->mbps), "windows",
-                                    link->windows);
-}
-
-static bool has_string(const struct model_strings *list, const char *text)
-{
-    for (int i = 0; i < list->n; i++)
-        if (strcmp(list->items[i], text) == 0)
-            return true;
-    return false;
-}
-
-/* The persistent definition can name further networks. */
-static bool uses_network(const struct model_vm *vm, const char *name)
-{
-    for (int i = 0; i < vm->n_needs; i++)
-        if (strcmp(vm->needs[i].kind, "network") == 0 &&
-            strcmp(vm->needs[i].offer + strlen("network:"), name) == 0)
-            return true;
-    return has_string(&vm->networks, name);
-}
-
-static const char *pool_in_directory(const struct model_host *h, const char *directory)
-{
-    const struct site_map_host host = {h->name, h->offers.items, (size_t)h->offers.n};
-    for (int i = 0; i < h->n_storage; i++) {
-        const char *found = site_map_directory_of(&host, h->storage[i].name);
-        if (found != NULL && strcmp(found, directory) == 0)
-            return h->storage[i].name;
-    }
-    return NULL;
-}
-
-/* The number of the site's VMs that use a name, including the VMs that cannot move. The snapshot
- * does not show which VMs have disks in a directory without a pool. */
-static int64_t count_users(const struct model *m, const char *site, enum site_map_kind kind,
-                           const char *name)
-{
-    int64_t n = 0;
-    for (int v = 0; v < m->n_vms; v++) {
-        const struct model_vm *vm = &m->vms[v];
-        if (vm->host == MODEL_NONE || m->hosts[vm->host].site != site)
-            continue;
-        const char *used = kind == SITE_MAP_POOLS && name[0] == '/'
-                               ? pool_in_directory(&m->hosts[vm->host], name)
-                               : name;
-        if (used == NULL)
-            return QUANTITY_UNKNOWN;
-        n += kind == SITE_MAP_NETWORKS ? uses_network(vm, used) : has_string(&vm->storage, used);
-    }
-    return n;
-}
-
-static json_t *mappings_json(const struct model *m, const struct model_link *link, const char *site)
-{
-    json_t *list = json_array();
-    if (link == NULL)
-        return list;
-
-    const struct {
-        enum site_map_kind kind;
-        const char *name, *rules;
-    } settings[] = {{SITE_MAP_NETWORKS, "network", link->networks},
-                    {SITE_MAP_POOLS, "pool", link->pools},
-                    {SITE_MAP_REPLICATED, "replicated", link->replicated}};
-
-    char a[SITE_MAP_NAME_SIZE], b[SITE_MAP_NAME_SIZE];
-    const char *from = link->a == site ? a : b, *to = link->a == site ? b : a;
-    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-        for (const char *at = settings[i].rules; site_map_next(&at, a, b);)
-            json_array_append_new(
-                list,
-                json_pack("{s:s, s:s, s:s, s:o}", "kind", settings[i].name, "from", from, "to", to,
-                          "vms", number_or_null(count_users(m, site, settings[i].kind, from))));
-    return list;
-}
-
-int site_forecast(const json_t *snapshot, const json_t *order, json_t **ret, struct err *err)
-{
-    _cleanup_(model_freep) struct model *m = NULL;
-    if (snapshot_model(snapshot, &m, err) < 0)
+    json_t *request = json_pack("{s:s, s:o, s:b}", "kind", "wave", "order", json_copy(order),
+                                "shut_off", with_shut_off);
+    if (preview_ask(cli, request, ret, err) < 0)
         return -(int)err->code;
-    _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, order);
-    _cleanup_json_ json_t *list = json_array();
-    msec end = m->taken_at;
-    for (msec now = m->taken_at; now != QUANTITY_UNKNOWN;) {
-        _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
-        msec retry_at;
-        if (site_waves_next(waves, now, &wave, &retry_at, err) < 0)
-            return -(int)err->code;
-        if (wave == NULL) {
-            now = retry_at;
-            continue;
-        }
-        json_array_append_new(list, wave_json(m, wave, &now));
-        end = now;
-    }
-    const char *site = site_of_hosts(m, json_at(order, "hosts"));
-    const struct model_link *link =
-        site_link(m, site, site_of_hosts(m, json_at(order, "to_hosts")));
-    *ret = json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:o}", "kind", "forecast", "site",
-                     text_at(order, "site"), "to_site", text_at(order, "to_site"), "at",
-                     canon_time((uint64_t)m->taken_at), "ends_at", canon_time((uint64_t)end),
-                     "link", link_json(link), "mappings", mappings_json(m, link, site), "waves",
-                     list, "blocked", blocked_json(m, waves, order));
     put_totals(*ret, "predicted");
     return 0;
 }
