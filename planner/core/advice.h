@@ -7,10 +7,12 @@
 #include <jansson.h>
 
 #include "planner/core/constraints/problem.h"
+#include "planner/core/plan_request.h"
 
 struct advice_hooks {
-    /* Plan the drain of this host, whose state is draining for the time of the call. */
-    int (*drain)(struct model *m, int host, struct planner_result **ret, struct err *err);
+    /* Returns the outcome of a planning request of the kind "drain" or "restart". */
+    int (*plan)(const struct model *m, const struct plan_request *request, json_t **ret,
+                struct err *err);
     void (*progress)(size_t done, size_t of); /* NULL: none */
 };
 

@@ -8,9 +8,9 @@
 #include "planner/core/advice.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/plan/predict.h"
-#include "planner/core/planner.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* Up to this many hosts, the planner examines all of them. */
 #define ALL_PLANNED_HOSTS 24
@@ -139,58 +139,45 @@ static void assess_all_greedily(struct assessment *a)
 
 /* ---- full plans ---- */
 
-/* A refusal that leaves a VM of this host where it is, whatever the destination. */
-static bool leaves_behind(const struct model *m, const struct planner_refusal *r, int host)
-{
-    return r->vm != MODEL_NONE && r->host == MODEL_NONE && m->vms[r->vm].host == host;
-}
-
-static json_t *left_out(const struct model *m, const struct planner_result *r, int host,
-                        int64_t *ret_mib)
+/* The names of the VMs in an outcome's list. *ret_mib is their memory. */
+static json_t *names_of(const struct model *m, const json_t *list, int64_t *ret_mib)
 {
     json_t *names = json_array();
     *ret_mib = 0;
-    for (const struct planner_refusal *one = r->refusals; one < r->refusals + r->n_refusals;
-         one++) {
-        if (!leaves_behind(m, one, host))
-            continue;
-        json_array_append_new(names, json_string(vm_label(&m->vms[one->vm])));
-        *ret_mib = sat_add(*ret_mib, known_or_zero(m->vms[one->vm].memory_mib));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+        int vm = model_find_vm(m, text_or(item, "uuid", text_at(item, "vm")));
+        json_array_append(names, json_object_get(item, "vm"));
+        if (vm >= 0)
+            *ret_mib = sat_add(*ret_mib, known_or_zero(m->vms[vm].memory_mib));
     }
     return names;
 }
 
 static int assess_by_plans(struct assessment *a, int host, struct err *err)
 {
-    struct model *m = a->m;
-    _cleanup_(planner_result_freep) struct planner_result *restart = NULL, *drain = NULL;
-    const struct planner_problem p = {.model = m,
-                                      .mode = PLANNER_RESTART,
-                                      .now = m->taken_at,
-                                      .override_holds = true,
-                                      .sources = &host,
-                                      .n_sources = 1,
-                                      .seed = m->seed};
+    const struct model *m = a->m;
+    _cleanup_json_ json_t *hosts = json_pack("[s]", m->hosts[host].name), *restart = NULL,
+                          *drain = NULL;
+    const struct plan_request failure = {.kind = PLAN_KIND_RESTART, .hosts = hosts};
+    const struct plan_request works = {.kind = PLAN_KIND_DRAIN, .hosts = hosts};
     int64_t mib;
-    m->hosts[host].state = HOST_DRAINING; /* VMs may leave it; none comes */
-    int rc = planner_run(&p, &restart, err);
-    if (rc == 0)
-        rc = a->hooks->drain(m, host, &drain, err);
-    m->hosts[host].state = HOST_UP;
-    if (rc < 0)
-        return rc;
-    json_t *lost = left_out(m, restart, host, &mib);
+    if (a->hooks->plan(m, &failure, &restart, err) < 0 ||
+        a->hooks->plan(m, &works, &drain, err) < 0)
+        return -(int)err->code;
+    json_t *lost = names_of(m, json_object_get(restart, "shortfalls"), &mib);
+    json_t *blocked = json_object_get(drain, "blocked");
     set_loss(host_json(a, host), lost, mib);
-    int moves = 0;
-    for (int i = 0; i < drain->n_actions; i++)
-        moves += drain->actions[i].type == PLAN_MIGRATE;
-    set_works(host_json(a, host), moves, drain->makespan_ms, left_out(m, drain, host, &mib));
+    set_works(host_json(a, host), (int)json_array_size(json_object_get(drain, "moves")),
+              number_at(drain, "ms"), names_of(m, blocked, &mib));
     json_object_del(host_json(a, host), "estimated");
     json_array_clear(a->stuck[host]);
-    for (const struct planner_refusal *r = drain->refusals; r < drain->refusals + drain->n_refusals;
-         r++)
-        if (leaves_behind(m, r, host))
-            json_array_append_new(a->stuck[host], stuck_json(m, r->vm, r->code, &r->why));
+    for (size_t i = 0; i < json_array_size(blocked); i++) {
+        json_t *vm = json_array_get(blocked, i);
+        json_object_del(vm, "uuid");
+        json_object_del(vm, "fallback");
+        json_array_append(a->stuck[host], vm);
+    }
     return 0;
 }
 

@@ -47,11 +47,6 @@ struct request_header {
 
 /* The answer is a uint64_t of its length, then that many bytes of JSON. */
 
-/* The request's numbers with defaults filled in. */
-void worker_limits_default(struct worker_limits *l);
-/* Limits are given for a small fleet. Each 4 MiB of snapshot, about 1,000 hosts, adds to them. */
-void worker_limits_scale(struct worker_limits *l, size_t snapshot_len);
-
 /* Parent's side: is this answer well-formed? Fills *ret, or says what the worker reported. */
 int reply_parse(const char *text, size_t len, enum worker_task task, struct worker_result *ret,
                 struct err *err);

@@ -148,7 +148,7 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
 static int evaluate_all(const struct options *o, const struct survey_input *in, json_t **ret,
                         struct err *err)
 {
-    const struct advice_hooks hooks = {.drain = survey_drain, .progress = show_assessed};
+    const struct advice_hooks hooks = {.plan = survey_plan, .progress = show_assessed};
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
     int rc;
     show_stage("Simulating host failures and drains");

@@ -4,8 +4,7 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/lower.h"
-#include "planner/worker/evaluate/evaluate.h"
-#include "planner/worker/request.h"
+#include "planner/worker/plan/planning.h"
 #include "planner/worker/worker.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -29,44 +28,36 @@ static int run_in_worker(const char *path, const struct survey_input *in, json_t
     return rc;
 }
 
-/* Shipped policies are trusted, so they run in this process and share one parsed snapshot. The
- * snapshot's guards are not trusted, and are left out. Either result may be NULL. */
-static int run_here(const char *name, const struct model *m, size_t snapshot_len, json_t **ret_body,
-                    struct planner_result **ret_result, struct err *err)
-{
-    struct model unguarded = *m;
-    struct worker_request req = {.task = WORKER_PLAN, .policy_name = name, .power = true};
-    unguarded.guards_json = NULL;
-    req.policy = shipped_policy(name, &req.policy_len);
-    worker_limits_default(&req.limits);
-    worker_limits_scale(&req.limits, snapshot_len);
-    _cleanup_(evaluation_done) struct evaluation e = {.req = &req, .model = &unguarded};
-    int rc = evaluation_run(&e, err);
-    if (rc == 0 && ret_body != NULL)
-        rc = evaluation_body(&e, ret_body, err);
-    if (rc == 0 && ret_result != NULL)
-        *ret_result = TAKE_PTR(e.result);
-    return rc;
-}
-
-/* A snapshot with guards comes from a cluster, and needs the confined worker. */
+/* Shipped policies are trusted, so they run in this process and share one parsed snapshot. A
+ * snapshot with guards comes from a cluster, and needs the confined worker. */
 static int run_shipped(const char *name, const struct survey_input *in, json_t **ret_body,
                        struct err *err)
 {
-    return in->model->guards_json != NULL ? run_in_worker(name, in, ret_body, err)
-                                          : run_here(name, in->model, in->len, ret_body, NULL, err);
+    const struct plan_request request = {.kind = PLAN_KIND_POLICY};
+    _cleanup_json_ json_t *answer = NULL;
+    if (in->model->guards_json != NULL)
+        return run_in_worker(name, in, ret_body, err);
+    if (planning_run_shipped(&request, name, in->model, in->len, &answer, err) < 0)
+        return -(int)err->code;
+    *ret_body = json_incref(json_object_get(answer, "body"));
+    return 0;
 }
 
-int survey_drain(struct model *m, int host, struct planner_result **ret, struct err *err)
+int survey_plan(const struct model *m, const struct plan_request *request, json_t **ret,
+                struct err *err)
 {
     struct model only = *m;
+    _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) struct model_host *hosts =
         xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
     only.hosts = hosts;
     for (int h = 0; h < m->n_hosts; h++) /* drains that are under way are not part of it */
-        if (h != host && (hosts[h].state == HOST_DRAINING || hosts[h].state == HOST_MAINTENANCE))
+        if (hosts[h].state == HOST_DRAINING || hosts[h].state == HOST_MAINTENANCE)
             hosts[h].state = HOST_CORDONED;
-    return run_here("maintenance_drain", &only, 0, NULL, ret, err);
+    if (planning_run_shipped(request, "maintenance_drain", &only, 0, &answer, err) < 0)
+        return -(int)err->code;
+    *ret = json_incref(json_object_get(answer, "notes"));
+    return 0;
 }
 
 /* ---- a plan as advice ---- */

@@ -8,6 +8,7 @@
 #include <jansson.h>
 
 #include "planner/core/constraints/problem.h"
+#include "planner/core/plan_request.h"
 
 /* Of a host whose power curve is not known. The survey says if it uses this. */
 #define SURVEY_IDLE_WATTS 120
@@ -32,7 +33,8 @@ int survey_balance(const struct survey_input *in, json_t **ret, struct err *err)
  * know about voters and standby to what an installation would have. */
 int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
 
-/* The plan of the shipped policy maintenance_drain; for advice_hooks.drain. */
-int survey_drain(struct model *m, int host, struct planner_result **ret, struct err *err);
+/* Plans with the shipped policy maintenance_drain; for advice_hooks.plan. */
+int survey_plan(const struct model *m, const struct plan_request *request, json_t **ret,
+                struct err *err);
 
 #endif

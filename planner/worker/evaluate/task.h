@@ -20,6 +20,11 @@ struct worker_limits {
     size_t reply_bytes; /* largest answer; default 8 MiB */
 };
 
+/* The request's numbers with defaults filled in. */
+void worker_limits_default(struct worker_limits *l);
+/* Limits are given for a small fleet. Each 4 MiB of snapshot, about 1,000 hosts, adds to them. */
+void worker_limits_scale(struct worker_limits *l, size_t snapshot_len);
+
 enum worker_task {
     WORKER_PLAN,     /* evaluate: snapshot and policy -> plan body */
     WORKER_CHECK,    /* load the policy only and describe it; no snapshot */

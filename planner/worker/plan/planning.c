@@ -1,3 +1,4 @@
+#include "planner/core/model/shipped.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -11,6 +12,18 @@ int planning_run(const struct planning *p, json_t **ret, struct err *err)
         [PLAN_KIND_RESTART] = planning_restart,
     };
     return kinds[p->request->kind](p, ret, err);
+}
+
+int planning_run_shipped(const struct plan_request *request, const char *policy,
+                         const struct model *m, size_t snapshot_len, json_t **ret, struct err *err)
+{
+    struct model unguarded = *m;
+    struct worker_request task = {.policy_name = policy, .power = true};
+    unguarded.guards_json = NULL;
+    task.policy = shipped_policy(policy, &task.policy_len);
+    worker_limits_default(&task.limits);
+    worker_limits_scale(&task.limits, snapshot_len);
+    return planning_run(&(struct planning){request, &task, &unguarded, NULL}, ret, err);
 }
 
 msec planning_now(const struct planning *p)

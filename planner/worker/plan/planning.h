@@ -16,9 +16,12 @@ struct planning {
 
 /* *ret is a new reference to an object with the members of struct worker_result. "body" is the plan
  * if there is one to store. For every kind but "policy", "notes" is the outcome, which
- * planning_priv.h describes.
- *
- * Outside a worker process, only a shipped policy may run, on a snapshot without guards. */
+ * planning_priv.h describes. */
 int planning_run(const struct planning *p, json_t **ret, struct err *err);
+
+/* Runs the request in this process, with the shipped policy of this name. The snapshot's guards are
+ * not trusted, and are left out. The limits grow with snapshot_len. */
+int planning_run_shipped(const struct plan_request *request, const char *policy,
+                         const struct model *m, size_t snapshot_len, json_t **ret, struct err *err);
 
 #endif

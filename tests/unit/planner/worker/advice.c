@@ -2,7 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/core/advice.h"
-#include "planner/core/planner.h"
+#include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
 /* Two hosts of 16 GiB: what runs on hv1 fits on hv2 but for the database. */
@@ -25,11 +25,13 @@ static const char two[] =
     "2048, "
     "\"networks\": [\"br0\"]}]}";
 
-static int drain(struct model *m, int host, struct planner_result **ret, struct err *err)
+static int plan(const struct model *m, const struct plan_request *request, json_t **ret,
+                struct err *err)
 {
-    const struct planner_problem p = {
-        .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &host, .n_sources = 1};
-    return planner_run(&p, ret, err);
+    _cleanup_json_ json_t *answer = NULL;
+    int rc = planning_run_shipped(request, "maintenance_drain", m, 0, &answer, err);
+    *ret = json_incref(json_object_get(answer, "notes"));
+    return rc;
 }
 
 static json_t *advice_of(const char *snapshot)
@@ -38,7 +40,7 @@ static json_t *advice_of(const char *snapshot)
     _cleanup_(model_freep) struct model *m = NULL;
     json_t *advice = NULL;
     assert_ok(model_parse(snapshot, strlen(snapshot), &m, &err), &err);
-    assert_ok(advice_make(m, &(struct advice_hooks){.drain = drain}, &advice, &err), &err);
+    assert_ok(advice_make(m, &(struct advice_hooks){.plan = plan}, &advice, &err), &err);
     return advice;
 }
 
