@@ -10,6 +10,7 @@
 #include "proto/canon.h"
 
 #define OLD_DRAIN_POLICY "maintenance_drain" /* an old leader knows no other */
+#define REQUEST_BYTES_MAX (256u << 10)       /* safely below the limit of POST /v1/previews */
 
 /* An old leader returns the refusals of a site drain together with the snapshot. */
 static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size_t *ret_len,
@@ -75,6 +76,8 @@ int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "a name is not valid UTF-8 text");
     _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT);
+    if (strlen(body) > REQUEST_BYTES_MAX)
+        return plan_locally(cli, doc, ret, err);
     for (bool is_first = true;; is_first = false) {
         _cleanup_json_ json_t *answer = NULL;
         int rc = cli_call(cli, "/v1/previews", body, &answer, err);

@@ -9,7 +9,8 @@
  * which is NULL if json_pack() has refused a name.
  *
  * An agent of version 0.3.0 or older has no previews. The same request then runs in a worker on
- * this machine, with the cluster's snapshot and drain policy. */
+ * this machine, with the cluster's snapshot and drain policy. So does a request that is too large
+ * for the API. */
 int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
 
 #endif

@@ -1,5 +1,6 @@
 /* skein ha status: which VMs are protected, and what stands in the way of a restart. */
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
@@ -256,13 +257,24 @@ static void print_vms(const json_t *list, const char *host)
     }
 }
 
+/* For which failed hosts would the protected VMs find no other host? */
 static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
 {
-    _cleanup_json_ json_t *snapshot = NULL;
-    if (!json_is_true(json_object_get(ha, "enabled")))
+    const json_t *vms = json_object_get(ha, "vms");
+    json_t *capacity = NULL;
+    if (!flag_at(ha, "enabled"))
         return 0;
-    int rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err);
-    return rc < 0 ? rc : ha_add_capacity(ha, snapshot, err);
+    json_t *uuids = json_array();
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const json_t *vm = json_array_get(vms, i);
+        if (flag_at(vm, "protected") && strcmp(text_or(vm, "availability", ""), "stopped") != 0)
+            json_array_append(uuids, json_object_get(vm, "uuid"));
+    }
+    if (preview_ask(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity, err) <
+        0)
+        return -(int)err->code;
+    json_object_set_new(ha, "capacity", capacity);
+    return 0;
 }
 
 /* A host without VMs may be missing from the inventory, and a removed host may still be in it. */

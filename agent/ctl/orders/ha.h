@@ -10,9 +10,6 @@ int cmd_ha_status(int argc, char **argv);
 /* GET /v1/ha, for one host or for all (NULL). The text is not escaped for a terminal. */
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err);
 
-/* Adds "capacity" to the answer of GET /v1/ha: for which failed hosts would protected VMs find no
- * other host? snapshot is changed. */
-int ha_add_capacity(json_t *ha, json_t *snapshot, struct err *err);
 /* Since when a lost host in the result of ha_fetch() has been unreachable. To be freed. */
 char *ha_lost_since_text(const json_t *host);
 /* The options of skein ha enable that are in force, from the result of ha_fetch(). To be freed. */
