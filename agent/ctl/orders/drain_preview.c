@@ -2,6 +2,7 @@
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
+#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -125,6 +126,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     print_moving(to, preview);
     if (full)
         print_moves(to, moves);
+    plan_print_limit(to, preview, "");
     print_sum(to, preview);
     json_array_foreach(blocked, i, one)
     {

@@ -96,6 +96,17 @@ void plan_print_rules(FILE *to, const json_t *body, const char *indent)
     }
 }
 
+void plan_print_limit(FILE *to, const json_t *body, const char *indent)
+{
+    static const char *const limits[][2] = {
+        {"effort", "its limit of operations, so a better plan may exist"},
+        {"pairs", "the limit of calls to filter and score, so a better plan may exist"},
+        {"clock", "a time limit, so another run may give a different plan"}};
+    for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
+        if (strcmp(text_or(body, "stopped_by", ""), limits[i][0]) == 0)
+            fprintf(to, "%sthe search stopped at %s\n", indent, limits[i][1]);
+}
+
 void plan_print(FILE *to, const struct plan_doc *plan)
 {
     struct buf line = {0};
@@ -112,6 +123,7 @@ void plan_print(FILE *to, const struct plan_doc *plan)
         print_action(to, plan->body, &plan->actions[i], (size_t)(i - first));
     }
     plan_print_rules(to, plan->body, "  ");
+    plan_print_limit(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");
     if (json_array_size(refused) > 0)
         fprintf(to, "  refused\n");

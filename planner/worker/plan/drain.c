@@ -185,9 +185,9 @@ int planning_drain(const struct planning *p, json_t **ret, struct err *err)
     if (p->request->shut_off)
         planning_place_shut_off(m, NULL, &d.e, shut_off);
     *ret = planning_outcome(json_pack(
-        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "policy", d.e.policy.name, "hosts",
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_moves_json(m, r),
         "wakes", drain_wakes(&d), "blocked", drain_blocked(p->request, &d), "shut_off", shut_off,
-        "ms", (json_int_t)r->makespan_ms));
+        "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by));
     return 0;
 }

@@ -14,7 +14,8 @@ planning_kind planning_policy;
 /* Without a plan, the outcome can also have "refused": [{"code", "message", "relax"}]. */
 planning_kind planning_moves;
 planning_kind planning_drill;
-/* {"policy", "ms", "hosts": [{"host", "vms"}], "moving": [{"vm", "from", "to", "arrives"}],
+/* {"policy", "ms", "stopped_by", "hosts": [{"host", "vms"}],
+ *  "moving": [{"vm", "from", "to", "arrives"}],
  *  "moves": as planning_moves_json(), "wakes": [HOST], "shut_off": as planning_shut_off(),
  *  "blocked": [{"vm", "uuid", "host", "code", "message", "relax", "fallback"}]} */
 planning_kind planning_drain;

@@ -6,6 +6,7 @@
 #include "planner/worker/plan/planning.h"
 #include "planner/worker/request.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tests/lib/clusters.h"
 
 #define SNAPSHOTS 500
@@ -16,6 +17,7 @@ struct trial {
     struct cluster cluster;
     json_t *snapshot;
     char *policy, *params;
+    int64_t pairs; /* 0: the default limit */
 };
 
 /* A drain policy with a random choice of the hooks that can change a plan. */
@@ -80,7 +82,7 @@ static json_t *answer(const struct trial *t, json_t *doc)
                                   .params = t->params,
                                   .power = true,
                                   .effort = 3000, /* keeps the test quick */
-                                  .limits.lua_ms = 60000};
+                                  .limits = {.lua_ms = 60000, .pairs = t->pairs}};
     _cleanup_(model_freep) struct model *m = NULL;
     _cleanup_(freep) char *text = json_dumps(t->snapshot, JSON_REAL_PRECISION(12));
     struct plan_request request;
@@ -251,6 +253,38 @@ static void a_migration_does_what_its_preview_shows(void **state _unused_)
     assert_true(moves > SNAPSHOTS / 10);
 }
 
+/* The two VMs of h0 must move together, which the search cannot find with one answer. */
+static void a_plan_names_the_limit_that_cut_it_short(void **state _unused_)
+{
+    _cleanup_(trial_done) struct trial t = {
+        .pairs = 1,
+        .policy = xstrdup("local P = policy { name = 'own', api = 1, goal = 'drain' }\n"
+                          "function P.sources(c) return { c:host('h0') } end\n"
+                          "function P.trigger(c) return true end\n"
+                          "function P.filter(c, vm, host) return true end\nreturn P\n"),
+        .snapshot =
+            json_pack("{s:s, s:s, s:[], s:[], s:[{s:s, s:s, s:[s, s]}]}", "schema",
+                      "skein.snapshot/1", "taken_at", "2026-11-22T01:30:00Z", "hosts", "vms",
+                      "rules", "name", "pair", "type", "affinity", "vms", "v0", "v1")};
+    for (int i = 0; i < 2; i++) {
+        json_array_append_new(json_object_get(t.snapshot, "hosts"),
+                              json_pack("{s:o, s:s, s:{s:i}, s:{s:i}}", "name",
+                                        json_sprintf("h%d", i), "state", "up", "cpu", "cores", 8,
+                                        "memory", "total_mib", 8192));
+        json_array_append_new(json_object_get(t.snapshot, "vms"),
+                              json_pack("{s:o, s:s, s:s, s:i, s:i}", "name", json_sprintf("v%d", i),
+                                        "host", "h0", "state", "running", "vcpus", 1, "memory_mib",
+                                        512));
+    }
+    _cleanup_json_ json_t *cut = policy_plan(&t);
+    assert_string_equal(text_at(cut, "body.stopped_by"), "pairs");
+    assert_non_null(strstr(text_at(cut, "body.reason"), "the limit of calls to filter and score"));
+    t.pairs = 0;
+    _cleanup_json_ json_t *whole = policy_plan(&t), *routes = planned_routes(whole);
+    assert_string_equal(text_at(whole, "body.stopped_by"), "done");
+    assert_int_equal(json_array_size(routes), 2);
+}
+
 static void a_malformed_request_names_its_fault(void **state _unused_)
 {
     static const char *const cases[][2] = {
@@ -276,6 +310,7 @@ int main(void)
         cmocka_unit_test(a_rolling_update_begins_as_forecast),
         cmocka_unit_test(a_site_drain_begins_as_forecast),
         cmocka_unit_test(a_migration_does_what_its_preview_shows),
+        cmocka_unit_test(a_plan_names_the_limit_that_cut_it_short),
         cmocka_unit_test(a_malformed_request_names_its_fault),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
