@@ -33,7 +33,8 @@ static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
                                struct worker_request *task)
 {
     struct err ignored;
-    cli_call(cli, "/v1/policies/" OLD_DRAIN_POLICY, NULL, ret_record, &ignored);
+    if (cli != NULL)
+        cli_call(cli, "/v1/policies/" OLD_DRAIN_POLICY, NULL, ret_record, &ignored);
     const char *source = text_at(*ret_record, "active.source");
     task->policy_name = OLD_DRAIN_POLICY ".lua";
     task->policy = source;
@@ -43,7 +44,8 @@ static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
         task->policy = shipped_policy(OLD_DRAIN_POLICY, &task->policy_len);
 }
 
-static int plan_locally(const struct cli *cli, json_t *doc, json_t **ret, struct err *err)
+static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc, json_t **ret,
+                        struct err *err)
 {
     _cleanup_(worker_result_done) struct worker_result result = {0};
     _cleanup_(freep) char *snapshot = NULL, *text = NULL;
@@ -57,9 +59,13 @@ static int plan_locally(const struct cli *cli, json_t *doc, json_t **ret, struct
                                   .power = true,
                                   .limits.run_ms = PLAN_REQUEST_LONG_MS};
     json_object_set_new(doc, "preview", json_true());
-    if (plan_request_read(doc, &request, err) < 0 ||
-        fetch_snapshot(cli, json_object_get(doc, "order"), &snapshot, &task.snapshot_len, err) < 0)
+    if (plan_request_read(doc, &request, err) < 0)
         return -(int)err->code;
+    int rc = known != NULL ? canon_dump(known, &snapshot, &task.snapshot_len, err)
+                           : fetch_snapshot(cli, json_object_get(doc, "order"), &snapshot,
+                                            &task.snapshot_len, err);
+    if (rc < 0)
+        return rc;
     if (plan_request_uses_drain_policy(&request))
         fetch_drain_policy(cli, &record, &task);
     task.snapshot = snapshot;
@@ -72,17 +78,23 @@ static int plan_locally(const struct cli *cli, json_t *doc, json_t **ret, struct
 
 int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
 {
+    return preview_ask_about(cli, NULL, request, ret, err);
+}
+
+int preview_ask_about(const struct cli *cli, const json_t *snapshot, json_t *request, json_t **ret,
+                      struct err *err)
+{
     _cleanup_json_ json_t *doc = request;
     if (doc == NULL)
         return err_set(err, ERR_INVALID, "a name is not valid UTF-8 text");
     _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT);
-    if (strlen(body) > REQUEST_BYTES_MAX)
-        return plan_locally(cli, doc, ret, err);
+    if (cli == NULL || strlen(body) > REQUEST_BYTES_MAX)
+        return plan_locally(cli, snapshot, doc, ret, err);
     for (bool is_first = true;; is_first = false) {
         _cleanup_json_ json_t *answer = NULL;
         int rc = cli_call(cli, "/v1/previews", body, &answer, err);
         if (rc == -ERR_NOT_FOUND && strstr(err->msg, "/v1/previews") != NULL)
-            return plan_locally(cli, doc, ret, err);
+            return plan_locally(cli, snapshot, doc, ret, err);
         if (rc < 0)
             return rc;
         if (!json_is_true(json_object_get(answer, "pending"))) {

@@ -13,4 +13,9 @@
  * for the API. */
 int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
 
+/* The same for a caller that has the cluster's snapshot, which a local worker then uses. If cli is
+ * NULL, no agent is asked, and the drain policy is the shipped one. */
+int preview_ask_about(const struct cli *cli, const json_t *snapshot, json_t *request, json_t **ret,
+                      struct err *err);
+
 #endif

@@ -49,7 +49,7 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
     _cleanup_json_ json_t *snapshot = NULL;
     struct err err = {0};
     if (cli_get(cli, "/v1/snapshot", &snapshot, &err) < 0 ||
-        doctor_add_planners(snapshot, uuid, to, json_object_get(answer, "findings"), &err) < 0)
+        doctor_add_planners(cli, snapshot, uuid, to, json_object_get(answer, "findings"), &err) < 0)
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 

@@ -3,8 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/planner.h"
+#include "planner/core/constraints/problem.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -90,31 +91,27 @@ static void add_rest(const char *why, json_t *findings)
                       "advice", 1));
 }
 
-/* As a person's request, and with its disks copied where they are its host's own: is there room for
- * them? Of a VM that is shut off only the definition would go. */
-static int add_refusals(const struct model *m, const struct planner_move *move, json_t *findings,
-                        struct err *err)
+/* Previews the request of skein migrate, with the VM's local disks copied. Of a VM that is shut
+ * off, only the definition would move. */
+static int add_refusals(const struct cli *cli, const json_t *snapshot, const struct model_vm *vm,
+                        const char *to, json_t *findings, struct err *err)
 {
-    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
-    struct fit_refusal why = {0};
-    struct planner_problem problem = {.model = m,
-                                      .mode = PLANNER_MOVES,
-                                      .now = m->taken_at,
-                                      .override_holds = true,
-                                      .copy_storage = true,
-                                      .moves = move,
-                                      .n_moves = 1,
-                                      .n_plus = QUANTITY_UNKNOWN,
-                                      .seed = m->seed};
-    if (m->vms[move->vm].state == VM_STOPPED) {
-        if (fit_offline(m, move->vm, move->to, &why) != FIT_OK)
-            add(fit_code_name(why.code), &why, findings);
-        return 0;
+    _cleanup_json_ json_t *preview = NULL;
+    json_t *request = json_pack("{s:s, s:[{s:s, s:s}], s:b}", "kind", "moves", "moves", "vm",
+                                vm->id, "to", to, "copy_storage", true);
+    if (vm->state == VM_STOPPED)
+        json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
+    if (preview_ask_about(cli, snapshot, request, &preview, err) < 0)
+        return -(int)err->code;
+    const json_t *refused = json_object_get(preview, "refused");
+    for (size_t i = 0; i < json_array_size(refused); i++) {
+        const json_t *one = json_array_get(refused, i);
+        struct fit_refusal why = {0};
+        snprintf(why.message, sizeof why.message, "%s", text_or(one, "message", ""));
+        snprintf(why.relax, sizeof why.relax, "%s", text_or(one, "relax", ""));
+        add(text_or(one, "code", ""), &why, findings);
     }
-    int rc = planner_run(&problem, &r, err);
-    for (int i = 0; rc == 0 && i < r->n_refusals; i++)
-        add(r->refusals[i].code, &r->refusals[i].why, findings);
-    return rc;
+    return 0;
 }
 
 /* During a backup, a remedy such as copying or flattening a disk could damage the backup. */
@@ -142,8 +139,8 @@ void doctor_rename(json_t *findings)
     }
 }
 
-int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to, json_t *findings,
-                        struct err *err)
+int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
+                        const char *to, json_t *findings, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
     const char *rest;
@@ -158,7 +155,7 @@ int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to
     if (move.vm == MODEL_NONE || move.to == MODEL_NONE)
         return 0;                           /* not known yet */
     m->vms[move.vm].reach = REACH_ANY_SITE; /* as for skein migrate */
-    if ((rc = add_refusals(m, &move, findings, err)) < 0)
+    if ((rc = add_refusals(cli, doc, &m->vms[move.vm], to, findings, err)) < 0)
         return rc;
     add_lacks(m, &move, findings);
     add_rest(rest, findings);

@@ -4,13 +4,13 @@
 
 #include <jansson.h>
 
-#include "proto/base/err.h"
+#include "agent/ctl/common/cli.h"
 
 /* Adds to findings (code, evidence, remedy, advice) what rules, room, people's orders and shared
  * storage forbid, by this skein.snapshot/1. Only what is known counts; a code that is there already
- * is not said twice. */
-int doctor_add_planners(const json_t *snapshot, const char *uuid, const char *to, json_t *findings,
-                        struct err *err);
+ * is not said twice. cli is as in preview_ask_about(). */
+int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
+                        const char *to, json_t *findings, struct err *err);
 
 /* Older agents use former codes: they get today's, and "formerly" says what they were. */
 void doctor_rename(json_t *findings);

@@ -5,6 +5,7 @@
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/model.h"
+#include "planner/worker/worker.h"
 #include "proto/canon.h"
 
 #define VM1 "00000000-0000-4000-8000-000000000001" /* of 4096 MiB, on hv1 */
@@ -35,14 +36,14 @@ static void check(const json_t *doc, const char *to, const char *code)
 {
     struct err err = {0};
     _cleanup_json_ json_t *findings = json_array();
-    assert_ok(doctor_add_planners(doc, VM1, to, findings, &err), &err);
+    assert_ok(doctor_add_planners(NULL, doc, VM1, to, findings, &err), &err);
     assert_int_equal(json_array_size(findings), code[0] != '\0');
     const json_t *found = json_array_get(findings, 0);
     assert_string_equal(text_or(found, "code", ""), code);
     assert_true(found == NULL || (strlen(text_or(found, "evidence", "")) > 10 &&
                                   strlen(text_or(found, "remedy", "")) > 5));
     /* once is enough */
-    assert_ok(doctor_add_planners(doc, VM1, to, findings, &err), &err);
+    assert_ok(doctor_add_planners(NULL, doc, VM1, to, findings, &err), &err);
     assert_int_equal(json_array_size(findings), code[0] != '\0');
 }
 
@@ -98,7 +99,7 @@ static void a_rest_after_failures_is_advice(void **state)
                                     MODEL_BACK_OFF
                                     "vm01 rests until 2026-12-22T17:11:36Z, after 1 failed move",
                                     "type", "keep", "enforcement", "must", "vms", VM1));
-    assert_ok(doctor_add_planners(doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
     assert_int_equal(json_array_size(findings), 1);
     const json_t *found = json_array_get(findings, 0);
     assert_string_equal(text_or(found, "code", ""), "BACK_OFF");
@@ -135,14 +136,15 @@ static void each_missing_network_is_told(void **state)
     json_object_set_new(named(doc, "vms", "vm01"), "networks", json_pack("[s, s]", "n1", "n2"));
     /* a piece of advice with the same code is no refusal */
     json_array_append_new(findings, json_pack("{s:s, s:b}", "code", "NETWORK", "advice", 1));
-    assert_ok(doctor_add_planners(doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
     assert_int_equal(count(findings, "NETWORK"), 3);
-    assert_ok(doctor_add_planners(doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
     assert_int_equal(count(findings, "NETWORK"), 3);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    worker_main_if_asked(argc, argv);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(room_is_asked_for),
         cmocka_unit_test(a_copied_disk_wants_room),
