@@ -22,7 +22,7 @@
 #define CACHE_MS_PER_HOST 10
 #define CACHE_MS_MAX 20000
 /* Up to this many hosts, the policies judge every host for every request. In a larger cluster, VMs
- * with the same tags and owner share the policies' terms for a whole snapshot. */
+ * with the same size, tags and owner share the policies' terms for a whole snapshot. */
 #define EXACT_HOSTS 32
 #define TERMS_MAX 64
 /* Up to this many hosts, a model is built quickly, so it is kept only for a while after a request.
@@ -150,7 +150,8 @@ static char *terms_key(const struct place_job *job)
     if (job->kind != PLACE_NEW || job->base->n_hosts <= EXACT_HOSTS)
         return NULL;
     _cleanup_json_ json_t *key =
-        json_pack("[O, O?]", json_object_get(vm, "tags"), json_object_get(vm, "owner"));
+        json_pack("[O, O?, O?, O?]", json_object_get(vm, "tags"), json_object_get(vm, "owner"),
+                  json_object_get(vm, "vcpus"), json_object_get(vm, "memory_mib"));
     return json_dumps(key, JSON_COMPACT | JSON_SORT_KEYS);
 }
 

@@ -211,6 +211,39 @@ static void policies_see_the_hosts_that_they_need(void **state _unused_)
     }
 }
 
+static void vms_of_different_sizes_share_no_objections(void **state _unused_)
+{
+    struct cluster *c = cluster_new(
+        HOSTS, 3, 1,
+        ADVICE(
+            "return {} end function P.filter(_, vm, h) return vm.vcpus < 2 or h.name ~= 'hv0007'"));
+    set_vms(c, 7, 0);
+    set_vms(c, 9, 0);
+    assert_int_equal(host_for(c, "{\"vcpus\":1,\"memory_mib\":1024,\"reserve_seconds\":0}"), 7);
+    assert_int_equal(host_for(c, "{\"vcpus\":2,\"memory_mib\":1024,\"reserve_seconds\":0}"), 9);
+    cluster_free(c);
+}
+
+/* Each placement changes the cluster for the next one. */
+static void a_placement_does_what_its_dry_run_shows(void **state _unused_)
+{
+    for (size_t hosts = 12; hosts <= HOSTS; hosts *= 10) { /* without and with a shortlist */
+        struct cluster *c = cluster_new(hosts, 3, 1, NULL);
+        uint64_t seed = hosts;
+        for (int i = 0; i < 25; i++) {
+            seed = seed * 6364136223846793005U + 1442695040888963407U;
+            _cleanup_(freep) char *size = xasprintf(
+                "\"vcpus\":%d,\"memory_mib\":%d", 1 + (int)(seed >> 61), 4096 << (seed >> 40) % 5);
+            _cleanup_(freep) char *dry = xasprintf("{%s,\"reserve_seconds\":0}", size);
+            _cleanup_(freep) char *real = xasprintf("{%s}", size);
+            long promised = host_for(c, dry);
+            assert_true(promised >= 0);
+            assert_int_equal(host_for(c, real), promised);
+        }
+        cluster_free(c);
+    }
+}
+
 static void guards_see_reserved_migrations(void **state _unused_)
 {
     static const char guard[] =
@@ -404,6 +437,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(spread_ha_keeps_the_reserve),
         cmocka_unit_test(reservations_survive_a_leader_change),
         cmocka_unit_test(policies_see_the_hosts_that_they_need),
+        cmocka_unit_test(vms_of_different_sizes_share_no_objections),
+        cmocka_unit_test(a_placement_does_what_its_dry_run_shows),
         cmocka_unit_test(guards_see_reserved_migrations),
         cmocka_unit_test(neighbours_need_only_their_racks),
         cmocka_unit_test(the_model_equals_a_snapshot),
