@@ -1,5 +1,7 @@
 #include "planner/core/constraints/copy_rule.h"
 
+#include <stdio.h>
+
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/shell.h"
 
@@ -39,6 +41,9 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     struct storage_job job;
     if (!find_job(p, vm, &job))
         return;
+    /* For a read-only file, the remedy continues with a way to migrate the VM without a copy. */
+    const char *rest = ret->code != FIT_LOCAL_DISK ? strstr(ret->relax, ", or ") : NULL;
+    _cleanup_(freep) char *other = xstrdup(rest != NULL ? rest : "");
     bool drain_suffices = storage_local_allows(STORAGE_LOCAL_DRAIN, &job);
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
@@ -48,6 +53,8 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     else
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",
                   drain_suffices ? STORAGE_COMMAND_DRAIN : STORAGE_COMMAND_ALWAYS);
+    size_t n = strlen(ret->relax);
+    snprintf(ret->relax + n, sizeof ret->relax - n, "%s", other);
 }
 
 enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,

@@ -132,6 +132,7 @@ static void a_seed_image_obeys_the_storage_rule(void **state _unused_)
     _cleanup_(freep) char *refused = json_dumps(json_object_get(body, "refused"), 0);
     assert_null(action_of(body));
     assert_non_null(strstr(refused, "storage.local drain"));
+    assert_non_null(strstr(refused, "virsh change-media db hdd --eject"));
 }
 
 int main(void)
