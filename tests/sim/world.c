@@ -665,6 +665,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
         break;
     case HV_BASELINE:  /* its hypervisors do not say */
     case HV_TRANSFER:  /* its VMs have no such state */
+    case HV_HANDOVER:  /* it has no storage settings */
     case HV_AUTOSTART: /* its VMs do not */
     case HV_TUNE:
     case HV_POSTCOPY: /* its plans do not allow it */

@@ -75,17 +75,19 @@ enum hv_kind {
     HV_PROGRESS,    /* source: of the running job -> progress */
     HV_TUNE,        /* source: allow the running job a pause of move.first_downtime_ms, and
                      * move.bandwidth_mib_s */
-    HV_POSTCOPY,  /* source: the running job's guest goes on at the destination now, and the rest of
-                   * its memory follows; no way back from there */
-    HV_ABORT,     /* source: abort the running job; ends HV_MIGRATE with ERR_CANCELLED. One that was
-                   * switched to post-copy only loses its connection, and can be recovered */
-    HV_TIDY,      /* source: remove the definition that a finished migration left behind; refuses
-                   * unless the VM is shut off here */
-    HV_RESUME,    /* source: a VM that an unfinished migration left paused goes on here; refuses
-                   * unless that is why it is paused. One that goes on already gets its disks back
-                   * (HV_REASON_UNPAUSED) */
-    HV_DISCARD,   /* source: remove such a VM, which was seen running at the destination; refuses
-                   * likewise */
+    HV_POSTCOPY, /* source: the running job's guest goes on at the destination now, and the rest of
+                  * its memory follows; no way back from there */
+    HV_ABORT,    /* source: abort the running job; ends HV_MIGRATE with ERR_CANCELLED. One that was
+                  * switched to post-copy only loses its connection, and can be recovered */
+    HV_TIDY,     /* source: remove the definition that a finished migration left behind; refuses
+                  * unless the VM is shut off here */
+    HV_RESUME,   /* source: a VM that an unfinished migration left paused goes on here; refuses
+                  * unless that is why it is paused. One that goes on already gets its disks back
+                  * (HV_REASON_UNPAUSED) */
+    HV_DISCARD,  /* source: remove such a VM, which was seen running at the destination; refuses
+                  * likewise */
+    HV_HANDOVER, /* take the step of base/handover.h, if the VM's states still call for one. move.to
+                  * is the other host, and move.arrived is set on the destination */
     HV_AUTOSTART, /* destination: a VM that arrived starts with its host, as it did where it came
                    * from: libvirt does not carry that over. Refuses unless it is active here */
     HV_TRANSFER,  /* source: finish the transfer of the VM's state that HV_MIGRATE began: deliver it
@@ -132,6 +134,7 @@ enum hv_kind {
  */
 #define HV_REASON_USER "user"
 #define HV_REASON_UNPAUSED "unpaused"
+#define HV_REASON_MIGRATED "migrated"
 #define HV_REASON_MIGRATING "migrating"
 #define HV_REASON_POSTCOPY "post-copy"
 #define HV_REASON_POSTCOPY_FAILED "post-copy failed"
@@ -158,7 +161,9 @@ struct hv_move {
     bool persistent;                     /* define at the destination, undefine here */
     struct migration_choice how;
     struct site_map map;
-    bool unlocked;            /* an admin's exception: it leaves though no lock guards its disks */
+    bool unlocked;            /* it may leave although no lock guards its disks */
+    bool handover;            /* it arrives paused, and is resumed afterwards (base/handover.h) */
+    bool discards;            /* HANDOVER: remove the paused copy instead of resuming it */
     bool recover;             /* goes on with a post-copy that broke */
     bool starts;              /* ADMIT: the VM is started, not migrated */
     bool restarts;            /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,

@@ -18,6 +18,8 @@
 #define EXEC_TIDY_PATIENCE 60000   /* to get a definition removed that is only in the way */
 #define EXEC_STOOD_STILL 1000      /* without a tick */
 #define EXEC_WATCH_EVERY 10000     /* between looks at what an operator must see to */
+#define EXEC_HANDOVER_AGAIN 3000   /* between tries to resume or remove a paused copy */
+#define EXEC_HANDOVER_RECENT 60000 /* since STARTED: too short to fail and leave another way */
 #define EXEC_KEEP (24 * 3600000LL) /* a reported end is remembered: permits live minutes */
 
 /* So long both sides must show the same before "it stayed". */
@@ -32,6 +34,14 @@
 #define EXEC_ORDER_SLACK 2000   /* a job's age may be off: its answer took so long */
 
 struct action_way;
+
+/* For a handover: the first state of the VM on the source after the migration's job. */
+enum source_end {
+    SOURCE_END_UNSEEN,
+    SOURCE_END_WATCHED,  /* not seen yet, but this process has adopted the job */
+    SOURCE_END_PROVEN,   /* the migration has ended the VM, so the copy may run */
+    SOURCE_END_UNPROVEN, /* the VM went on, or was seen too late */
+};
 
 /* What was last seen on one side. */
 struct glance {
@@ -48,12 +58,13 @@ enum settled {
     SETTLED_NOT, /* one side does not say, or it is still under way */
     SETTLED_MOVED,
     SETTLED_STAYED,
-    SETTLED_ALONE,   /* it runs here; the other side does not say anything */
-    SETTLED_STOPPED, /* it did not move, and is shut off, paused or crashed here */
-    SETTLED_HALTED,  /* the migration left it paused here, and nothing of it is there */
-    SETTLED_DOUBLE,  /* it runs there; what the migration left paused here is in the way */
-    SETTLED_BROKEN,  /* post-copy broke: its memory is on both hosts, and it can go on */
-    SETTLED_LOST,    /* post-copy broke, and what had gone on there is gone */
+    SETTLED_ALONE,    /* it runs here; the other side does not say anything */
+    SETTLED_STOPPED,  /* it did not move, and is shut off, paused or crashed here */
+    SETTLED_HALTED,   /* the migration left it paused here, and nothing of it is there */
+    SETTLED_DOUBLE,   /* it runs there; what the migration left paused here is in the way */
+    SETTLED_HANDOVER, /* a paused copy waits there to be resumed or removed (base/handover.h) */
+    SETTLED_BROKEN,   /* post-copy broke: its memory is on both hosts, and it can go on */
+    SETTLED_LOST,     /* post-copy broke, and what had gone on there is gone */
     SETTLED_ELSEWHERE,
     SETTLED_GONE, /* neither here nor there */
     SETTLED_ODD,  /* both sides say what they have, and it makes no sense */
@@ -149,6 +160,8 @@ struct action {
     enum settled agreed;
     msec agreed_mono;
     msec repair_mono;   /* when it was last tried; 0: never */
+    msec handover_mono; /* of the last HV_HANDOVER; 0: none */
+    enum source_end source_end;
     uint64_t disks_job; /* asked to give it back its disks; 0: not now */
     bool disks_back;    /* it has been */
     msec switch_mono;   /* when post-copy was last asked for; 0: never */

@@ -63,6 +63,7 @@ static struct action *action_add(struct exec *e, Skein__JournalRecord *record)
     snprintf(a->move.to, sizeof a->move.to, "%s", record->to);
     a->move.persistent = record->persistent;
     a->move.unlocked = record->unlocked;
+    a->move.handover = record->handover;
     return a;
 }
 

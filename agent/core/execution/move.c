@@ -102,14 +102,28 @@ static void wait_for_job(const struct exec *e, struct action *a, struct step *s,
     action_progress(e, a, s, phase);
 }
 
-/* The cluster's rule also covers VMs with locks, which need none of the extra precautions. */
-static bool moves_unlocked(const struct exec *e, const struct action *a, const struct step *s)
+/* storage.unlocked allows only a migration with a handover, which libvirt cannot combine with
+ * post-copy. An admin's exception also allows a migration without one. */
+static int choose_lock_handling(const struct exec *e, struct action *a, const struct step *s,
+                                const struct hv_seen *seen, struct err *err)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (admin_excepts(state_admin(e->state), a->record->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall))
-        return true;
-    return vm != NULL && vm->unlocked &&
-           storage_allows_unlocked(s->conf->settings, NULL, vm, s->now.wall);
+    Skein__JournalRecord *r = a->record;
+    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, r->uuid);
+    bool runs = seen->state == SKEIN__VM_STATE__VM_RUNNING;
+    bool postcopy = migrate_is_postcopy(a->move.how.mode);
+    bool by_exception =
+        admin_excepts(state_admin(e->state), r->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall);
+    bool by_rule = vm != NULL && vm->unlocked &&
+                   storage_allows_unlocked(s->conf->settings, NULL, vm, s->now.wall);
+    if (by_rule && postcopy && !by_exception)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
+                             "NO_DISK_LOCK: %s has no disk locks, so it cannot use post-copy "
+                             "without an exception (skein except)",
+                             r->vm);
+    r->has_unlocked = r->has_handover = 1;
+    r->unlocked = a->move.unlocked = by_rule || by_exception;
+    r->handover = a->move.handover = by_rule && runs && !postcopy;
+    return 0;
 }
 
 /* True: forgotten. */
@@ -138,7 +152,7 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
         err_set(&err, ERR_CONFLICT, "%s is not running on this host: it is %s%s%s%s", a->record->vm,
                 settle_state_word(seen), seen->reason[0] != '\0' ? " (" : "", seen->reason,
                 seen->reason[0] != '\0' ? ")" : "");
-    if (err.code != ERR_OK) {
+    if (err.code != ERR_OK || choose_lock_handling(e, a, s, seen, &err) < 0) {
         action_undone(a, s, &err);
         return false;
     }
@@ -146,8 +160,6 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
     a->record->has_persistent = 1;
     a->record->persistent = a->move.persistent = seen->persistent;
-    a->record->has_unlocked = 1;
-    a->record->unlocked = a->move.unlocked = moves_unlocked(e, a, s);
     view_find_way(e->view, &a->move);
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");
@@ -234,6 +246,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     fresh.autostart = a->autostart;
     fresh.home = (Skein__HostCapability *)view_find(e->view, s->conf->host)->capability;
     reserve.vm = &fresh;
+    reserve.has_handover = reserve.handover = a->move.handover;
     reserve.source_addresses = (char *)s->conf->source_addresses;
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_RESERVE;

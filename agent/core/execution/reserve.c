@@ -12,6 +12,10 @@
 #define RECOVERY (3600 * 1000)
 /* A request is checked for at most this long: the source asks again while the permit lives. */
 #define CHECK_PATIENCE 15000
+/* The source's agent has this long to resume a paused copy before this host tries, and again. */
+#define HANDOVER_PATIENCE 2000
+/* So long after its arrival, a VM that the source lacks cannot have left for a third host. */
+#define HANDOVER_WINDOW 20000
 
 struct reserve *reserve_new(const struct view *view, const struct state *state)
 {
@@ -322,6 +326,7 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
     record.has_autostart = 1;
     record.autostart = q->vm->persistent && q->vm->autostart;
     record.source_addresses = q->source_addresses;
+    record.has_handover = record.handover = q->handover;
     return (Skein__JournalRecord *)codec_copy(&record.base);
 }
 
@@ -392,7 +397,7 @@ static void hold_keep(struct reserve *reserve, struct step *s, struct hold *h)
 {
     char key[2 * HV_NAME_MAX + 32];
     h->state = HOLD_HELD;
-    h->since_mono = s->now.mono;
+    h->since_mono = h->awaited_mono = s->now.mono;
     h->deadline_mono = s->now.mono + s->conf->reservation_lifetime;
     h->record->has_reserved_until_ms = 1;
     h->record->reserved_until_ms = (uint64_t)(s->now.wall + s->conf->reservation_lifetime);
@@ -477,7 +482,9 @@ static void expired_seen(struct reserve *r, struct step *s, struct hold *h,
                          const struct hv_result *result)
 {
     bool arriving = result->seen.present && result->seen.state == SKEIN__VM_STATE__VM_INCOMING;
-    if (result->err.code != ERR_OK || arriving) { /* not known, or still coming */
+    bool waits = h->record->handover && hv_paused_by_user(&result->seen) &&
+                 s->now.mono - h->awaited_mono < HANDOVER_WINDOW;
+    if (result->err.code != ERR_OK || arriving || waits) { /* not known, or still coming */
         h->state = HOLD_HELD;
         h->deadline_mono = s->now.mono + EXTENSION;
         if (is_open(s, h)) {
@@ -553,14 +560,43 @@ static void hold_revive(struct step *s, struct hold *h)
     h->deadline_mono = s->now.mono + left;
 }
 
-static bool has_arrived(const struct reserve *r, const struct step *s, const struct hold *h)
+/* A VM must not stay paused because the source's agent has died (base/handover.h).
+ * Returns false if it is too late for this host to resume the VM. */
+static bool completes_handover(struct step *s, struct hold *h)
+{
+    msec left = h->awaited_mono + HANDOVER_WINDOW - s->now.mono;
+    if (h->awaited_mono == 0 || left <= 0)
+        return false;
+    if (h->handover_mono == 0)
+        h->handover_mono = s->now.mono + HANDOVER_PATIENCE;
+    if (s->now.mono < h->handover_mono)
+        return true;
+    struct hv_job job = {.kind = HV_HANDOVER, .begin_by_mono = s->now.mono + HANDOVER_PATIENCE};
+    job.move.arrived = true;
+    job.move.persistent = h->record->persistent;
+    job.move.timeout_ms = (uint32_t)left;
+    snprintf(job.move.uuid, sizeof job.move.uuid, "%s", h->record->uuid);
+    snprintf(job.move.vm, sizeof job.move.vm, "%s", h->record->vm);
+    snprintf(job.move.to, sizeof job.move.to, "%s", h->record->from);
+    effect_job(s, OWNER_RESERVE, &job);
+    h->handover_mono = s->now.mono + HANDOVER_PATIENCE;
+    return true;
+}
+
+static bool has_arrived(const struct reserve *r, struct step *s, struct hold *h)
 {
     const struct view_host *own = view_find(r->view, s->conf->host);
     if (own == NULL || own->detail_mono <= h->since_mono)
         return false;
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
-    return vm != NULL && vm->has_state &&
-           (vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user);
+    if (vm == NULL || !vm->has_state ||
+        (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user)) {
+        /* After a gap in the observations, the migration may have failed long ago. */
+        if (h->awaited_mono != 0 && own->detail_mono - h->awaited_mono < HANDOVER_WINDOW)
+            h->awaited_mono = own->detail_mono;
+        return false;
+    }
+    return !(vm->paused_by_user && h->record->handover && completes_handover(s, h));
 }
 
 static void tick_held(struct reserve *r, struct step *s, struct hold *h)

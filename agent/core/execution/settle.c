@@ -3,6 +3,7 @@
  */
 #include <stdio.h>
 
+#include "agent/core/base/handover.h"
 #include "agent/core/execution/action.h"
 
 #define FIRST_TIME_PATIENCE                                                                        \
@@ -165,6 +166,32 @@ static bool stands_still(const struct hv_seen *v)
     return v->present && (paused || v->state == SKEIN__VM_STATE__VM_CRASHED);
 }
 
+/* After a call that has succeeded, a paused VM is one that a user has paused since. */
+static enum handover_step handover_step_of(const struct action *a)
+{
+    bool has_resumed = a->migrate != 0 && a->outcome.code == ERR_OK;
+    bool has_started = action_has_started(a) || a->state == EXEC_NEEDS_OPERATOR;
+    if (!a->move.handover || !has_started || a->finished || has_resumed || !a->here.known ||
+        !a->there.known)
+        return HANDOVER_NOTHING;
+    enum handover_step step = handover_decide(&a->here.seen, &a->there.seen, a->record->persistent);
+    return step == HANDOVER_RESUME && a->source_end != SOURCE_END_PROVEN ? HANDOVER_UNCLEAR : step;
+}
+
+static void note_source_end(struct action *a, const struct step *s)
+{
+    if (!a->here.known || a->here.seen.job || a->migrating || a->source_end >= SOURCE_END_PROVEN)
+        return;
+    msec age = sat_sub(s->now.mono, (msec)a->record->started_mono_ms);
+    bool is_recent = !a->record->job_over && age >= 0 && age <= EXEC_HANDOVER_RECENT;
+    bool is_watched = a->migrate != 0 || a->source_end == SOURCE_END_WATCHED;
+    if ((is_watched || is_recent) &&
+        handover_source_has_ended(&a->here.seen, a->record->persistent))
+        a->source_end = SOURCE_END_PROVEN;
+    else
+        a->source_end = SOURCE_END_UNPROVEN;
+}
+
 /* No job runs on either side, and it is not simply here or there. */
 static enum settled decide_odd(const struct action *a, const struct hv_seen *here,
                                const struct hv_seen *there)
@@ -222,6 +249,11 @@ enum settled settle_decide(const struct action *a)
             return SETTLED_STAYED;
         return runs(there) ? SETTLED_ELSEWHERE : SETTLED_GONE;
     }
+    enum handover_step step = handover_step_of(a);
+    if (step != HANDOVER_NOTHING)
+        return step == HANDOVER_UNCLEAR ? SETTLED_ODD : SETTLED_HANDOVER;
+    if (a->move.handover && a->migrating && hv_paused_by_user(there))
+        return SETTLED_NOT; /* the call is about to resume it */
     if (is_live(a, there) && defined && at_rest(here))
         return SETTLED_MOVED;
     if (is_live(a, here) && at_rest(there))
@@ -352,6 +384,12 @@ static void odd(struct action *a, struct step *s)
         err_set_cause(&why, ERR_UNKNOWN, CAUSE_TWO_COPIES,
                       "the VM is running on both %s and %s; stop one copy at once (virsh destroy)",
                       a->record->from, to);
+    else if (handover_step_of(a) == HANDOVER_UNCLEAR)
+        err_set(&why, ERR_UNKNOWN,
+                "the VM is paused on %s, and may have run on %s since that copy was made. Resume "
+                "the copy only if the VM's log on %s shows that it has not; otherwise destroy the "
+                "copy and start the VM",
+                to, a->record->from, a->record->from);
     else if (!at_rest(here))
         err_set(&why, ERR_UNKNOWN, "the two hosts report inconsistent states for the VM");
     else if (runs(there))
@@ -399,6 +437,17 @@ static void stayed_alone(struct action *a, struct step *s)
     action_undone(a, s, &err);
 }
 
+/* The action stays open to observation, so that settle_watch() removes the copy. */
+static void stayed_with_paused_copy(struct action *a, struct step *s)
+{
+    struct err err;
+    err_set(&err, ERR_UNKNOWN,
+            "the VM is running on %s, and %s is unreachable and may have a paused copy. Do not "
+            "resume that copy; Skein removes it when the host responds",
+            a->record->from, a->record->to);
+    action_needs_operator(a, s, err.msg);
+}
+
 static void stopped(struct action *a, struct step *s)
 {
     struct err err;
@@ -418,6 +467,19 @@ static void repair(struct action *a, struct step *s, enum hv_kind kind)
     action_audit(a, s, kind == HV_RESUME ? "move.resume" : "move.discard");
     action_job(a, s, kind); /* what came of it shows in the next round */
     a->repair_mono = MAX(s->now.mono, (msec)1);
+}
+
+static void hand_over(struct action *a, struct step *s)
+{
+    enum handover_step step = handover_step_of(a);
+    if ((step != HANDOVER_RESUME && step != HANDOVER_DISCARD) || a->migrating)
+        return;
+    if (a->handover_mono != 0 && s->now.mono - a->handover_mono < EXEC_HANDOVER_AGAIN)
+        return;
+    action_audit(a, s, step == HANDOVER_RESUME ? "move.resume" : "move.discard");
+    a->move.discards = step == HANDOVER_DISCARD;
+    action_job(a, s, HV_HANDOVER); /* the next round shows the result */
+    a->handover_mono = MAX(s->now.mono, (msec)1);
 }
 
 /* Where a migration broke at the switchover, the VM may have gone on here without its disks: it
@@ -500,6 +562,7 @@ static msec patience_for(const struct action *a, enum settled what)
     case SETTLED_STOPPED:
     case SETTLED_HALTED:
     case SETTLED_DOUBLE:
+    case SETTLED_HANDOVER:
     case SETTLED_LOST:
     case SETTLED_ODD:
         break;
@@ -549,6 +612,8 @@ static bool call_is_stuck(const struct action *a, const struct step *s)
 
 static void conclude(struct action *a, struct step *s)
 {
+    if (a->move.handover && action_has_started(a))
+        note_source_end(a, s);
     enum settled what = carry_settled(a, s, settle_decide(a));
     a->round = false;
     a->next_round_mono = s->now.mono + EXEC_RETRY;
@@ -556,6 +621,8 @@ static void conclude(struct action *a, struct step *s)
     note_job(a, s);
     bool sure = agreed_long_enough(a, s, what);
     bool job = job_is_ours(a);
+    if (job)
+        a->source_end = SOURCE_END_WATCHED;
     switch (what) {
     case SETTLED_MOVED:
         moved(a, s);
@@ -568,8 +635,14 @@ static void conclude(struct action *a, struct step *s)
                                   "the VM is still on the source, but libvirt's migration call has "
                                   "not returned; restart libvirtd on the source");
         break;
-    case SETTLED_ALONE: /* without a lock, the disks may be in use over there */
-        if ((a->move.unlocked || has_its_disks(a, s)) && sure && is_restored(a, s))
+    case SETTLED_HANDOVER:
+        hand_over(a, s);
+        break;
+    case SETTLED_ALONE: /* without a lock or a handover, the disks may be in use over there */
+        if (a->move.handover) {
+            if (has_its_disks(a, s) && sure && is_restored(a, s))
+                stayed_with_paused_copy(a, s);
+        } else if ((a->move.unlocked || has_its_disks(a, s)) && sure && is_restored(a, s))
             stayed_alone(a, s);
         break;
     case SETTLED_STOPPED:
@@ -626,6 +699,8 @@ static void give_up(struct action *a, struct step *s)
         transfer_give_up(a, s);
     else if (a->finished)
         action_done(a, s, "the VM was migrated, but the source was not cleaned up");
+    else if (a->agreed == SETTLED_ALONE && a->move.handover)
+        stayed_with_paused_copy(a, s);
     else if (a->agreed == SETTLED_ALONE && a->move.unlocked)
         stayed_alone(a, s);
     else
@@ -671,6 +746,7 @@ void settle_watch(struct action *a, struct step *s)
     a->round = false;
     a->next_round_mono = s->now.mono + EXEC_WATCH_EVERY;
     keep_evidence(a);
+    hand_over(a, s);
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
     bool known = a->here.known && a->there.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here);

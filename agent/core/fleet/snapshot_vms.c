@@ -75,6 +75,9 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
     const struct settings *settings = state != NULL ? state_settings(state) : NULL;
     const struct admin *orders = state != NULL ? state_admin(state) : NULL;
     put_texts(o, "blockers", vm->blockers, vm->n_blockers);
+    if (vm->unlocked && vm->postcopy_allowed &&
+        (orders == NULL || !admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall)))
+        json_object_set_new(o, "postcopy_allowed", json_false()); /* see execution/move.c */
     if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
         return;
     json_t *list = json_object_get(o, "blockers");

@@ -228,6 +228,7 @@ static const char *kind_name(enum hv_kind kind)
         [HV_TIDY] = "removing the VM's definition",
         [HV_RESUME] = "resuming the VM",
         [HV_DISCARD] = "removing the paused copy of the VM",
+        [HV_HANDOVER] = "resuming or removing the paused copy of the VM",
         [HV_SHUTDOWN] = "requesting the VM's shutdown",
         [HV_SUSPEND] = "saving the VM",
         [HV_DESCRIBE] = "reading the VM's definition",

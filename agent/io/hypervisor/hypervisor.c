@@ -263,6 +263,8 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return ops->resume(hv, move->uuid, err);
     case HV_DISCARD:
         return ops->discard(hv, move->uuid, err);
+    case HV_HANDOVER:
+        return ops->handover != NULL ? ops->handover(hv, move, err) : 0;
     case HV_AUTOSTART:
         return ops->autostart(hv, move->uuid, err);
     case HV_TRANSFER:

@@ -100,6 +100,8 @@ struct hypervisor_ops {
     int (*disk)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                 struct hv_disk *ret, struct err *err);
     int (*discard)(struct hypervisor *hv, const char *uuid, struct err *err);
+    /* NULL if the hypervisor ignores move.handover. */
+    int (*handover)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     /* Where a host's VMs are known only to their manager: this host's part of what the manager
      * knows, whenever that is new; borrowed. Such a hypervisor only observes, looks and examines:
      * its other operations may be NULL. NULL: it sees the VMs by itself. */

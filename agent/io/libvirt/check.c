@@ -13,6 +13,7 @@
 #include "planner/core/constraints/fit.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
+#include "planner/core/model/storage_rule.h"
 #include "proto/codec.h"
 #include "tls/pki/pki.h"
 
@@ -100,8 +101,9 @@ static const char *disk_source(const struct domain_disk *disk, const char *place
 static const char *lock_remedy(const struct domain_disk *disk)
 {
     return disk->device != NULL && disk->device->shared
-               ? DEVICE_LOCK_REMEDY ", or grant the VM an exception (skein except)"
-               : "add a lease to the VM, or ask an admin for an exception (skein except)";
+               ? DEVICE_LOCK_REMEDY ", or run: " STORAGE_COMMAND_UNLOCKED
+               : "allow disks without locks (" STORAGE_COMMAND_UNLOCKED
+                 "), or add a lease to the VM";
 }
 
 static int check_disks(const struct domain_xml *d, const struct host_pools *pools,

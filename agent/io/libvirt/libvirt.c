@@ -7,6 +7,7 @@
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/definition.h"
+#include "agent/io/libvirt/handover.h"
 #include "proto/base/log.h"
 
 #define KEEPALIVE_INTERVAL 2 /* seconds; of a silent libvirtd we know after 2 * (3 + 1) */
@@ -183,11 +184,23 @@ static void on_iteration(virConnectPtr conn, virDomainPtr dom, int iteration, vo
         domain_news(arg, dom, true);
 }
 
+static void note_pause(struct libvirt *lv, virDomainPtr dom)
+{
+    char uuid[VIR_UUID_STRING_BUFLEN];
+    if (virDomainGetUUIDString(dom, uuid) < 0)
+        return;
+    pthread_mutex_lock(&lv->lock);
+    for (struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
+        if (strcmp(m->uuid, uuid) == 0)
+            m->paused_at = clock_mono();
+    pthread_mutex_unlock(&lv->lock);
+}
+
 static int on_lifecycle(virConnectPtr conn, virDomainPtr dom, int event, int detail, void *arg)
 {
     (void)conn;
-    (void)event;
-    (void)detail;
+    if (event == VIR_DOMAIN_EVENT_SUSPENDED && detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
+        note_pause(arg, dom);
     domain_changed(arg, dom);
     return 0;
 }
@@ -574,6 +587,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .transfer = libvirt_transfer,
     .resume = libvirt_resume,
     .discard = libvirt_discard,
+    .handover = libvirt_handover,
     .shutdown = libvirt_shutdown,
     .suspend = libvirt_suspend,
     .start = libvirt_start,

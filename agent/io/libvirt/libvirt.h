@@ -39,6 +39,7 @@ struct libvirt_move {
     bool completed;        /* libvirt told the job's end: */
     struct hv_stats stats; /* as it said */
     uint64_t disk_mib;     /* the disks' part of stats.transferred_mib */
+    msec paused_at;        /* monotonic; when the switchover began, or 0 */
 
     const struct hv_move *shaped; /* NULL: the traffic is not shaped; see site_link.h */
     msec shaped_at;               /* monotonic; the last check of the rules */

@@ -12,6 +12,7 @@
 
 #include "agent/io/base/clock.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/handover.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/site_link.h"
@@ -256,6 +257,8 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_COMPRESSED;
     if (uses_postcopy(move, state))
         flags |= VIR_MIGRATE_POSTCOPY;
+    if (move->handover)
+        flags |= VIR_MIGRATE_PAUSED;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
     /* With an empty list, libvirt would copy the shared disks onto themselves. */
@@ -371,11 +374,14 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         libvirt_begin(lv, &call, err) < 0 || libvirt_domain(call.conn, move->uuid, &dom, err) < 0 ||
         move_begin(lv, &self, err) < 0)
         return -(int)err->code;
+    _cleanup_(handover_done) struct handover handover = {0};
+    handover_begin(lv, dom, move, &handover);
     msec start = clock_mono();
     const struct site_link_disks disks = site_link_measure_disks(dom, move);
     int rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
         rc = migrate(lv, dom, move, self.shaped != NULL, err);
+    int resumed = rc == 0 ? handover_resume(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);
@@ -383,11 +389,15 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         disks_left(call.conn, move);
     else
         disks_stayed(dom, move);
+    if (rc < 0)
+        handover_fence(&handover, dom, move);
     *ret = self.stats;
+    if (move->handover && self.paused_at != 0) /* libvirt's figure ends before the handover */
+        ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
     if (self.disk_mib >= disks.capacity_mib)
         ret->transferred_mib -= disks.holes_mib;
-    return rc;
+    return rc < 0 ? rc : resumed;
 }
 
 /* ---- progress, abort, tidy ---- */

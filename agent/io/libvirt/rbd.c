@@ -1,6 +1,7 @@
 #include "agent/io/libvirt/rbd.h"
 
-#include <jansson.h>
+#include <errno.h>
+#include <netdb.h>
 #include <unistd.h>
 
 #include "agent/io/base/clock.h"
@@ -11,8 +12,10 @@
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 
-#define EVICT_TIMEOUT_MS 15000  /* for all disks of a VM */
-#define EXAMINE_TIMEOUT_MS 5000 /* for all VMs */
+#define EVICT_TIMEOUT_MS 15000     /* for all disks of a VM */
+#define EXAMINE_TIMEOUT_MS 5000    /* for all VMs */
+#define LIST_TIMEOUT_MS 5000       /* for all disks of a VM; it delays a migration */
+#define BLOCKLIST_SECONDS "604800" /* a paused copy may outlast Ceph's default of one hour */
 #define OUTPUT_MAX 16384
 #define ARGUMENTS_MAX 24
 #define DEFAULT_CONFIG "/etc/ceph/ceph.conf"
@@ -86,9 +89,9 @@ static int run(virConnectPtr conn, const struct rbd_disk *disk, const char *cons
 }
 
 /* Warnings, such as the one about a missing ceph.conf, precede the document. */
-static json_t *parse_list(const char *output)
+static json_t *parse_output(const char *output, char first)
 {
-    const char *line = output[0] == '[' ? output : strstr(output, "\n[");
+    const char *line = output[0] == first ? output : strstr(output, (char[]){'\n', first, '\0'});
     return line != NULL ? json_loads(line, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
@@ -101,7 +104,7 @@ static int evict(virConnectPtr conn, const char *vm, const struct rbd_disk *disk
     size_t i;
     if (run(conn, disk, list, deadline, output, err) < 0)
         return -(int)err->code;
-    _cleanup_json_ json_t *locks = parse_list(output);
+    _cleanup_json_ json_t *locks = parse_output(output, '[');
     json_array_foreach(locks, i, lock)
     {
         const char *id = json_string_value(json_object_get(lock, "id"));
@@ -134,6 +137,105 @@ void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *defin
             log_warn("VM %s: cannot blocklist the old Ceph client of %s, so the VM's first write "
                      "may wait or fail: %s",
                      vm, disks.items[i].image, err.msg);
+}
+
+/* ---- the copy that a failed migration leaves ---- */
+
+static void read_disks(virDomainPtr dom, struct rbd_disks *ret)
+{
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    struct err ignored;
+    if (text != NULL)
+        rbd_disks_parse(text, ret, &ignored);
+}
+
+/* {ADDRESS: true}; empty if Ceph does not answer. */
+static json_t *watchers_of(virDomainPtr dom, const struct rbd_disk *disk, msec deadline)
+{
+    const char *const status[] = {"rbd", "status", "--format=json", "--", disk->image, NULL};
+    char output[OUTPUT_MAX];
+    json_t *addresses = json_object();
+    const json_t *watcher;
+    struct err ignored;
+    size_t i;
+    if (run(virDomainGetConnect(dom), disk, status, deadline, output, &ignored) < 0)
+        return addresses;
+    _cleanup_json_ json_t *answer = parse_output(output, '{');
+    json_array_foreach(json_object_get(answer, "watchers"), i, watcher)
+    {
+        const char *address = json_string_value(json_object_get(watcher, "address"));
+        if (address != NULL)
+            json_object_set_new(addresses, address, json_true());
+    }
+    return addresses;
+}
+
+json_t *rbd_list_clients(virDomainPtr dom)
+{
+    _cleanup_(rbd_disks_done) struct rbd_disks disks = {0};
+    msec deadline = clock_mono() + LIST_TIMEOUT_MS;
+    json_t *clients = json_object();
+    read_disks(dom, &disks);
+    for (size_t i = 0; i < disks.n; i++) {
+        _cleanup_json_ json_t *addresses = watchers_of(dom, &disks.items[i], deadline);
+        if (json_object_size(addresses) > 0)
+            json_object_set(clients, disks.items[i].image, addresses);
+    }
+    return clients;
+}
+
+/* client is IP:PORT/NONCE. Any doubt counts as this host, whose clients must keep their access. */
+static bool is_on_other_host(const char *client)
+{
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
+    struct addrinfo *address = NULL;
+    const char *port = strrchr(client, ':');
+    int brackets = client[0] == '[';
+    if (port == NULL || strchr(port, '/') == NULL || port - client <= 2)
+        return false;
+    _cleanup_(freep) char *ip =
+        xasprintf("%.*s", (int)(port - client) - 2 * brackets, client + brackets);
+    if (getaddrinfo(ip, NULL, &hints, &address) != 0)
+        return false;
+    int fd = socket(address->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is_foreign =
+        fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) < 0 && errno == EADDRNOTAVAIL;
+    if (fd >= 0)
+        close(fd);
+    freeaddrinfo(address);
+    return is_foreign;
+}
+
+static void blocklist(virDomainPtr dom, const struct rbd_disk *disk, const char *client,
+                      msec deadline)
+{
+    const char *const add[] = {"ceph", "osd", "blocklist", "add", client, BLOCKLIST_SECONDS, NULL};
+    char output[OUTPUT_MAX];
+    struct err err;
+    if (run(virDomainGetConnect(dom), disk, add, deadline, output, &err) < 0)
+        log_warn("VM %s: cannot blocklist Ceph client %s of a failed migration: %s",
+                 virDomainGetName(dom), client, err.msg);
+    else
+        log_info("VM %s: blocklisted Ceph client %s, which a failed migration left on %s",
+                 virDomainGetName(dom), client, disk->image);
+}
+
+void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before)
+{
+    _cleanup_(rbd_disks_done) struct rbd_disks disks = {0};
+    msec deadline = clock_mono() + EVICT_TIMEOUT_MS;
+    read_disks(dom, &disks);
+    for (const struct rbd_disk *disk = disks.items; disk < disks.items + disks.n; disk++) {
+        const json_t *known = json_object_get(before, disk->image);
+        _cleanup_json_ json_t *now = known != NULL ? watchers_of(dom, disk, deadline) : NULL;
+        const char *client;
+        json_t *unused;
+        json_object_foreach(now, client, unused)
+        {
+            if (json_object_get(known, client) == NULL && is_on_other_host(client))
+                blocklist(dom, disk, client, deadline);
+        }
+    }
 }
 
 /* ---- skein doctor ---- */

@@ -1,7 +1,8 @@
-/* rbd.h - shuts a failed host's Ceph client out, with the programs of the package ceph-common. */
+/* rbd.h - shuts another host's Ceph client out, with the programs of the package ceph-common. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_RBD_H
 #define SKEIN_AGENT_IO_LIBVIRT_RBD_H
 
+#include <jansson.h>
 #include <libvirt/libvirt.h>
 
 #include "agent/core/base/hv.h"
@@ -10,6 +11,14 @@
  * librbd does the same by itself, but only after 30 s. Call this only with proof that the VM's old
  * copy has stopped. A failure is logged, because the VM can start anyway. */
 void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *definition);
+
+/* The clients that have the VM's images open: {IMAGE: {ADDRESS: true}}, a new reference. An image
+ * is left out if Ceph does not answer. */
+json_t *rbd_list_clients(virDomainPtr dom);
+
+/* Blocklists the clients on other hosts that have opened these images since `before` was listed.
+ * Call this only while the VM is running on this host. A failure is logged. */
+void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before);
 
 /* Adds a finding if the Ceph user of a running VM cannot blocklist a client. */
 void rbd_examine(virConnectPtr conn, struct hv_findings *ret);

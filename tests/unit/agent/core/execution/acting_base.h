@@ -30,12 +30,15 @@ static const char *const vm_names[VMS] = {"vm1", "vm2", "vm3", "vm4"};
 /* What the guests' metadata says of them all. */
 static Skein__Tag fake_tag = {PROTOBUF_C_MESSAGE_INIT(&skein__tag__descriptor), (char *)"tier",
                               (char *)"gold"};
-static Skein__Tag *fake_tags[] = {&fake_tag};
+static Skein__Tag unlocked_tag = {PROTOBUF_C_MESSAGE_INIT(&skein__tag__descriptor),
+                                  (char *)"storage.unlocked", (char *)"allow"};
+static Skein__Tag *fake_tags[] = {&fake_tag, &unlocked_tag};
 
 struct dom {
     bool present, persistent, job;
     bool halted;   /* paused by a migration that is over */
     bool diskless; /* goes on after one, and dies when it writes */
+    bool waits;    /* it has arrived paused, for a handover */
     bool backup;   /* the job is a backup */
     msec job_began;
     Skein__VmState state;
@@ -125,7 +128,8 @@ struct world {
     msec order_delay;  /* until the hypervisor acts on an order; 0: chance */
     msec admit_takes;  /* the destination's hypervisor, to say whether a VM may come; 0: chance */
     uint64_t vm_mib;
-    bool unread; /* hv1 has not read the definitions of its VMs */
+    bool unlocked; /* no lock guards the disks, and a tag allows that */
+    bool unread;   /* hv1 has not read the definitions of its VMs */
     bool faults, no_planner, excused[VMS];
     bool tries_again;   /* what hypervisors recover from is no end: another permit may follow */
     bool silent_on_age; /* hypervisors do not say for how long a job has run */

@@ -3,6 +3,7 @@
 #ifndef SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_HYPERVISORS_H
 #define SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_HYPERVISORS_H
 
+#include "agent/core/base/handover.h"
 #include "tests/unit/agent/core/execution/acting_base.h"
 
 static inline void hv_later(struct world *w, int host, unsigned life, uint64_t job,
@@ -29,6 +30,7 @@ static inline void migrate_begin(struct world *w, int host, unsigned life, const
 {
     int vm = vm_index(w, job->move.uuid), to = host_index(job->move.to);
     struct dom *here = &w->doms[host][vm], *there = &w->doms[to][vm];
+    assert_int_equal(job->move.handover, w->unlocked);
     w->migrate_calls[vm]++;
     if (w->migrate_calls[vm] > 1)
         WORLD_FAIL(w, "%s: started twice", vm_names[vm]);
@@ -148,7 +150,9 @@ static inline Skein__HostDetail *observe(struct world *w, struct host *h)
         vms[i].has_leaving = vms[i].leaving = dom->job;
         vms[i].manager = w->manager != NULL ? (char *)"OpenStack Nova" : NULL;
         vms[i].has_postcopy_allowed = vms[i].postcopy_allowed = w->mode != NULL;
-        vms[i].n_tags = 1;
+        vms[i].has_unlocked = vms[i].unlocked = w->unlocked;
+        vms[i].has_paused_by_user = vms[i].paused_by_user = dom->waits;
+        vms[i].n_tags = w->unlocked ? 2 : 1;
         vms[i].tags = fake_tags;
         if (dom->present)
             list[d.n_vms++] = &vms[i];
@@ -165,6 +169,8 @@ static inline void hv_look(const struct world *w, const struct dom *d, struct hv
         snprintf(r->seen.job_name, sizeof r->seen.job_name, HV_JOB_BACKUP);
     if (d->job && !w->silent_on_age)
         r->seen.job_ms = MAX(w->now - d->job_began, (msec)1);
+    if (d->waits)
+        snprintf(r->seen.reason, sizeof r->seen.reason, HV_REASON_USER);
     if (d->halted || d->diskless)
         snprintf(r->seen.reason, sizeof r->seen.reason, "%s",
                  d->halted ? HV_REASON_MIGRATING : HV_REASON_UNPAUSED);
@@ -202,6 +208,26 @@ static inline void hv_repair(struct world *w, int host, int vm, struct hv_result
     d->halted = false;
     w->excused[vm] = false;
     d->state = elsewhere ? SKEIN__VM_STATE__VM_STOPPED : SKEIN__VM_STATE__VM_RUNNING;
+}
+
+static inline void hv_handover(struct world *w, int host, int vm, const struct hv_move *move)
+{
+    int other = host_index(move->to);
+    struct dom *copy = &w->doms[move->arrived ? host : other][vm];
+    struct hv_result source, destination;
+    if (w->cut_until[host][other] > w->now || w->hosts[other].libvirt_down_until > w->now)
+        return;
+    hv_look(w, &w->doms[move->arrived ? other : host][vm], &source);
+    hv_look(w, copy, &destination);
+    enum handover_step step = handover_decide(&source.seen, &destination.seen, move->persistent);
+    if (step == HANDOVER_DISCARD && move->discards) {
+        *copy = (struct dom){0};
+    } else if (step == HANDOVER_RESUME && !move->discards) {
+        if (runs_elsewhere(w, host, vm))
+            WORLD_FAIL(w, "%s: a second copy was resumed", vm_names[vm]);
+        copy->state = SKEIN__VM_STATE__VM_RUNNING;
+        copy->waits = w->excused[vm] = false;
+    }
 }
 
 static inline void hv_tidy(struct world *w, int host, int vm, struct hv_result *r)
@@ -368,6 +394,9 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
             w->transfer.failures--;
             err_set(&r->err, ERR_HYPERVISOR, "cannot redefine a checkpoint");
         }
+        break;
+    case HV_HANDOVER:
+        hv_handover(w, h->index, vm, &job->move);
         break;
     case HV_AUTOSTART:
         w->autostarts++;

@@ -1,0 +1,131 @@
+#include "agent/io/libvirt/handover.h"
+
+#include "agent/core/base/handover.h"
+#include "agent/io/base/clock.h"
+#include "agent/io/libvirt/rbd.h"
+#include "proto/base/log.h"
+
+static int connect_peer(struct libvirt *lv, const struct hv_move *move, enum libvirt_peer_use use,
+                        struct libvirt_peer *ret, struct err *err)
+{
+    _cleanup_(freep) char *key = xasprintf("handover %s", move->uuid);
+    if (libvirt_check_name("host", move->to, "", err) < 0)
+        return -(int)err->code;
+    return libvirt_peer_begin(lv, move->to, key, use, ret, err);
+}
+
+/* Both agents may try, so a VM that is running already is no error. */
+static int resume(virConnectPtr destination, const struct hv_move *move, struct err *err)
+{
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    int state, reason;
+    if (libvirt_domain(destination, move->uuid, &dom, err) < 0)
+        return -(int)err->code;
+    if (virDomainResume(dom) == 0)
+        return 0;
+    int rc = libvirt_error(err, "resuming VM \"%s\" on the destination", move->vm);
+    if (virDomainGetState(dom, &state, &reason, 0) < 0 || state != VIR_DOMAIN_RUNNING)
+        return rc;
+    *err = (struct err){0};
+    return 0;
+}
+
+/* The definition goes too, because nothing would stop a start of the VM from it. */
+static int discard(virConnectPtr destination, const struct hv_move *move, struct err *err)
+{
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    if (libvirt_domain(destination, move->uuid, &dom, err) < 0)
+        return -(int)err->code;
+    if (virDomainDestroy(dom) < 0 ||
+        (move->persistent && virDomainUndefineFlags(dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
+                                                             VIR_DOMAIN_UNDEFINE_KEEP_TPM) < 0))
+        return libvirt_error(err, "removing the paused copy of VM \"%s\" on %s", move->vm,
+                             move->to);
+    log_info("VM %s: removed the paused copy that a failed migration left on %s", move->vm,
+             move->to);
+    return 0;
+}
+
+int libvirt_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err)
+{
+    struct libvirt *lv = (struct libvirt *)hv;
+    _cleanup_call_ struct libvirt_call call = {0};
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    struct hv_seen at_source, at_destination;
+    msec deadline = clock_mono() + move->timeout_ms;
+    if (connect_peer(lv, move, move->arrived ? LIBVIRT_PEER_LOOK : LIBVIRT_PEER_ASK, &peer, err) <
+            0 ||
+        libvirt_begin(lv, &call, err) < 0)
+        return -(int)err->code;
+    virConnectPtr source = move->arrived ? peer.conn : call.conn;
+    virConnectPtr destination = move->arrived ? call.conn : peer.conn;
+    if (libvirt_look_on(destination, move->uuid, &at_destination, err) < 0 ||
+        libvirt_look_on(source, move->uuid, &at_source, err) < 0)
+        return -(int)err->code;
+    enum handover_step step = handover_decide(&at_source, &at_destination, move->persistent);
+    if (move->timeout_ms > 0 && clock_mono() > deadline)
+        return err_set(err, ERR_TIMEOUT, "the states of VM \"%s\" came too late", move->vm);
+    if (step == HANDOVER_RESUME && !move->discards) {
+        log_info("VM %s: resuming it after an interrupted handover", move->vm);
+        return resume(destination, move, err);
+    }
+    if (step == HANDOVER_DISCARD && move->discards)
+        return discard(destination, move, err);
+    return 0;
+}
+
+/* ---- within HV_MIGRATE ---- */
+
+static bool is_running(virDomainPtr dom)
+{
+    int state, reason;
+    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING;
+}
+
+void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                    struct handover *ret)
+{
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    struct err ignored;
+    *ret = (struct handover){.is_active = move->handover};
+    if (!ret->is_active)
+        return;
+    if (connect_peer(lv, move, LIBVIRT_PEER_ASK, &peer, &ignored) == 0)
+        ret->destination = TAKE_PTR(peer.conn);
+    ret->ceph_clients = rbd_list_clients(dom);
+}
+
+int handover_resume(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                    struct err *err)
+{
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    struct err first;
+    if (!h->is_active || (h->destination != NULL && resume(h->destination, move, &first) == 0))
+        return 0;
+    if (connect_peer(lv, move, LIBVIRT_PEER_ASK, &peer, err) == 0 &&
+        resume(peer.conn, move, err) == 0)
+        return 0;
+    err->code = ERR_UNAVAILABLE; /* ERR_CONFLICT would mean that the migration did not begin */
+    return err_wrap(err, "the VM has arrived, but is still paused");
+}
+
+void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_move *move)
+{
+    struct hv_seen there;
+    struct err ignored;
+    if (json_object_size(h->ceph_clients) == 0 || !is_running(dom))
+        return;
+    /* An earlier connection has a keepalive, but a new one would wait for a stopped libvirtd. */
+    bool is_gone = h->destination != NULL &&
+                   libvirt_look_on(h->destination, move->uuid, &there, &ignored) == 0 &&
+                   (!there.present || there.state == SKEIN__VM_STATE__VM_STOPPED);
+    if (!is_gone)
+        rbd_blocklist_new_clients(dom, h->ceph_clients);
+}
+
+void handover_done(struct handover *h)
+{
+    if (h->destination != NULL)
+        virConnectClose(h->destination);
+    json_decref(h->ceph_clients);
+}

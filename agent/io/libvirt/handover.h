@@ -1,0 +1,30 @@
+/* handover.h - resumes or removes the paused copy of a VM without disk locks.
+ * agent/core/base/handover.h explains the protocol. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_HANDOVER_H
+#define SKEIN_AGENT_IO_LIBVIRT_HANDOVER_H
+
+#include <jansson.h>
+
+#include "agent/io/libvirt/libvirt.h"
+
+/* What the source prepares before a migration. Stays empty unless move->handover is set. */
+struct handover {
+    bool is_active;
+    virConnectPtr destination; /* opened early to shorten the downtime; may be NULL */
+    json_t *ceph_clients;      /* see rbd_list_clients() */
+};
+
+void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                    struct handover *ret);
+/* After a successful migration: resumes the VM on the destination. */
+int handover_resume(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                    struct err *err);
+/* After a failed migration: if the VM runs on, and the destination may keep a copy, blocklists the
+ * Ceph clients of that copy. The copy then cannot write even if a user resumes it. */
+void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_move *move);
+void handover_done(struct handover *h);
+
+/* HV_HANDOVER */
+int libvirt_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err);
+
+#endif
