@@ -31,7 +31,7 @@
     /* The next wave of a site drain. A preview has all remaining waves. */                        \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview has all remaining waves. */                   \
-    X(ROLL, "roll", "waiting parallel n_plus", "waiting")                                          \
+    X(ROLL, "roll", "waiting parallel n_plus fallback fallbacks", "waiting")                       \
     /* The VMs that could not restart if their host failed. */                                     \
     X(RESTART, "restart", "hosts vms", NULL)
 
@@ -54,7 +54,7 @@ struct plan_request {
     const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
     const json_t *order; /* of a site drain, as site_waves.h describes it */
 
-    /* The options of a drain. */
+    /* The options of a drain. A rolling update has the fallbacks too. */
     int64_t concurrency;
     const char *fallback;
     const json_t *fallbacks; /* [{"uuid", "fallback"}] */

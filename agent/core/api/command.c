@@ -225,8 +225,8 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
                            struct err *err)
 {
     const struct view_host *host;
-    for (size_t i = 0; i < order->n_fallbacks; i++) {
-        const struct admin_fallback *f = &order->fallbacks[i];
+    for (size_t i = 0; i < order->fallbacks.n; i++) {
+        const struct vm_fallback *f = &order->fallbacks.vms[i];
         if (view_vm(c->view, f->uuid, &host) == NULL)
             return err_set(err, ERR_NOT_FOUND,
                            "VM %s (%s) is not on any known host; try: skein vms", f->vm, f->uuid);

@@ -88,21 +88,22 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
  * to judge one: a voter that does not know it would ignore or refuse what the others apply, and
  * their states would differ. So a planner proposes such a thing only when all voters speak the
  * version that it came with. What is only shown needs no question: unknown fields are ignored. */
-#define VIEW_SPEAKS 13
-#define VIEW_SPEAKS_PASSKEYS 6   /* rosters that name passkeys, commands signed by them */
-#define VIEW_SPEAKS_MAXIMUM 7    /* rules with "maximum" */
-#define VIEW_SPEAKS_ONE_PERSON 8 /* PlanPut.one_person */
-#define VIEW_SPEAKS_ALERTS 9     /* standing orders with "alerts_from", Entry.alerts */
-#define VIEW_SPEAKS_ROLLS 10     /* rolls, hosts that shut down */
-#define VIEW_SPEAKS_HOST_TAGS 11 /* rules with "select_hosts" */
-#define VIEW_SPEAKS_LOSSES 12    /* requests and plans with "accept_loss" */
-#define VIEW_SPEAKS_AUTO 13      /* standing orders with "until_revoked" */
-#define VIEW_SPEAKS_HA 13        /* the VM inventory and high availability */
-#define VIEW_SPEAKS_SETTINGS 13  /* the command "config-set" */
-#define VIEW_SPEAKS_GROUPS 13    /* rules with "each", "apart_from" or missing tags */
-#define VIEW_SPEAKS_VM_POWER 13  /* permits for shutdowns and starts by a policy */
-#define VIEW_SPEAKS_TIMELINE 13  /* Entry.manual_move */
-#define VIEW_SPEAKS_SITES 13     /* the standing order "site-drain" */
+#define VIEW_SPEAKS 14
+#define VIEW_SPEAKS_PASSKEYS 6        /* rosters that name passkeys, commands signed by them */
+#define VIEW_SPEAKS_MAXIMUM 7         /* rules with "maximum" */
+#define VIEW_SPEAKS_ONE_PERSON 8      /* PlanPut.one_person */
+#define VIEW_SPEAKS_ALERTS 9          /* standing orders with "alerts_from", Entry.alerts */
+#define VIEW_SPEAKS_ROLLS 10          /* rolls, hosts that shut down */
+#define VIEW_SPEAKS_HOST_TAGS 11      /* rules with "select_hosts" */
+#define VIEW_SPEAKS_LOSSES 12         /* requests and plans with "accept_loss" */
+#define VIEW_SPEAKS_AUTO 13           /* standing orders with "until_revoked" */
+#define VIEW_SPEAKS_HA 13             /* the VM inventory and high availability */
+#define VIEW_SPEAKS_SETTINGS 13       /* the command "config-set" */
+#define VIEW_SPEAKS_GROUPS 13         /* rules with "each", "apart_from" or missing tags */
+#define VIEW_SPEAKS_VM_POWER 13       /* permits for shutdowns and starts by a policy */
+#define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
+#define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
+#define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */

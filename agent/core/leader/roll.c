@@ -286,6 +286,15 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
         stop(v, roll_host(v->roll, host), false, "cannot be emptied", why);
 }
 
+static void add_fallbacks(json_t *request, const struct fallbacks *f)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < f->n; i++)
+        json_array_append_new(
+            list, json_pack("{s:s, s:s}", "uuid", f->vms[i].uuid, "fallback", f->vms[i].what));
+    json_object_update_new(request, json_pack("{s:s, s:o}", "fallback", f->all, "fallbacks", list));
+}
+
 /* Asks the worker which hosts are next. */
 static void ask_for_wave(const struct rolling *v)
 {
@@ -297,6 +306,7 @@ static void ask_for_wave(const struct rolling *v)
     _cleanup_json_ json_t *request = json_pack(
         "{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting_names(v->roll), "parallel",
         (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
+    add_fallbacks(request, &v->terms->fallbacks);
     if (leader_request_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
         be_stuck(v, NULL, err.msg);
         return;

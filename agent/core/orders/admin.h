@@ -15,11 +15,11 @@
 #include <stddef.h>
 
 #include "agent/core/orders/command.h"
+#include "agent/core/orders/fallbacks.h"
 #include "agent/core/plan/plan.h"
 #include "proto/skein.pb-c.h"
 
 #define ADMIN_COMMAND_HOSTS 64    /* hosts that one command may name */
-#define ADMIN_FALLBACKS_MAX 64    /* VMs for which a drain says something of their own */
 #define ADMIN_HOSTS_MAX 1024      /* records */
 #define ADMIN_DEPARTURES_MAX 2000 /* of one host */
 #define ADMIN_FREEZES_MAX 16
@@ -51,11 +51,6 @@ const char *admin_verb_name(enum admin_verb v);
 /* Letters, digits and what stands in host names; nothing that a log or path would mistake. */
 bool admin_is_host_name(const char *name);
 
-/* What becomes of one VM that cannot move, whatever becomes of the others. */
-struct admin_fallback {
-    char uuid[UUID_SIZE], vm[256], what[16];
-};
-
 /* A verified command. */
 struct admin_command {
     enum admin_verb verb;
@@ -65,11 +60,9 @@ struct admin_command {
     char reason[COMMAND_REASON_MAX];
     char hosts[ADMIN_COMMAND_HOSTS][256]; /* cordon ... restore; without doubles */
     size_t n_hosts;
-    unsigned concurrency;                                 /* drain; 0: the fleet's limits */
-    msec deadline;                                        /* drain: wall; 0: none */
-    char fallback[16];                                    /* drain: wait, skip, shutdown, suspend */
-    struct admin_fallback fallbacks[ADMIN_FALLBACKS_MAX]; /* drain */
-    size_t n_fallbacks;
+    unsigned concurrency;          /* drain; 0: the fleet's limits */
+    msec deadline;                 /* drain: wall; 0: none */
+    struct fallbacks fallbacks;    /* drain */
     bool no_return;                /* restore: those who left stay where they are */
     msec until;                    /* freeze, hold: wall */
     char id[HASH_HEX_SIZE];        /* unfreeze: a freeze's, or "" for every one */
@@ -110,9 +103,10 @@ void admin_stayed(struct admin *a, const struct plan_move *m);
 #define ADMIN_SHUTDOWN "shutdown" /* a why; the others are ids of rolls */
 
 /* A host that is up or cordoned is drained until it is given back: then it is as before, and what
- * left stays where it is. Giving back does nothing where people have ordered something since. */
+ * left stays where it is. Giving back does nothing where people have ordered something since.
+ * fallbacks may be NULL. */
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
-                msec at);
+                const struct fallbacks *fallbacks, msec at);
 void admin_give_back(struct admin *a, const char *host, const char *why);
 bool admin_is_taken(const struct admin *a, const char *host, const char *why);
 /* Nobody signs a shutdown: no VM leaves for it unless the host itself knows of it (verify.h). */

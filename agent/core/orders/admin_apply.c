@@ -78,29 +78,11 @@ static void replace_text(char **at, const char *text)
     *at = text != NULL ? xstrdup(text) : NULL;
 }
 
-static void replace_fallbacks(Skein__HostAdmin *r, const struct admin_command *c)
-{
-    for (size_t i = 0; i < r->n_fallbacks; i++)
-        skein__vm_fallback__free_unpacked(r->fallbacks[i], NULL);
-    free(r->fallbacks);
-    r->fallbacks = c->n_fallbacks > 0 ? xcalloc(c->n_fallbacks, sizeof *r->fallbacks) : NULL;
-    r->n_fallbacks = c->n_fallbacks;
-    for (size_t i = 0; i < c->n_fallbacks; i++) {
-        const struct admin_fallback *from = &c->fallbacks[i];
-        Skein__VmFallback f = SKEIN__VM_FALLBACK__INIT;
-        f.uuid = (char *)from->uuid;
-        f.vm = (char *)from->vm;
-        f.fallback = (char *)from->what;
-        r->fallbacks[i] = (Skein__VmFallback *)codec_copy(&f.base);
-    }
-}
-
 void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c)
 {
     bool drain = c->verb == ADMIN_DRAIN;
     replace_text(&r->drain, drain ? c->nonce : NULL);
-    replace_text(&r->fallback, drain ? c->fallback : NULL);
-    replace_fallbacks(r, c);
+    fallbacks_store(drain ? &c->fallbacks : NULL, r);
     r->has_concurrency = drain && c->concurrency > 0;
     r->concurrency = c->concurrency;
     r->has_deadline_ms = drain && c->deadline > 0;

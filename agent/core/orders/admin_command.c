@@ -43,56 +43,12 @@ static int read_hosts(const json_t *command, struct admin_command *c, struct err
     return 0;
 }
 
-/* In a command, or in what it says of one VM. */
-static int read_fallback(const json_t *o, char *ret, size_t size, struct err *err)
-{
-    static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
-    if (command_text(o, "fallback", false, ret, size, err) < 0)
-        return -(int)err->code;
-    if (ret[0] == '\0')
-        snprintf(ret, size, "wait");
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (strcmp(ret, known[i]) == 0)
-            return 0;
-    return err_set(err, ERR_UNSUPPORTED,
-                   "command: \"fallback\" is \"%s\": expected wait, skip, shutdown or suspend",
-                   ret);
-}
-
-static int read_fallbacks(const json_t *command, struct admin_command *c, struct err *err)
-{
-    const json_t *list = json_object_get(command, "fallbacks"), *item;
-    size_t i;
-    if (list != NULL && !json_is_array(list))
-        return err_set(err, ERR_INVALID, "command: \"fallbacks\" is not a list of VMs");
-    if (json_array_size(list) > ADMIN_FALLBACKS_MAX)
-        return err_set(err, ERR_LIMIT, "command: %zu VMs have a fallback, but the limit is %d",
-                       json_array_size(list), ADMIN_FALLBACKS_MAX);
-    json_array_foreach(list, i, item)
-    {
-        struct admin_fallback *f = &c->fallbacks[i];
-        if (command_item(item, "fallbacks", "vm uuid fallback", err) < 0 ||
-            command_text(item, "vm", true, f->vm, sizeof f->vm, err) < 0 ||
-            command_text(item, "uuid", true, f->uuid, sizeof f->uuid, err) < 0 ||
-            read_fallback(item, f->what, sizeof f->what, err) < 0)
-            return -(int)err->code;
-        if (!uuid_is_valid(f->uuid))
-            return err_set(err, ERR_INVALID, "command: fallbacks[%zu]: \"uuid\" is not a UUID", i);
-        for (size_t k = 0; k < i; k++)
-            if (strcmp(c->fallbacks[k].uuid, f->uuid) == 0)
-                return err_set(err, ERR_INVALID, "command: VM %s has two fallbacks", f->vm);
-        c->n_fallbacks++;
-    }
-    return 0;
-}
-
 static int read_drain(const json_t *command, struct admin_command *c, struct err *err)
 {
     int64_t concurrency, seconds;
     if (command_number(command, "concurrency", 1000, &concurrency, err) < 0 ||
         command_number(command, "deadline_seconds", ADMIN_FREEZE_MAX_S, &seconds, err) < 0 ||
-        read_fallback(command, c->fallback, sizeof c->fallback, err) < 0 ||
-        read_fallbacks(command, c, err) < 0)
+        fallbacks_read(command, &c->fallbacks, err) < 0)
         return -(int)err->code;
     c->concurrency = (unsigned)concurrency;
     c->deadline = seconds > 0 ? c->issued_at + seconds * 1000 : 0;

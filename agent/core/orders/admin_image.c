@@ -154,7 +154,7 @@ static void learn_taken(struct admin *a, const Skein__HostAdmin *r, const struct
     else if (roll_verify(r->vote, trust, cluster_uuid, wall, c, &err) == 0 &&
              c->verb == ROLL_START && roll_names(c->terms.hosts, r->host) &&
              strcmp(c->person, r->vote->person) == 0)
-        admin_take(a, r->host, r->vote, c->id, (msec)r->since_ms);
+        admin_take(a, r->host, r->vote, c->id, roll_fallbacks(&c->terms), (msec)r->since_ms);
 }
 
 void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *trust,

@@ -17,13 +17,14 @@ static void set_order(Skein__HostAdmin *r, Skein__HostState state, Skein__Vote *
 }
 
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
-                msec at)
+                const struct fallbacks *fallbacks, msec at)
 {
     Skein__HostAdmin *r = admin_find_host(a, host);
     Skein__Vote *cordon = r != NULL && r->state == CORDONED ? TAKE_PTR(r->vote) : NULL;
     admin_drop_host(a, host);
     r = admin_add_host(a, host);
     r->cordon = cordon;
+    fallbacks_store(fallbacks, r);
     set_order(r, DRAINING, (Skein__Vote *)codec_copy(&vote->base), why, at);
 }
 
@@ -47,7 +48,7 @@ void admin_take_for_shutdown(struct admin *a, const char *host, msec at)
 {
     const struct command_by by = {.person = "its shutdown", .key = "", .reason = ""};
     Skein__Vote nobody = command_vote(ADMIN_SHUTDOWN, &by, &(ProtobufCBinaryData){0}, at);
-    admin_take(a, host, &nobody, ADMIN_SHUTDOWN, at);
+    admin_take(a, host, &nobody, ADMIN_SHUTDOWN, NULL, at);
 }
 
 int admin_shutdown(struct admin *a, const Skein__HostShutdown *m, msec at, struct err *err)

@@ -96,7 +96,8 @@
 
 #define ROLL_COMMANDS(X) \
     X(ROLL_START, "roll", "/v1/roll", BY_ADMIN, SINCE_ROLLS, \
-      "hosts program parallel n_plus windows timeout_seconds away_seconds settle_seconds") \
+      "hosts program parallel n_plus windows timeout_seconds away_seconds settle_seconds " \
+      "fallback fallbacks") \
     X(ROLL_PAUSE, "roll-pause", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll") \
     X(ROLL_RESUME, "roll-resume", "/v1/roll", BY_OPERATOR, SINCE_ROLLS, "roll skip") \
     X(ROLL_CANCEL, "roll-cancel", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll")

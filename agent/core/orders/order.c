@@ -53,6 +53,8 @@ static int read_roll(const json_t *command, struct order *ret, struct err *err)
         return -(int)err->code;
     *ret = (struct order){
         .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ORDER_MOVES_MAX};
+    ret->shuts_down = fallbacks_include(&terms.fallbacks, "shutdown");
+    ret->suspends = fallbacks_include(&terms.fallbacks, "suspend");
     memcpy(ret->rolled, terms.hosts, sizeof ret->rolled);
     return 0;
 }
@@ -105,12 +107,14 @@ static bool names_class(const struct order *o, const char *class)
     return o->n_classes == 0;
 }
 
-/* Whichever version of the policy is active; it may wake hosts for room, and stops no VM. */
+/* Whichever version of the policy is active; it may wake hosts for room. */
 static int roll_covers(const struct order *o, const struct plan_body *body, struct err *err)
 {
     for (size_t i = 0; i < body->n_moves; i++) {
         const struct plan_move *m = &body->moves[i];
-        if (m->type != PLAN_WAKE && (m->type != PLAN_MIGRATE || !roll_names(o->rolled, m->from)))
+        bool empties = m->type == PLAN_MIGRATE || (m->type == PLAN_SHUTDOWN && o->shuts_down) ||
+                       (m->type == PLAN_SUSPEND && o->suspends);
+        if (m->type != PLAN_WAKE && (!empties || !roll_names(o->rolled, m->from)))
             return err_set(err, ERR_DENIED,
                            "the rolling update approves only migrations away from its hosts, so it "
                            "cannot approve action %s",

@@ -71,12 +71,31 @@ static int read_windows(const json_t *command, struct roll_terms *t, struct err 
     return 0;
 }
 
+static int read_fallbacks(const json_t *command, struct roll_terms *t, struct err *err)
+{
+    t->has_fallbacks = json_object_get(command, "fallback") != NULL ||
+                       json_object_get(command, "fallbacks") != NULL;
+    if (fallbacks_read(command, &t->fallbacks, err) < 0)
+        return -(int)err->code;
+    if (fallbacks_include(&t->fallbacks, "skip"))
+        return err_set(err, ERR_INVALID,
+                       "roll: the fallback skip is not possible, because the program runs only on "
+                       "an empty host");
+    return 0;
+}
+
+const struct fallbacks *roll_fallbacks(const struct roll_terms *t)
+{
+    return t->has_fallbacks ? &t->fallbacks : NULL;
+}
+
 int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *err)
 {
     int64_t parallel, n_plus, timeout, away, settle;
     *ret = (struct roll_terms){0};
     if (command_members(command, ROLL_TYPE, err) < 0 || read_hosts(command, ret, err) < 0 ||
         read_program(command, ret, err) < 0 || read_windows(command, ret, err) < 0 ||
+        read_fallbacks(command, ret, err) < 0 ||
         command_number(command, "parallel", ROLL_HOSTS_MAX, &parallel, err) < 0 ||
         command_number(command, "n_plus", ROLL_N_PLUS_MAX, &n_plus, err) < 0 ||
         command_number(command, "timeout_seconds", LIMIT_MAX_S, &timeout, err) < 0 ||

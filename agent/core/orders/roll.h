@@ -2,7 +2,8 @@
  * own root has put there. Pure.
  *
  *   {"type": "roll", "hosts", "program", "parallel", "n_plus", "windows", "timeout_seconds",
- *    "away_seconds", "settle_seconds"}                     an admin; it ends with its envelope
+ *    "away_seconds", "settle_seconds", "fallback", "fallbacks"}
+ *                                                          an admin; it ends with its envelope
  *   {"type": "roll-pause" | "roll-cancel", "roll": ID}
  *   {"type": "roll-resume", "roll": ID, "skip": BOOL}
  *
@@ -12,6 +13,7 @@
 
 #include "agent/core/base/roll_task.h"
 #include "agent/core/orders/command.h"
+#include "agent/core/orders/fallbacks.h"
 #include "proto/base/window.h"
 
 #define ROLL_TYPE "roll"
@@ -32,9 +34,11 @@ struct roll_terms {
     unsigned parallel, n_plus;
     struct window windows[ROLL_WINDOWS_MAX];
     size_t n_windows;
-    msec timeout; /* of a host's drain, and again of its program until it is well */
-    msec away;    /* a host may be silent */
-    msec settle;  /* it has to stay well */
+    msec timeout;       /* of a host's drain, and again of its program until it is well */
+    msec away;          /* a host may be silent */
+    msec settle;        /* it has to stay well */
+    bool has_fallbacks; /* the command has one of the two members */
+    struct fallbacks fallbacks;
 };
 
 /* A verified command. */
@@ -55,7 +59,8 @@ int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *e
 /* Verifies a recorded command as of when it was applied, which is not after wall. */
 int roll_verify(const Skein__Vote *v, const struct trust *trust, const char *cluster_uuid,
                 msec wall, struct roll_command *ret, struct err *err);
-bool roll_names(const char *hosts, const char *host); /* hosts: as in roll_terms */
+const struct fallbacks *roll_fallbacks(const struct roll_terms *t); /* NULL if it has none */
+bool roll_names(const char *hosts, const char *host);               /* hosts: as in roll_terms */
 
 const char *roll_state_name(Skein__RollState s);                       /* "running" */
 const char *roll_stage_name(Skein__RollStage s);                       /* "draining" */

@@ -52,7 +52,8 @@ static bool is_drained(Skein__RollStage stage)
 static void set_stage(struct state *st, Skein__RollHost *h, Skein__RollStage to, const char *reason)
 {
     if (is_drained(to) && !is_drained(h->stage))
-        admin_take(st->admin, h->host, st->roll->vote, st->roll->id, st->last.at);
+        admin_take(st->admin, h->host, st->roll->vote, st->roll->id,
+                   roll_fallbacks(&st->roll_terms), st->last.at);
     /* What a program has left half done takes no VMs before a person has looked at it. */
     bool unwell = h->stage == ROLL_STAGE(WORKS) && to == ROLL_STAGE(LEFT);
     if (is_drained(h->stage) && !is_drained(to) && !unwell)

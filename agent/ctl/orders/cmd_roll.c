@@ -3,12 +3,13 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/windows.h"
+#include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/round.h"
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 
@@ -22,6 +23,7 @@ struct start_args {
     struct sign_args sign;
     struct wait_args wait;
     const char *program, *domain, *parallel, *n_plus, *windows, *timeout, *away, *settle;
+    struct drain_fallbacks fallbacks;
     bool dry_run, force;
 };
 
@@ -108,17 +110,50 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
                          "no hosts match this rolling update; try: skein hosts -o wide");
 }
 
+/* A VM may move between hosts during the update, so a named VM can be on any host. */
+static int put_fallbacks(const struct cli *cli, const struct start_args *a, json_t *command,
+                         struct err *err)
+{
+    _cleanup_(drain_fallbacks_done) struct drain_fallbacks f = a->fallbacks;
+    if (drain_fallbacks_find(cli, NULL, &f, err) < 0)
+        return -(int)err->code;
+    if (f.all != NULL)
+        json_object_set_new(command, "fallback", json_string(f.all));
+    if (json_array_size(f.vms) > 0)
+        json_object_set(command, "fallbacks", f.vms);
+    return 0;
+}
+
+static int check_fallbacks(const struct cli *cli, struct drain_fallbacks *f)
+{
+    for (const char **text = f->texts; *text != NULL; text++) {
+        const char *equals = strrchr(*text, '=');
+        if (strcmp(equals != NULL ? equals + 1 : *text, "skip") == 0)
+            return cli_usage(cli, "--fallback skip is not possible, because the program runs only "
+                                  "on an empty host; use shutdown or suspend, or omit the host");
+    }
+    return drain_fallbacks_check(cli, f);
+}
+
+static json_t *forecast_request(const json_t *command, json_t *hosts)
+{
+    static const char *const terms[] = {"parallel", "n_plus", "fallback", "fallbacks"};
+    json_t *request = json_pack("{s:s, s:O}", "kind", "roll", "waiting", hosts);
+    for (size_t i = 0; i < ARRAY_SIZE(terms); i++)
+        if (json_object_get(command, terms[i]) != NULL)
+            json_object_set(request, terms[i], json_object_get(command, terms[i]));
+    return request;
+}
+
 /* Gives the command its hosts. */
 static int forecast(const struct cli *cli, const struct start_args *a, json_t *command,
                     struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL, *hosts = json_array(), *doc = NULL;
-    const struct round_ask ask = {hosts, (unsigned)number_at(command, "parallel"),
-                                  (unsigned)number_at(command, "n_plus")};
     int rc;
     if ((rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err)) < 0 ||
         (rc = choose_hosts(cli, a, snapshot, hosts, err)) < 0 ||
-        (rc = round_forecast(snapshot, &ask, &doc, err)) < 0)
+        (rc = preview_ask(cli, forecast_request(command, hosts), &doc, err)) < 0)
         return rc;
     json_object_set(command, "hosts", hosts);
     text_tidy_json(&doc);
@@ -128,9 +163,9 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         roll_print_forecast(cli->format == CLI_JSON ? stderr : stdout, doc);
     if (a->dry_run || a->force || json_array_size(json_object_get(doc, "blocked")) == 0)
         return 0;
-    return err_set(
-        err, ERR_CONFLICT,
-        "some hosts cannot be drained; list only the other hosts, or start with --force");
+    return err_set(err, ERR_CONFLICT,
+                   "some hosts cannot be drained; list only the other hosts, or start with --force "
+                   "or --fallback");
 }
 
 static int start(const struct cli *cli, const struct start_args *a, json_t *command,
@@ -140,6 +175,7 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
     int seconds = 0, rc;
     if ((a->wait.seconds != NULL && (rc = args_quantity("--wait", a->wait.seconds, UNIT_SECONDS,
                                                         31 * DAY_S, &seconds, err)) < 0) ||
+        (rc = put_fallbacks(cli, a, command, err)) < 0 ||
         (rc = forecast(cli, a, command, err)) < 0 || a->dry_run ||
         (rc = sign_command(cli, &a->sign, json_incref(command), "/v1/roll", &answer, err)) < 0)
         return rc;
@@ -182,6 +218,10 @@ static CLI_COMMAND(
            "health check (default: 1h)"),
     OPTION("--away TIME", a.away, "how long a host may be unreachable (default: 15m)"),
     OPTION("--settle TIME", a.settle, "how long a host must stay healthy (default: 10s)"),
+    OPTION("--fallback WHAT", a.fallbacks.texts,
+           "what to do with VMs that cannot migrate: wait (the default), or\n"
+           "shutdown or suspend (to disk); they are not started again.\n"
+           "VM=WHAT sets the fallback of one VM (repeatable)"),
     OPTION("--dry-run", a.dry_run, "print the forecast without starting the update"),
     OPTION("--force", a.force, "start even if some hosts cannot be drained now; they go last"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
@@ -196,7 +236,7 @@ static CLI_COMMAND(
     _cleanup_json_ json_t *command = json_pack("{s:s}", "type", "roll");
     a.sign.lifetime_max = 31 * DAY_S;
     int rc = wait_check(cli, &a.wait);
-    if (rc != 0)
+    if (rc != 0 || (rc = check_fallbacks(cli, &a.fallbacks)) != 0)
         return rc;
     if (a.program == NULL && !a.dry_run)
         return cli_usage(

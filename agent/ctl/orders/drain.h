@@ -30,7 +30,7 @@ struct drain_fallbacks {
 
 /* 0, or 2: wrong usage, said. */
 int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f);
-/* Finds the VMs that are named; they must be on these hosts. */
+/* Finds the VMs that are named; they must be on these hosts, unless hosts is NULL. */
 int drain_fallbacks_find(const struct cli *cli, const struct drain_hosts *hosts,
                          struct drain_fallbacks *f, struct err *err);
 void drain_fallbacks_done(struct drain_fallbacks *f);

@@ -43,7 +43,7 @@ static int add(struct drain_fallbacks *f, const json_t *vms, const struct drain_
     if (vm_find(vms, name, &vm, err) < 0)
         return err_wrap(err, "--fallback %.64s", text);
     const char *uuid = text_or(vm, "uuid", ""), *host = text_or(vm, "host", "?");
-    if (!drain_names(hosts, host))
+    if (hosts != NULL && !drain_names(hosts, host))
         return err_set(err, ERR_CONFLICT,
                        "--fallback %.64s: the VM is on %.64s, which is not being drained", text,
                        host);

@@ -35,12 +35,21 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
             "program's run time\n",
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             text_ms(number_at(forecast, "ms"), text), json_array_size(waves));
+    json_array_foreach(json_object_get(forecast, "stopped"), i, one)
+    {
+        bool is_saved = strcmp(text_or(one, "fallback", ""), "suspend") == 0;
+        fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",
+                text_or(one, "vm", "?"), is_saved ? "saved" : "shut down",
+                text_or(one, "host", "?"), text_or(one, "message", "?"));
+    }
     json_array_foreach(json_object_get(forecast, "blocked"), i, one)
     {
         const char *vm = text_at(one, "vm");
         fprintf(to, "%s cannot be drained: %s%s%s%s: %s\n", text_or(one, "host", "?"),
                 vm != NULL ? "VM " : "", vm != NULL ? vm : "", vm != NULL ? ": " : "",
                 text_or(one, "code", "?"), text_or(one, "message", "?"));
+        if (text_at(one, "relax") != NULL)
+            fprintf(to, "  it could move if: %s\n", text_at(one, "relax"));
     }
     fflush(to);
 }

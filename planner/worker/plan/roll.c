@@ -13,6 +13,7 @@ struct wave {
     json_t *hosts;   /* [NAME] */
     json_t *blocked; /* why other hosts were passed over */
     json_t *moves;   /* as planning_moves_json() */
+    json_t *stopped; /* the VMs that their fallback stops, as drain_blocked() */
     json_t *woken;   /* [NAME] */
     int64_t ms;
 };
@@ -22,6 +23,7 @@ static void wave_done(struct wave *w)
     json_decref(w->hosts);
     json_decref(w->blocked);
     json_decref(w->moves);
+    json_decref(w->stopped);
     json_decref(w->woken);
     *w = (struct wave){0};
 }
@@ -50,7 +52,15 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
     return gone == 0 || there > all / 2 || (all <= 2 && there == all - 1);
 }
 
-static json_t *obstacles_of(const struct plan_request *request, const struct drain *d)
+static bool is_stopped(const json_t *vm)
+{
+    const char *fallback = json_string_value(json_object_get(vm, "fallback"));
+    return strcmp(fallback, "shutdown") == 0 || strcmp(fallback, "suspend") == 0;
+}
+
+/* Adds the VMs that the drain stops to `stopped` instead. */
+static json_t *obstacles_of(const struct plan_request *request, const struct drain *d,
+                            json_t *stopped)
 {
     const struct planner_result *r = d->e.result;
     const char *first = json_string_value(json_array_get(request->hosts, 0));
@@ -62,7 +72,9 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
             (long long)d->model->limits.n_plus);
         block_host(blocked, first, "N_PLUS", why);
     }
-    json_array_extend(blocked, vms);
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        json_array_append(is_stopped(json_array_get(vms, i)) ? stopped : blocked,
+                          json_array_get(vms, i));
     if (!voters_remain(d->model, request->hosts))
         block_host(blocked, first, "VOTERS",
                    "without this host, the remaining voters would have no quorum");
@@ -74,6 +86,8 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
 {
     const struct plan_request request = {.kind = PLAN_KIND_DRAIN,
                                          .hosts = hosts,
+                                         .fallback = p->request->fallback,
+                                         .fallbacks = p->request->fallbacks,
                                          .waiting = p->request->waiting,
                                          .n_plus = p->request->n_plus};
     _cleanup_(drain_done) struct drain d = {0};
@@ -81,8 +95,10 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
     attempt.request = &request;
     if (drain_evaluate(&attempt, &d, err) < 0)
         return -(int)err->code;
+    json_t *stopped = json_array();
     *ret = (struct wave){.hosts = json_incref(hosts),
-                         .blocked = obstacles_of(&request, &d),
+                         .stopped = stopped,
+                         .blocked = obstacles_of(&request, &d, stopped),
                          .moves = planning_moves_json(d.model, d.e.result),
                          .woken = drain_wakes(&d),
                          .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
@@ -196,6 +212,7 @@ static struct model *after_wave(const struct model *original, const struct model
     }
     for (int v = 0; v < m->n_vms; v++) {
         struct model_vm *vm = &m->vms[v];
+        vm->state = before->vms[v].state;
         vm->last_move = before->vms[v].last_move;
         vm->previous_host = before->vms[v].previous_host;
         if (at[v] != before->vms[v].host) {
@@ -208,6 +225,8 @@ static struct model *after_wave(const struct model *original, const struct model
         shift_load(&from->used_cores, &to->used_cores, vm->cpu_used_cores);
         shift_load(&from->used_mib, &to->used_mib, vm->memory_used_mib);
     }
+    for (size_t i = 0; i < json_array_size(wave->stopped); i++)
+        m->vms[index_of_vm(m, json_array_get(wave->stopped, i))].state = VM_STOPPED;
     return m;
 }
 
@@ -229,7 +248,8 @@ static int count_vms(const struct model *m, const json_t *hosts)
 
 static int forecast(const struct planning *p, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *waves = json_array(), *waiting = json_deep_copy(p->request->waiting);
+    _cleanup_json_ json_t *waves = json_array(), *stopped = json_array(),
+                          *waiting = json_deep_copy(p->request->waiting);
     _cleanup_(model_freep) struct model *current = NULL;
     _cleanup_(wave_done) struct wave wave = {0};
     struct plan_request request = *p->request;
@@ -245,15 +265,16 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         json_array_append_new(waves, wave_json(&wave));
         moves += (json_int_t)json_array_size(wave.moves);
         ms += wave.ms;
+        json_array_extend(stopped, wave.stopped);
         struct model *next = after_wave(p->model, rest.model, &wave, planning_now(p));
         model_free(current);
         rest.model = current = next;
         remove_names(waiting, wave.hosts);
         wave_done(&wave);
     }
-    *ret = planning_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O}", "waves", waves, "vms",
+    *ret = planning_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
                                       count_vms(p->model, p->request->waiting), "moves", moves,
-                                      "ms", ms, "blocked", wave.blocked));
+                                      "ms", ms, "blocked", wave.blocked, "stopped", stopped));
     return 0;
 }
 

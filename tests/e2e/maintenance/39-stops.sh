@@ -8,20 +8,25 @@ set -eu
 # shellcheck source=tests/e2e/lib/sim.sh
 . "$(dirname "$0")/../lib/sim.sh"
 
-# gpu1 on hv1, gpu2 and gpu3 on hv2 hold a device; web1 on hv1 can go anywhere.
+# gpu1 on hv1, gpu2 and gpu3 on hv2, and gpu4 on hv3 hold a device; web1 on hv1 can go anywhere.
 jq -n '{schema: "skein.snapshot/1", cluster: "stops", taken_at: "2026-11-22T01:30:00Z",
     hosts: [range(1; 4) | {name: "hv\(.)", state: "up", failure_domain: "r\(.)", cpu: {cores: 16, model: "EPYC-Milan",
         usable_models: ["EPYC-Milan"]}, memory: {total_mib: 65536}, migration_mbps: 10000, storage: [{name: "ceph", shared: true}],
         networks: ["br"], arch: "x86_64", machines: ["q35"], qemu: "7.2.22", libvirt: "9.0.0"}],
     vms: [["web1", "hv1", []], ["gpu1", "hv1", [{type: "pci", migratable: false}]], ["gpu2", "hv2", [{type: "pci", migratable: false}]],
-        ["gpu3", "hv2", [{type: "pci", migratable: false}]]]
+        ["gpu3", "hv2", [{type: "pci", migratable: false}]], ["gpu4", "hv3", [{type: "pci", migratable: false}]]]
         | to_entries | map({name: .value[0], uuid: "00000000-0000-4000-8000-00000000001\(.key)", host: .value[1], devices: .value[2],
         state: "running", persistent: true, vcpus: 1, cpu_used_cores: 0.1, memory_mib: 2048, memory_used_mib: 1024, dirty_mib_s: 2,
         wset_mib: 64, storage: ["ceph"], networks: ["br"], machine: "q35"})}' >"$SIM_FOLDER/world.json"
-chmod 644 "$SIM_FOLDER/world.json"
-check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --policies maintenance_drain --speed 5 --evaluate 1
+echo "gates = { hooks = \"$SIM_FOLDER/hooks\"; };" >"$SIM_FOLDER/extra"
+chmod 644 "$SIM_FOLDER"/{world.json,extra}
+mkdir -p "$SIM_FOLDER/hooks/roll"
+echo '#!/bin/sh' >"$SIM_FOLDER/hooks/roll/patch"
+chmod -R 755 "$SIM_FOLDER/hooks"
+check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/world.json" --policies maintenance_drain --speed 5 --evaluate 1 \
+    --agent-config "$SIM_FOLDER/extra"
 EYE=hv3 PEOPLE=$SIM_FOLDER/clusters/test/people
-check "four are known" wait_until 60 guests_known 4
+check "five are known" wait_until 60 guests_known 5
 
 vm_state() { skein vms -o json | jq -r --arg v "$1" '.vms[] | select(.name == $v) | "\(.state) \(.host)"'; }
 vm_is() { [ "$(vm_state "$1")" = "$2 $3" ]; }
@@ -63,3 +68,13 @@ check "is planned and approved, too" approve
 plan=$(cat "$WORK/plan")
 check "it succeeds, too" wait_until 60 plan_is "$plan" SUCCEEDED
 check "the VM is saved" wait_until 20 vm_is gpu2 stopped hv2
+
+# ---- a rolling update
+check "the drained hosts are restored" skein restore --no-return hv1 hv2 $(as operator)
+roll() { skein roll start --program patch --settle 1 "$@" $(as admin) hv3; }
+check "a rolling update refuses a host with such a VM" prints "VM gpu4: DEVICE" exits 1 roll
+check "and cannot leave the VM running" exits 2 roll --fallback skip
+check "its forecast names the VM that a fallback stops" wait_until 10 prints "VM gpu4 will be shut down" roll --dry-run --fallback shutdown
+check "with a fallback, it completes without an approval" roll --fallback gpu4=suspend --wait=120
+check "and has saved the VM" vm_is gpu4 stopped hv3
+check "the other VM has migrated" eval '[[ $(vm_state web1) == "running hv"[12] ]]'

@@ -1,0 +1,79 @@
+#include "agent/core/orders/fallbacks.h"
+
+#include <stdio.h>
+
+#include "proto/codec.h"
+
+/* In a command, or in what it says of one VM. */
+static int read_fallback(const json_t *o, char *ret, size_t size, struct err *err)
+{
+    static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
+    if (command_text(o, "fallback", false, ret, size, err) < 0)
+        return -(int)err->code;
+    if (ret[0] == '\0')
+        snprintf(ret, size, "wait");
+    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
+        if (strcmp(ret, known[i]) == 0)
+            return 0;
+    return err_set(err, ERR_UNSUPPORTED,
+                   "command: \"fallback\" is \"%s\": expected wait, skip, shutdown or suspend",
+                   ret);
+}
+
+int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err)
+{
+    const json_t *list = json_object_get(command, "fallbacks"), *item;
+    size_t i;
+    if (read_fallback(command, ret->all, sizeof ret->all, err) < 0)
+        return -(int)err->code;
+    if (list != NULL && !json_is_array(list))
+        return err_set(err, ERR_INVALID, "command: \"fallbacks\" is not a list of VMs");
+    if (json_array_size(list) > FALLBACKS_MAX)
+        return err_set(err, ERR_LIMIT, "command: %zu VMs have a fallback, but the limit is %d",
+                       json_array_size(list), FALLBACKS_MAX);
+    json_array_foreach(list, i, item)
+    {
+        struct vm_fallback *f = &ret->vms[i];
+        if (command_item(item, "fallbacks", "vm uuid fallback", err) < 0 ||
+            command_text(item, "vm", true, f->vm, sizeof f->vm, err) < 0 ||
+            command_text(item, "uuid", true, f->uuid, sizeof f->uuid, err) < 0 ||
+            read_fallback(item, f->what, sizeof f->what, err) < 0)
+            return -(int)err->code;
+        if (!uuid_is_valid(f->uuid))
+            return err_set(err, ERR_INVALID, "command: fallbacks[%zu]: \"uuid\" is not a UUID", i);
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(ret->vms[k].uuid, f->uuid) == 0)
+                return err_set(err, ERR_INVALID, "command: VM %s has two fallbacks", f->vm);
+        ret->n++;
+    }
+    return 0;
+}
+
+bool fallbacks_include(const struct fallbacks *f, const char *what)
+{
+    for (size_t i = 0; i < f->n; i++)
+        if (strcmp(f->vms[i].what, what) == 0)
+            return true;
+    return strcmp(f->all, what) == 0;
+}
+
+void fallbacks_store(const struct fallbacks *f, Skein__HostAdmin *r)
+{
+    for (size_t i = 0; i < r->n_fallbacks; i++)
+        skein__vm_fallback__free_unpacked(r->fallbacks[i], NULL);
+    free(TAKE_PTR(r->fallbacks));
+    free(TAKE_PTR(r->fallback));
+    r->n_fallbacks = 0;
+    if (f == NULL)
+        return;
+    r->fallback = xstrdup(f->all);
+    if (f->n > 0)
+        r->fallbacks = xcalloc(f->n, sizeof *r->fallbacks);
+    for (const struct vm_fallback *from = f->vms; from < f->vms + f->n; from++) {
+        Skein__VmFallback one = SKEIN__VM_FALLBACK__INIT;
+        one.uuid = (char *)from->uuid;
+        one.vm = (char *)from->vm;
+        one.fallback = (char *)from->what;
+        r->fallbacks[r->n_fallbacks++] = (Skein__VmFallback *)codec_copy(&one.base);
+    }
+}

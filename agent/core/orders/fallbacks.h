@@ -1,0 +1,29 @@
+/* fallbacks.h - what a drain or a rolling update does with the VMs that cannot migrate. Pure. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_FALLBACKS_H
+#define SKEIN_AGENT_CORE_ORDERS_FALLBACKS_H
+
+#include "agent/core/orders/command.h"
+
+#define FALLBACKS_MAX 64 /* VMs with a fallback of their own */
+
+struct vm_fallback {
+    char uuid[UUID_SIZE], vm[256], what[16];
+};
+
+/* Each fallback is "wait", "skip", "shutdown" or "suspend". */
+struct fallbacks {
+    char all[16]; /* of the VMs that are not listed */
+    struct vm_fallback vms[FALLBACKS_MAX];
+    size_t n;
+};
+
+/* Reads the members "fallback" and "fallbacks" of a command. *ret must be zeroed. */
+int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err);
+
+/* Does any VM have this fallback? */
+bool fallbacks_include(const struct fallbacks *f, const char *what);
+
+/* Replaces the fallbacks of a host's record. f may be NULL, which removes them. */
+void fallbacks_store(const struct fallbacks *f, Skein__HostAdmin *record);
+
+#endif
