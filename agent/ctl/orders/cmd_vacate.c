@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/run.h"
@@ -19,21 +19,6 @@
 #define IDLE_MS 80000    /* without a move: a plan waits for people, say */
 #define BLOCKED_MS 10000 /* ... where the planner has found no place for what is left */
 #define SILENT_MS 20000  /* ... or where there is no planner: all hosts may be going down */
-
-static const char help[] =
-    "usage: skein vacate [--timeout TIME] [--at-shutdown] [--socket PATH]\n"
-    "       skein vacate --cancel\n\n"
-    "Drain this host before it shuts down. skein-shutdown.service runs this command. Run it as\n"
-    "root; no key is needed, but a standing order for the policy maintenance_drain must approve\n"
-    "the migrations. The host accepts VMs again when its agent restarts. The exit status is 0\n"
-    "only if no VM is left running on the host.\n\n"
-    "  --timeout TIME          give up after this time (default: 10m); the command also gives up\n"
-    "                          when no remaining VM can be migrated\n"
-    "  --at-shutdown           do nothing unless systemd is shutting the machine down\n"
-    "  --cancel                cancel the drain and return the host to service\n\n"
-    "Examples:\n"
-    "  skein policy auto --key ada.key maintenance_drain\n"
-    "  skein vacate --timeout 20m && systemctl kexec\n";
 
 static bool system_stops(void)
 {
@@ -179,27 +164,36 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     return follow(cli, host, limit, err);
 }
 
-int cmd_vacate(int argc, char **argv)
+struct vacate_args {
+    bool at_shutdown, cancel;
+    const char *timeout;
+};
+
+CLI_COMMAND(
+    cmd_vacate, struct vacate_args, a, (.name = "vacate", .local = true, .column = 26),
+    "usage: skein vacate [--timeout TIME] [--at-shutdown] [--socket PATH]\n"
+    "       skein vacate --cancel\n\n"
+    "Drain this host before it shuts down. skein-shutdown.service runs this command. Run it as\n"
+    "root; no key is needed, but a standing order for the policy maintenance_drain must approve\n"
+    "the migrations. The host accepts VMs again when its agent restarts. The exit status is 0\n"
+    "only if no VM is left running on the host.\n\n",
+    OPTION("--timeout TIME", a.timeout,
+           "give up after this time (default: 10m); the command also gives up\n"
+           "when no remaining VM can be migrated"),
+    OPTION("--at-shutdown", a.at_shutdown,
+           "do nothing unless systemd is shutting the machine down"),
+    OPTION("--cancel", a.cancel, "cancel the drain and return the host to service"),
+    EXAMPLES("  skein policy auto --key ada.key maintenance_drain\n"
+             "  skein vacate --timeout 20m && systemctl kexec\n"))
 {
-    bool at_shutdown = false, cancel = false;
-    const char *timeout = NULL;
     int64_t seconds = TIMEOUT_S;
-    const struct cli_option options[] = {{"timeout", '\0', NULL, &timeout},
-                                         {"at-shutdown", '\0', &at_shutdown, NULL},
-                                         {"cancel", '\0', &cancel, NULL},
-                                         {0}};
-    struct cli cli = {.command = "vacate", .help = help, .local = true};
-    struct err err = {0};
-    int rc = cli_parse(&cli, argc, argv, options, 0, 0);
-    if (rc != CLI_GO)
-        return rc;
-    if (cli.url != NULL)
+    if (cli->url != NULL)
         return cli_usage(
-            &cli, "this command only drains the local host; use skein drain for another host");
-    if (timeout != NULL && duration_parse("--timeout", timeout, 86400, &seconds, &err) < 0)
-        return cli_usage(&cli, "%s", err.msg);
-    if (at_shutdown && !system_stops())
+            cli, "this command only drains the local host; use skein drain for another host");
+    if (a.timeout != NULL && duration_parse("--timeout", a.timeout, 86400, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.at_shutdown && !system_stops())
         return 0;
-    rc = cancel ? tell_agent(&cli, SIGUSR2, &err) : vacate(&cli, seconds * 1000, &err);
-    return rc < 0 ? cli_failed(&err) : 0;
+    int rc = a.cancel ? tell_agent(cli, SIGUSR2, err) : vacate(cli, seconds * 1000, err);
+    return rc < 0 ? cli_failed(err) : 0;
 }
