@@ -103,7 +103,8 @@ check "shutdown: the VMs are protected" wait_until 30 all_protected
 check "shutdown: no VM has changed its host" eval 'guest_on web1 hv1 && guest_on db1 hv3 && guest_on db2 hv4'
 
 guide backup-skein
-check "backup: the cluster has some state" terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
+check "backup: the leader knows the VMs again" wait_until 30 guests_known 3
+check "backup: the cluster has some state" wait_until 20 terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
     skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,db2 db-apart"
 check "backup: the state is exported" step "mkdir -p skein-export"
 check "backup: with the rules and the definitions" terminal \
