@@ -56,6 +56,10 @@ class Case:
     def uuid(self) -> str:
         return str(uuid.uuid5(uuid.NAMESPACE_DNS, self.name))
 
+    @property
+    def is_backed_up(self) -> bool:
+        return bool({"hold", "overlay", "local-overlay"} & set(self.features))
+
     def path(self, disk: Disk) -> str:
         return f"{disk.directory}/{self.name}-{disk.target}.{disk.format}"
 
@@ -80,6 +84,17 @@ def draw_disk(rng: random.Random, target: str, local_share: float) -> Disk:
                 read_only)
 
 
+def draw_activity(seed: int, state: str, features: list[str], disks: list[Disk]) -> list[str]:
+    """Draw a pending change of the disks or a running backup. A separate generator keeps the rest of each case."""
+    choices = ["hold", "pending-bus"]
+    if len(disks) == 2 and not {"checkpoint", "snapshot"} & set(features):
+        choices.append("pending-swap")
+    if state in ("running", "paused") and not disks[0].encrypted and "checkpoint" not in features:
+        choices += ["overlay", "local-overlay"]
+    rng = random.Random(f"backup {seed}")
+    return [rng.choice(choices)] if rng.random() < 0.4 else []
+
+
 def draw(seed: int) -> Case:
     rng = random.Random(seed)
     mode = rng.choice(["live", "live", "parallel", "copy", "copy", "incremental", "offline", "offline", "pool", "pool"])
@@ -91,6 +106,7 @@ def draw(seed: int) -> Case:
         features = [name for name in features if name not in ("checkpoint", "snapshot")]
     if "snapshot" in features:  # libvirt allows internal snapshots neither with checkpoints nor with pflash
         features = [name for name in features if name not in ("checkpoint", "uefi")]
+    features += draw_activity(seed, state, features, disks)
     leftovers = [name for name, share in LEFTOVERS.items() if rng.random() < share]
     round_trip = mode != "pool" and rng.random() < 0.3
     for disk in disks:
@@ -195,6 +211,40 @@ def create_leftovers(case: Case, host: Host) -> None:
         host.run(f"virsh autostart {case.name}" + " --disable" * ("autostart" in case.features))
 
 
+def change_next_start(case: Case, host: Host) -> None:
+    """Give the disks other target names in the persistent definition only."""
+    if "pending-bus" in case.features:
+        script = "s/dev=.vda. bus=.virtio./dev=\\x27sda\\x27 bus=\\x27sata\\x27/"
+    elif "pending-swap" in case.features:
+        script = "/<target /{s/vda/vdx/; s/vdb/vda/; s/vdx/vdb/}"
+    else:
+        return
+    host.run(f"virsh dumpxml --inactive {case.name} | sed '/<disk /,/<\\/disk>/{{/<address /d; {script}}}' | "
+             "virsh define /dev/stdin")
+    # libvirt sorts a controller that it has added only when it reads the definition again.
+    host.run(f"virsh dumpxml --inactive {case.name} | virsh define /dev/stdin")
+
+
+def overlay_path(case: Case) -> str:
+    return f"{LOCAL if 'local-overlay' in case.features else case.disks[0].directory}/{case.name}-overlay.qcow2"
+
+
+def begin_backup(case: Case, host: Host) -> None:
+    if "hold" in case.features:
+        host.run(f"skein hold --local --for 1h {case.name}")
+    elif case.is_backed_up:
+        others = " ".join(f"--diskspec {disk.target},snapshot=no" for disk in case.disks[1:])
+        host.run(f"virsh snapshot-create-as {case.name} backup --disk-only --atomic --no-metadata "
+                 f"--diskspec vda,file={overlay_path(case)} {others}")
+
+
+def end_backup(case: Case, host: Host) -> None:
+    if "hold" in case.features:
+        host.run(f"skein hold --local --release {case.name}")
+    else:
+        host.run(f"virsh blockcommit {case.name} vda --active --shallow --pivot --wait && rm {overlay_path(case)}")
+
+
 def create(case: Case, source: Host, destination: Host) -> None:
     for disk in case.disks:
         create_disk(case, disk, source, destination)
@@ -224,6 +274,8 @@ def create(case: Case, source: Host, destination: Host) -> None:
     if "pending-disk" in case.features:
         path = f"{LOCAL}/{case.name}-pending.raw"
         source.run(f"{raw_image(path, 7)} && virsh attach-disk {case.name} {path} vdc --config")
+    change_next_start(case, source)
+    begin_backup(case, source)
     write_as_guest(case, source, 8)
     command = {"running": "domstate", "paused": "suspend", "shut off": "destroy", "saved": "managedsave"}[case.state]
     source.run(f"virsh {command} {case.name}")

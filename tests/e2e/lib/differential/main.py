@@ -89,6 +89,14 @@ def migrate(case: Case, hosts: list[Host], source: Host, destination: Host, earl
 
 def run_case(case: Case, hosts: list[Host]) -> tuple[str, str, list[str]]:
     earlier: set[tuple[str, str]] = set()
+    if case.is_backed_up:
+        outcome, output, faults = migrate(case, hosts, hosts[0], hosts[1], earlier)
+        if outcome != "refused" or "BACKUP" not in output:
+            faults.append("the request was not refused because of the backup")
+        if faults:
+            return outcome, output, faults
+        cases.end_backup(case, hosts[0])
+        wait_until_listed([case], hosts[0], hosts[0])
     outcome, output, faults = migrate(case, hosts, hosts[0], hosts[1], earlier)
     if outcome != "moved" or faults or not case.round_trip:
         return outcome, output, faults

@@ -70,6 +70,10 @@ def observe_vm(case: Case, host: Host) -> Observation:
     stored = ElementTree.fromstring(host.run(f"virsh dumpxml --inactive {name}"))
     current = ElementTree.fromstring(host.run(f"virsh dumpxml {name}"))
     seen = set()
+    running = {source_path(disk): disk.findall("target")[0].get("dev") for disk in current.findall("devices/disk")}
+    result.facts["disks at the next start"] = {
+        disk.findall("target")[0].get("dev"): running.get(source_path(disk))
+        for disk in stored.findall("devices/disk")}
     for disk in current.findall("devices/disk") + stored.findall("devices/disk"):
         if (path := source_path(disk)) not in seen:
             seen.add(path)
