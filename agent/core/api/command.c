@@ -173,6 +173,8 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return check_drill(c, vote->to, err);
     if (vote->verb == GATE_ORDER)
         return check_standing(c, &vote->order, err);
+    if (vote->verb == GATE_APPROVE)
+        return leader_check_drain_approval(c->duty, c->state, vote, err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
     if (start_request_is(vote->parameters))
