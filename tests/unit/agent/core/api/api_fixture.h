@@ -103,6 +103,22 @@ json_t *leader_placement_policies(const struct leader *d _unused_,
     return json_array();
 }
 
+const char *leader_drain_policy(const struct leader *d _unused_)
+{
+    return ADMIN_DRAIN_POLICY;
+}
+
+bool leader_knows_drain_policy(const struct leader *d _unused_)
+{
+    return true;
+}
+
+int leader_check_drain_approval(const struct leader *d _unused_, const struct state *state _unused_,
+                                const struct gate_vote *vote _unused_, struct err *err _unused_)
+{
+    return 0;
+}
+
 const char *leader_idle_reason(const struct leader *d _unused_)
 {
     return "nothing is hot";
