@@ -25,7 +25,8 @@ struct sign_args {
                "read the passphrase or PIN from FILE (default: prompt)"),                          \
         OPTION("--reason TEXT", (a).reason, "record this reason with your signature"),             \
         OPTION("--lifetime TIME", (a).lifetime,                                                    \
-               "how long your signature is valid, such as 30m (default: 1h)"),                     \
+               "how long your signature is valid, such as 30m (default: 1h,\n"                     \
+               "unless the command's description gives another default)"),                         \
         OPTION_SHORT('y', "--yes", (a).yes, "do not ask for confirmation")
 #define SIGNED_BY(a) SIGNING_OPTIONS(a), CHECK_SIGNER(a)
 
