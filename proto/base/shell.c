@@ -35,6 +35,7 @@ static const char *add_integer(struct buf *line, const char *spec, va_list *args
     bool is_signed = spec[n] == 'd';
     long long value;
     REQUIRE(is_signed || spec[n] == 'u');
+    /* NOLINTBEGIN(bugprone-branch-clone): the types differ */
     if (n == 0 && !is_signed)
         value = va_arg(*args, unsigned);
     else if (n == 0)
@@ -45,6 +46,7 @@ static const char *add_integer(struct buf *line, const char *spec, va_list *args
         value = va_arg(*args, long);
     else
         value = va_arg(*args, long long);
+    /* NOLINTEND(bugprone-branch-clone) */
     if (is_signed)
         buf_addf(line, "%lld", value);
     else

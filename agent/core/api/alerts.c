@@ -119,8 +119,8 @@ static int read_expiry(const struct api_context *c, const char *query, uint32_t 
     *ret = 0;
     if (text == NULL)
         return 0;
-    if (quantity_parse_whole(text, UNIT_SECONDS, 1, EXPIRE_MAX_S, &seconds, NULL) < 0)
-        return err_set(err, ERR_INVALID, EXPIRE " must be a number from 1 to %ld", EXPIRE_MAX_S);
+    if (quantity_parse_whole(text, UNIT_SECONDS, 1, EXPIRE_MAX_S, &seconds, err) < 0)
+        return err_wrap(err, EXPIRE);
     if (view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
         *ret = (uint32_t)seconds;
     return 0;

@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "planner/core/model/tag_list.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -304,6 +305,20 @@ int api_show_definition(const struct api_context *c, const struct api_request *r
 
 /* ---- signed commands ---- */
 
+/* The voters compare a signed selector exactly, so "tier = gold" would protect no VM. */
+static int check_selector(const char *selector, struct err *err)
+{
+    _cleanup_json_ json_t *list = json_array();
+    if (tag_list_read(selector, list, err) < 0)
+        return err_wrap(err, "tags");
+    const char *first = json_string_value(json_array_get(list, 0));
+    if (strcmp(first, selector) != 0)
+        return err_set(err, ERR_INVALID,
+                       "tags: \"%s\" must be one tag without surrounding spaces, such as \"%s\"",
+                       selector, first);
+    return 0;
+}
+
 static int check_enable(const struct api_context *c, const struct ha_consent *consent,
                         struct err *err)
 {
@@ -317,6 +332,9 @@ static int check_enable(const struct api_context *c, const struct ha_consent *co
         if (view_find(c->view, consent->fencers[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            consent->fencers[i]);
+    for (size_t i = 0; i < consent->n_tags; i++)
+        if (check_selector(consent->tags[i], err) < 0)
+            return -(int)err->code;
     return 0;
 }
 

@@ -48,7 +48,10 @@ open_pages maintenance/39-sites.sh how-to/move-site.md
 check "four hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20 --evaluate 1 --voters 3
 check "know their VMs" wait_until 30 guests_known 4
 check "the sites are defined" wait_until 30 step sites.ams.hosts
-check "with different networks" wait_until 30 skein config set links.ams.fra.networks br-ams=br-fra,lna=lan $(as admin)
+check "names that match nothing are stored" wait_until 30 skein config set sites.fra.domains dc9 links.ams.fra.policies Balance $(as admin)
+check "and reported" wait_until 30 status_has '[.site_warnings[] | select(test("dc9|Balance"))] | length == 2'
+check "and removed" wait_until 30 skein config unset sites.fra.domains links.ams.fra.policies $(as admin)
+check "the sites have different networks" wait_until 30 skein config set links.ams.fra.networks br-ams=br-fra,lna=lan $(as admin)
 check "the status names the site with the quorum" wait_until 30 status_has '[.sites[] | select(.holds_quorum)] | length == 1'
 check "a host drain stays within the site" wait_until 30 eval \
     'skein drain --dry-run hv1 hv2 -o json | jq -e ".moves == [] and (.blocked | length) == 4"'

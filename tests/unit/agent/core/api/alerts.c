@@ -115,9 +115,9 @@ static void an_alert_that_is_not_repeated_expires(void **state _unused_)
     set_speaks(w, "hv2", VIEW_SPEAKS);
     set_speaks(w, "hv3", VIEW_SPEAKS);
     let_in(w, "gus", "");
-    call(w, "POST", "/v1/alerts", "expire_seconds=5m", body);
-    assert_refused(w, 400, "INVALID", "expire_seconds must be a number");
-    call(w, "POST", "/v1/alerts", "expire_seconds=30", body);
+    call(w, "POST", "/v1/alerts", "expire_seconds=5m30", body);
+    assert_refused(w, 400, "INVALID", "expire_seconds: '5m30' is not a duration");
+    call(w, "POST", "/v1/alerts", "expire_seconds=0.5m", body);
     commit_proposal(w);
     w->step.now.wall += 29000;
     assert_int_equal(seen_by(w, "alert_relief"), 1);

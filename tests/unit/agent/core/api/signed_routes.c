@@ -116,12 +116,30 @@ static void a_new_type_waits_for_all_voters(void **state _unused_)
     }
 }
 
+static void a_selector_that_cannot_match_is_refused(void **state _unused_)
+{
+    static const char format[] = "{s:s, s:b, s:[s]}";
+    struct world *w = world_new("hv1");
+    add_host(w, "hv3", false);
+    set_speaks(w, "hv1", VIEW_SPEAKS);
+    set_speaks(w, "hv2", VIEW_SPEAKS);
+    set_speaks(w, "hv3", VIEW_SPEAKS);
+    post(w, "/v1/ha", TRUST_ADMIN,
+         json_pack(format, "type", "ha-enable", "until_revoked", true, "tags", "tier = gold"));
+    assert_refused(w, 400, "INVALID", "such as \"tier=gold\"");
+    post(w, "/v1/ha", TRUST_ADMIN,
+         json_pack(format, "type", "ha-enable", "until_revoked", true, "tags", "tier=gold"));
+    assert_non_null(find_effect(w, EFFECT_PROPOSE));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_its_own_route_accepts_a_type),
         cmocka_unit_test(only_the_listed_roles_may_sign),
         cmocka_unit_test(an_unknown_member_is_refused),
+        cmocka_unit_test(a_selector_that_cannot_match_is_refused),
         cmocka_unit_test(a_new_type_waits_for_all_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
