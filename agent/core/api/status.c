@@ -616,7 +616,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
     static const char *const theirs[] = {
         "plans",      "waiting",     "running",     "in_flight",         "last_plan",
         "policies",   "idle_reason", "freezes",     "managed_elsewhere", "roll",
-        "one_person", "ha",          "site_drains", "site_links"};
+        "one_person", "ha",          "site_drains", "site_links",        "site_warnings"};
     json_t *health = json_object_get(own, "health"), *check;
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));

@@ -67,7 +67,7 @@ static int check_blockers(const Skein__VmDetail *vm, const struct hv_move *move,
         enum fit_code code = fit_blocker_code(vm->blockers[i]);
         if (inventory_lifts(move->how.accepted, code))
             continue;
-        blocker_read(vm->blockers[i], vm->name, &b);
+        blocker_read_vm(vm->blockers[i], vm->name, vm->uuid, &b);
         return err_set_cause(err, refusal_error(code), fit_code_name(code),
                              "%s: VM \"%s\" cannot be migrated: %s; %s", fit_code_name(code),
                              vm->name, b.said,
@@ -309,7 +309,7 @@ static void examine_later(const struct subject *subject, struct hv_findings *f)
     const Skein__VmDetail *vm = subject->d.vm;
     struct blocker b;
     for (size_t i = 0; i < subject->d.n_later; i++) {
-        blocker_read(subject->d.later[i], vm->name, &b);
+        blocker_read_vm(subject->d.later[i], vm->name, vm->uuid, &b);
         finding_advise(f, b.code[0] != '\0' ? b.code : "BLOCKED",
                        b.remedy[0] != '\0' ? b.remedy : "remove that",
                        "the VM can be migrated offline, but not while it is running: %s", b.said);
@@ -338,7 +338,7 @@ static void examine_definition(const struct hv_move *move, const struct subject 
             finding_add(f, "DEVICE", "detach it (virsh detach-device)",
                         "the VM has a device that cannot be migrated: %s", vm->devices[i]->type);
     for (size_t i = 0; i < vm->n_blockers; i++) {
-        blocker_read(vm->blockers[i], vm->name, &b);
+        blocker_read_vm(vm->blockers[i], vm->name, vm->uuid, &b);
         finding_add(f, b.code[0] != '\0' ? b.code : "BLOCKED",
                     b.remedy[0] != '\0' ? b.remedy : "remove that", "%s", b.said);
     }
