@@ -104,7 +104,8 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
         return err_set(err, ERR_DENIED,
                        "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
                        vm->name);
-    if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0)
+    if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0 &&
+        !disk_sends_files(vm, how))
         return err_set(err, ERR_CONFLICT, "VM %s has no local disk; omit --copy-storage", vm->name);
     return 0;
 }
