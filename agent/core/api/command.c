@@ -11,6 +11,7 @@
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static const char *known(const char *name)
@@ -39,10 +40,9 @@ static int check_drill(const struct api_context *c, const char *host, struct err
     if (step_votes(c->step->conf, host))
         return err_set(err, ERR_CONFLICT, "%s is a voter, and voters cannot enter standby", host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
-        return err_set(
-            err, ERR_CONFLICT,
-            "VMs run on %s, and only an empty host can enter standby; try: skein drain %s", host,
-            host);
+        return err_set(err, ERR_CONFLICT,
+                       "VMs run on %s, and only an empty host can enter standby; try: %s", host,
+                       SHELL("skein drain %s", host));
     if (h != NULL && h->capability != NULL && h->capability->power != NULL &&
         strcmp(h->capability->power, "off") == 0)
         return err_set(err, ERR_UNSUPPORTED,
