@@ -11,6 +11,7 @@
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
+#include "agent/io/host/unapplied_edits.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "proto/canon.h"
@@ -177,6 +178,7 @@ static void report(struct agent *a)
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
+    unapplied_edits_report(a->config->state_dir, checks);
     report_users(a, checks);
     if (a->node != NULL)
         report_hosts(a, checks);

@@ -81,6 +81,8 @@
       "on the host with the outdated definition, run: virsh undefine --keep-nvram --keep-tpm @")   \
     X(RUNS_TWICE, "error", "a VM is running on two hosts",                                         \
       "on the host with the unwanted copy, run: virsh destroy @")                                  \
+    X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \
+      "repeat the edit on the VM's host with virsh edit, then delete the saved definition: rm @")  \
     X(NEEDS_OPERATOR, "error", "a migration needs operator attention",                             \
       "for details, run: skein report @")                                                          \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \

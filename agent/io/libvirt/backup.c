@@ -7,6 +7,7 @@
 #include "agent/io/host/readers.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/fit.h"
+#include "proto/base/log.h"
 #include "proto/codec.h"
 
 /* The remedies name no command that changes the VM, because Skein cannot know whether the script is
@@ -23,15 +24,15 @@ static bool is_backup(const struct backup_overlay *overlay, const struct state_s
     return is_local && overlay->backing != NULL && readers_exist(overlay->backing);
 }
 
+/* snapshots holds the files of further snapshots, and receives those of the VM's own. */
 static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct backup_xml *b,
-                                                 bool is_local)
+                                                 struct state_strings *snapshots, bool is_local)
 {
-    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
     struct err ignored; /* without the list, every overlay counts */
     if (b->n_overlays > 0)
-        state_read_snapshot_files(dom, &snapshots, &ignored);
+        state_read_snapshot_files(dom, snapshots, &ignored);
     for (size_t i = 0; i < b->n_overlays; i++)
-        if (is_backup(&b->overlays[i], &snapshots, is_local))
+        if (is_backup(&b->overlays[i], snapshots, is_local))
             return &b->overlays[i];
     return NULL;
 }
@@ -46,7 +47,8 @@ static char *hold_evidence(const struct backup_xml *b)
 }
 
 /* Returns NULL if nothing indicates a backup. The caller frees the text. */
-static char *find_evidence(virDomainPtr dom, const char *text, bool is_local)
+static char *find_evidence(virDomainPtr dom, const char *text, struct state_strings *snapshots,
+                           bool is_local)
 {
     _cleanup_(backup_xml_done) struct backup_xml b = {0};
     struct err ignored; /* a definition that cannot be parsed is a blocker by itself */
@@ -54,7 +56,7 @@ static char *find_evidence(virDomainPtr dom, const char *text, bool is_local)
         return NULL;
     if (b.is_held)
         return hold_evidence(&b);
-    const struct backup_overlay *overlay = find_overlay(dom, &b, is_local);
+    const struct backup_overlay *overlay = find_overlay(dom, &b, snapshots, is_local);
     if (overlay == NULL)
         return NULL;
     return xasprintf("disk %.32s got an overlay while the VM was running, so a backup may be "
@@ -66,7 +68,8 @@ void backup_describe(virDomainPtr dom, const char *text, bool is_local, Skein__V
 {
     if (vm->manager != NULL) /* the manager knows its own snapshots and backups */
         return;
-    _cleanup_(freep) char *evidence = find_evidence(dom, text, is_local);
+    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
+    _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, is_local);
     if (evidence != NULL)
         xml_add_blocker(vm, "BACKUP", REMEDY, "%s", evidence);
 }
@@ -92,11 +95,41 @@ int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err)
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (text == NULL || virDomainGetUUIDString(dom, uuid) < 0)
         return libvirt_error(err, "cannot read the VM's definition");
-    _cleanup_(freep) char *evidence = find_evidence(dom, text, libvirt_is_local(lv));
+    _cleanup_(state_strings_done) struct state_strings snapshots = {0};
+    transfer_read_snapshot_files(lv, uuid, &snapshots);
+    _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, libvirt_is_local(lv));
     if (evidence == NULL)
         return 0;
     libvirt_forget(lv, uuid, false); /* the leader waits as soon as it sees the blocker */
     return err_set_cause(err, ERR_UNAVAILABLE, "BACKUP",
                          "BACKUP: VM \"%s\" must stay as it is: %s; " REMEDY, virDomainGetName(dom),
                          evidence);
+}
+
+int backup_check_start(struct libvirt *lv, virDomainPtr dom, struct err *err)
+{
+    struct hv_seen seen;
+    if (libvirt_seen(dom, &seen, err) < 0)
+        return -(int)err->code;
+    if (seen.job && seen.job_name[0] != '\0')
+        return err_set_cause(err, ERR_UNAVAILABLE, "JOB_RUNS",
+                             "JOB_RUNS: a %s job is running on VM \"%s\"", seen.job_name,
+                             virDomainGetName(dom));
+    return backup_check(lv, dom, err);
+}
+
+void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein__VmDetail *vm)
+{
+    _cleanup_dom_ virDomainPtr dom = NULL;
+    struct hv_seen seen;
+    struct err err = {0};
+    if (!state_is_blocked_by(vm, FIT_BACKUP) || !transfer_is_migrating(lv, vm->uuid) ||
+        libvirt_domain(conn, vm->uuid, &dom, &err) < 0 || libvirt_seen(dom, &seen, &err) < 0)
+        return;
+    /* Any other job is the backup's own. libvirt refuses this abort after a switch to post-copy. */
+    if (!seen.job || seen.job_name[0] != '\0' || backup_check(lv, dom, &err) == 0 ||
+        strcmp(err.cause, "BACKUP") != 0)
+        return;
+    if (virDomainAbortJob(dom) == 0)
+        log_warn("aborted a migration: %s", err.msg);
 }

@@ -19,6 +19,7 @@
 #include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/definition.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/edits.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
@@ -713,6 +714,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     skein__host_summary__init(detail->summary);
     o->local = libvirt_is_local(lv);
     o->state_dir = lv->state_dir;
+    edits_observe(lv, conn);
     if (o->local)
         host_load_read(&o->load, clock_mono(), detail->summary);
     if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||
@@ -722,6 +724,8 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
         0) /* what was asked since then has no answer, and looks absent */
         return err_set(err, ERR_UNAVAILABLE,
                        "the connection to libvirtd was lost while reading the host's state");
+    for (size_t i = 0; i < detail->n_vms; i++)
+        backup_abort_migration(lv, conn, detail->vms[i]);
     detail->capability = (Skein__HostCapability *)codec_copy(&o->current->base);
     if (libvirt_is_local(lv))
         leftovers_observe(conn, &o->pools, &o->leftovers, detail);

@@ -67,6 +67,11 @@ int paused_activate_disks(virDomainPtr dom, struct err *err);
  * this if transfer_is_pending(). */
 int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                    struct err *err);
+/* Is this process carrying out a migration of the VM? */
+bool transfer_is_migrating(struct libvirt *lv, const char *uuid);
+/* Adds the files of the snapshots whose metadata a migration has removed for the moment. */
+void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
+                                  struct state_strings *files);
 bool transfer_is_pending(const struct libvirt *lv, const char *uuid);
 /* ERR_INCOMPATIBLE if the transfer of an earlier migration is still pending. */
 int transfer_check_none_pending(const struct libvirt *lv, const struct hv_move *move,

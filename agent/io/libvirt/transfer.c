@@ -15,6 +15,8 @@
 #include "agent/io/definition/state.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/backup.h"
+#include "agent/io/libvirt/edits.h"
 #include "agent/io/libvirt/host_file.h"
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
@@ -73,16 +75,48 @@ static char *record_path(const struct libvirt *lv, const char *uuid)
     return xasprintf("%s/transfers/%s.json", lv->state_dir, uuid);
 }
 
-bool transfer_is_pending(const struct libvirt *lv, const char *uuid)
+static bool has_record(const struct libvirt *lv, const char *uuid)
 {
     _cleanup_(freep) char *path = lv->state_dir != NULL ? record_path(lv, uuid) : NULL;
     return path != NULL && file_exists(path);
 }
 
+bool transfer_is_pending(const struct libvirt *lv, const char *uuid)
+{
+    return has_record(lv, uuid) || edits_are_pending(lv, uuid);
+}
+
+bool transfer_is_migrating(struct libvirt *lv, const char *uuid)
+{
+    bool found = false;
+    pthread_mutex_lock(&lv->lock);
+    for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
+        found = found || strcmp(m->uuid, uuid) == 0;
+    pthread_mutex_unlock(&lv->lock);
+    return found;
+}
+
+void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
+                                  struct state_strings *files)
+{
+    struct err ignored; /* the snapshots were checked before they were recorded */
+    if (!has_record(lv, uuid))
+        return;
+    _cleanup_(freep) char *path = record_path(lv, uuid);
+    json_t *record = json_load_file(path, 0, NULL);
+    const json_t *snapshots = json_object_get(record, "snapshots");
+    for (size_t i = 0; i < json_array_size(snapshots); i++) {
+        const char *xml = json_string_value(json_array_get(snapshots, i));
+        if (xml != NULL)
+            state_snapshot_files(xml, files, &ignored);
+    }
+    json_decref(record);
+}
+
 int transfer_check_none_pending(const struct libvirt *lv, const struct hv_move *move,
                                 struct err *err)
 {
-    if (!transfer_is_pending(lv, move->uuid))
+    if (!has_record(lv, move->uuid))
         return 0;
     _cleanup_(freep) char *path = record_path(lv, move->uuid);
     return err_set(
@@ -366,11 +400,11 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
     _cleanup_(host_pools_done) struct host_pools pools = {.mounts = probe_mounts()};
     if (pools.mounts == NULL)
         return err_set(err, ERR_IO, "cannot read this host's mount table");
-    if (transfer_check_none_pending(lv, move, err) < 0)
+    if (transfer_check_none_pending(lv, move, err) < 0 || edits_begin(lv, dom, move, err) < 0)
         return -(int)err->code;
     if (begin(&t, dom, &pools, err) < 0)
         return err_wrap(err, "cannot transfer the state of VM \"%s\" to %s", move->vm, move->to);
-    return 0;
+    return backup_check_start(lv, dom, err);
 }
 
 /* ---- after the migration ---- */
@@ -518,7 +552,9 @@ static int finish(struct transfer *t, const char *path, struct err *err)
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_(transfer_done) struct transfer t = {.lv = (struct libvirt *)hv, .move = move};
-    if (!transfer_is_pending(t.lv, move->uuid))
+    if (edits_finish(t.lv, move, err) < 0)
+        return -(int)err->code;
+    if (!has_record(t.lv, move->uuid))
         return 0;
     _cleanup_(freep) char *path = record_path(t.lv, move->uuid);
     if (libvirt_check_name("host", move->to, "", err) < 0 || finish(&t, path, err) < 0)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A VM stays on its host while it has the overlay of a backup or a local hold, and a drain waits for it.
-# A linked clone migrates.
+# A linked clone migrates. An edit during a migration is applied or reported, and an outdated definition is not started.
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -89,3 +89,26 @@ check "the restarted agent keeps the VM with the overlay" runs_on hv1 shop
 check "the overdue drain names the backup" wait_until 10 status_has 'DRAIN_OVERDUE .*backup of VM shop'
 commit hv1
 check "the VM follows after the commit" wait_until 30 drained shop
+wait_until 10 skein_on hv1 restore --yes $(as operator) --no-return hv1 >/dev/null
+
+# ---- edits during a migration
+migrating() { virsh_on "$1" domjobinfo shop | has '^Memory processed'; } # libvirt has copied the definition by then
+migrate_with_new_disk() { # FROM TO PATH TARGET
+    wait_until 10 request --bandwidth 1 --downtime 10 shop "$2" && approve && wait_until 20 migrating "$1" || return 1
+    virsh_on "$1" dumpxml --inactive shop | sed "s,</devices>,$(disk "$3" "$4")&," | virsh_on "$1" define /dev/stdin
+    virsh_on "$1" migrate-setspeed shop 1000
+    wait_until 30 plan_is "$(cat "$WORK/plan")" SUCCEEDED hv1
+}
+image $SHARED/data.qcow2
+check "a VM migrates while a shared disk is added for its next start" migrate_with_new_disk hv2 hv1 $SHARED/data.qcow2 vdb
+check "the edit arrives" prints data.qcow2 virsh_on hv1 dumpxml --inactive shop
+check "a VM migrates while a local disk is added" migrate_with_new_disk hv1 hv2 /var/lib/libvirt/images/own.qcow2 vdc
+check "the status reports the edit with its text" wait_until 10 status_has 'EDIT_NOT_APPLIED .*own.qcow2'
+check "the saved definition is valid" lab exec hv1 sh -c 'virsh define /var/lib/skein/unapplied-edits/*.xml'
+check "no record of the edit is left" test -z "$(lab exec hv1 ls /var/lib/skein/edits)"
+
+# ---- that definition on hv1 is a second one
+virsh_on hv2 destroy shop >/dev/null
+check "the status names both hosts" wait_until 10 status_has 'DEFINED_TWICE VM shop last ran on hv2.* on hv1'
+start_on_hv1() { ! skein_on hv1 start --yes $(as operator) --host hv1 shop 2>"$WORK/refusal" && has "starts only on hv2" <"$WORK/refusal"; }
+check "the VM does not start from the outdated definition" wait_until 10 start_on_hv1

@@ -221,8 +221,6 @@ def change_next_start(case: Case, host: Host) -> None:
         return
     host.run(f"virsh dumpxml --inactive {case.name} | sed '/<disk /,/<\\/disk>/{{/<address /d; {script}}}' | "
              "virsh define /dev/stdin")
-    # libvirt sorts a controller that it has added only when it reads the definition again.
-    host.run(f"virsh dumpxml --inactive {case.name} | virsh define /dev/stdin")
 
 
 def overlay_path(case: Case) -> str:

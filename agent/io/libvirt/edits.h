@@ -1,0 +1,29 @@
+/* edits.h - keeps an edit of the persistent definition that is made during a migration.
+ *
+ * libvirt accepts `virsh define` during a migration, but sends the earlier definition and then
+ * deletes the edited one. The source therefore keeps two files in STATE_DIR/edits:
+ *
+ *   UUID.before  the definition when the migration began
+ *   UUID.edited  the newest definition, if it differs
+ *
+ * While UUID.edited exists, a transfer is pending (state.h). The transfer defines the edit on the
+ * destination. If that is not safe, the edit becomes a health finding (host/unapplied_edits.h). */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_EDITS_H
+#define SKEIN_AGENT_IO_LIBVIRT_EDITS_H
+
+#include "agent/io/libvirt/libvirt.h"
+
+/* Records the definition before a migration. Does nothing for a transient VM. */
+int edits_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, struct err *err);
+
+/* Saves the edits of all migrating VMs, and drops the records of migrations that have ended. Each
+ * observation calls this first. libvirt's event for an edit starts an observation. */
+void edits_observe(struct libvirt *lv, virConnectPtr conn);
+
+bool edits_are_pending(const struct libvirt *lv, const char *uuid);
+
+/* Applies or reports a pending edit if move->arrived, and drops the record. If the destination
+ * cannot be reached, the call fails and can be repeated. */
+int edits_finish(struct libvirt *lv, const struct hv_move *move, struct err *err);
+
+#endif
