@@ -130,14 +130,14 @@ check "a guest that writes too fast shows progress and is aborted" says '(map(se
     .running and .total_mib >= 192 and .transferred_mib > 5 and .bandwidth_milli_mib_s > 1000) and
     result("migrate").code == "CANCELLED" and result("look-remote").state == "VM_INCOMING" and
     (result("look") | .job and .job_ms > 0 and .state == "VM_RUNNING")' hv1 \
-    "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;until $HOT 6;look $HOT;look-remote $HOT hv2;sleep 500;abort $HOT"
+    "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;until $HOT 6;look $HOT;look-remote $HOT hv2;wait-but 1;abort $HOT"
 check "nothing is left of it" says '(result("look") | (.job | not) and .state == "VM_RUNNING") and
     (result("look-remote").present | not)' hv1 "look $HOT;look-remote $HOT hv2"
 check "it is seen to leave, as long as it does" says '[.[] | select(.kind == "observe").detail.vms[] | select(.name == "'"$hot"'") |
     .leaving // false] == [false, true, false]' hv1 \
-    "observe;wait;migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;until $HOT 6;observe;sleep 1500;abort $HOT;wait;observe"
+    "observe;wait;migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;until $HOT 6;observe;wait-but 1;abort $HOT;wait;observe"
 check "a second migration of it waits for nothing" says 'map(select(.kind == "migrate") | .code) | sort == ["CANCELLED", "CONFLICT"]' \
-    hv1 "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;sleep 1500;migrate $HOT hv3 address=10.78.0.3 persistent=1;sleep 500;abort $HOT"
+    hv1 "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;until $HOT 1;migrate $HOT hv3 address=10.78.0.3 persistent=1;wait-but 1;abort $HOT"
 # (the hypervisor may not know the job yet: then the abort is kept for it)
 check "one that is aborted at once never begins, or ends" says 'result("migrate").code == "CANCELLED" and
     (result("abort").code | . == "OK" or . == "CONFLICT")' \

@@ -15,6 +15,7 @@
  *                                 persistent
  *   progress UUID                 abort UUID                    tidy UUID
  *   until UUID MIB                progress, until so much is moved, for a minute at most
+ *   wait-but N                    wait until at most N commands are still running
  *   sleep MS                      wait (until all has ended)    rss       changes     load */
 #include <jansson.h>
 #include <stdio.h>
@@ -33,6 +34,7 @@ static struct {
     struct jobs *jobs;
     uv_timer_t timer;
     uint64_t n, running, changes;
+    uint64_t may_run; /* jobs that may still run when the current wait ends */
     uint64_t begun[JOBS_MAX];
     Skein__HostDetail *seen;
     bool waiting, ended, unlocked;
@@ -382,6 +384,14 @@ static bool command(char *line)
     }
     if (strcmp(words[0], "wait") == 0)
         return d.running == 0 ? true : (d.waiting = true, false);
+    if (strcmp(words[0], "wait-but") == 0 && n == 2) {
+        uint64_t may_run = strtoull(words[1], NULL, 10);
+        if (d.running <= may_run)
+            return true;
+        d.may_run = may_run;
+        d.waiting = true;
+        return false;
+    }
     if (strcmp(words[0], "know") == 0 && n == 2) {
         know(words[1]);
         return true;
@@ -420,8 +430,10 @@ static void on_closed(void *arg)
 static void read_on(void)
 {
     char line[1024];
-    if (d.waiting && !uv_is_active((uv_handle_t *)&d.timer) && d.running == 0)
+    if (d.waiting && !uv_is_active((uv_handle_t *)&d.timer) && d.running <= d.may_run) {
         d.waiting = false;
+        d.may_run = 0;
+    }
     while (!d.waiting && !d.ended) {
         if (fgets(line, sizeof line, stdin) == NULL)
             d.ended = true;
