@@ -103,6 +103,12 @@ const char *text_of(const json_t *doc, const char *path)
     return text_or(doc, path, "");
 }
 
+const char *text_by_key(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
 const char *text_or(const json_t *doc, const char *path, const char *fallback)
 {
     const char *text = text_at(doc, path);

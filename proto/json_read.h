@@ -1,8 +1,8 @@
 /* json_read.h - typed access to the members of JSON documents.
  *
  * A path names a member of nested objects, such as "memory.total_mib". A key that comes from data
- * can contain a dot, so look it up with json_object_get() instead. Every document may be NULL, and
- * all results are borrowed from the document.
+ * can contain a dot, so look it up with text_by_key() or json_object_get(). Every document may be
+ * NULL, and all results are borrowed from the document.
  *
  * The json_read functions distinguish a missing member from a member of the wrong type. Use them
  * whenever a decision depends on the value. The lenient functions treat both cases alike, which
@@ -33,6 +33,8 @@ json_t *json_at(const json_t *doc, const char *path);     /* of any type, or NUL
 const char *text_at(const json_t *doc, const char *path); /* or NULL */
 const char *text_of(const json_t *doc, const char *path); /* or "" */
 const char *text_or(const json_t *doc, const char *path, const char *fallback);
+/* The member with exactly this key, such as a host name or a file name, or "". */
+const char *text_by_key(const json_t *object, const char *key);
 bool flag_at(const json_t *doc, const char *path); /* or false */
 
 /* These functions return QUANTITY_UNKNOWN if there is no value. */

@@ -67,7 +67,7 @@ static const char **texts_of(const json_t *o, const char *key, size_t *ret_n)
 static char *own_roots(const json_t *order)
 {
     _cleanup_(freep) char *here = NULL;
-    const char *given = text_of(json_object_get(order, "files"), "skein/machines.pem");
+    const char *given = text_by_key(json_object_get(order, "files"), "skein/machines.pem");
     char *roots = NULL;
     struct err err;
     if (given[0] != '\0' || read_file(HOST_PKI "/skein/machines.pem", &here, &err) == 0)

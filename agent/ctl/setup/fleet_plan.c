@@ -81,7 +81,7 @@ static const char *like_the_others(const struct fleet *f, const json_t *facts)
 static int address_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const char *network = f->options->network;
-    const char *known = text_of(json_object_get(f->notes, "hosts"), h->name);
+    const char *known = text_by_key(json_object_get(f->notes, "hosts"), h->name);
     const char *address = network != NULL    ? address_in(h->facts, network)
                           : known[0] != '\0' ? known
                                              : reached(h->facts);
@@ -252,7 +252,7 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                 struct err *err)
 {
     const json_t *hosts = json_object_get(f->notes, "hosts");
-    const char *issuer = text_of(hosts, text_of(f->notes, "issuer")), *name;
+    const char *issuer = text_by_key(hosts, text_of(f->notes, "issuer")), *name;
     json_t *seeds = json_array(), *address, *files = NULL;
     json_object_foreach((json_t *)(uintptr_t)hosts, name, address)
     {

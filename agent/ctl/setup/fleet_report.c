@@ -93,7 +93,7 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
                 xasprintf("%s\n  %s\n  to do: %s", text_of(finding, "code"),
                           text_of(finding, "evidence"), text_of(finding, "remedy"));
             json_object_set_new(found, line,
-                                json_sprintf("%s %s", text_of(found, line), f->hosts[i].name));
+                                json_sprintf("%s %s", text_by_key(found, line), f->hosts[i].name));
         }
     }
     json_object_foreach(found, text, hosts)

@@ -90,12 +90,20 @@ static void lists_are_searched_and_joined(void **state _unused_)
     assert_string_equal(none, "");
 }
 
+static void a_key_can_contain_dots(void **state _unused_)
+{
+    _cleanup_json_ json_t *hosts = json_pack("{s:s}", "hv1.example.org", "192.0.2.1");
+    assert_string_equal(text_by_key(hosts, "hv1.example.org"), "192.0.2.1");
+    assert_string_equal(text_by_key(hosts, "hv1"), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(missing_and_null_leave_the_default),
         cmocka_unit_test(a_wrong_type_is_an_error),
         cmocka_unit_test(values_are_read),
+        cmocka_unit_test(a_key_can_contain_dots),
         cmocka_unit_test(lists_are_searched_and_joined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
