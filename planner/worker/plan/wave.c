@@ -46,7 +46,7 @@ static json_t *wave_json(const struct model *m, const struct planner_result *wav
 static char *remedy_of(const struct fit_refusal *why, const json_t *order)
 {
     char *remedy = text_label(why->relax, sizeof why->relax);
-    if (why->code != FIT_NETWORK && why->code != FIT_DISK_NO_POOL)
+    if (why->code != FIT_NETWORK && why->code != FIT_STORAGE)
         return remedy;
     const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
     char *longer = xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,

@@ -235,6 +235,28 @@ static void a_site_drain_begins_as_forecast(void **state _unused_)
     assert_true(moves > SNAPSHOTS / 2);
 }
 
+static void a_site_forecast_advises_to_map_a_missing_pool(void **state _unused_)
+{
+    size_t refusals = 0;
+    for (uint64_t seed = 1; seed <= 50; seed++) {
+        _cleanup_(trial_done) struct trial t;
+        trial_begin(&t, seed);
+        json_t *request =
+            json_pack("{s:s, s:o, s:b}", "kind", "wave", "order", site_order(&t), "preview", 1);
+        json_t *hosts = json_object_get(t.snapshot, "hosts");
+        for (size_t i = 1; i < json_array_size(hosts); i += 2)
+            json_object_set_new(json_array_get(hosts, i), "storage",
+                                json_pack("[{s:s, s:b}]", "name", "remote", "shared", 1));
+        _cleanup_json_ json_t *forecast = answer(&t, request);
+        const json_t *refusal = json_find(outcome(forecast, "blocked"), "code", "STORAGE");
+        if (refusal == NULL)
+            continue;
+        refusals++;
+        assert_non_null(strstr(text_of(refusal, "remedy"), "skein config set links.a.b.pools"));
+    }
+    assert_true(refusals > 0);
+}
+
 static void a_migration_does_what_its_preview_shows(void **state _unused_)
 {
     size_t moves = 0;
@@ -309,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_drain_does_what_its_preview_shows),
         cmocka_unit_test(a_rolling_update_begins_as_forecast),
         cmocka_unit_test(a_site_drain_begins_as_forecast),
+        cmocka_unit_test(a_site_forecast_advises_to_map_a_missing_pool),
         cmocka_unit_test(a_migration_does_what_its_preview_shows),
         cmocka_unit_test(a_plan_names_the_limit_that_cut_it_short),
         cmocka_unit_test(a_malformed_request_names_its_fault),
