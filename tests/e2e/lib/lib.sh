@@ -101,13 +101,14 @@ wait_until() { within $(($1 * 3)) "${@:2}"; }
 
 # The command may print what it likes: only the last attempt's words are shown.
 within() {
-    local end=$((SECONDS + $1)) status
+    local end=$((SECONDS + $1)) status attempts=0
     shift
     while :; do
         _run "$@" >"$WORK/.waited" 2>&1
         ((status != 0)) || return 0
         ((SECONDS < end)) || break
-        sleep 0.2
+        # An attempt takes about 50 ms of CPU time, and several scripts wait at the same time.
+        if ((++attempts <= 3)); then sleep 0.2; else sleep 0.7; fi
     done
     cat "$WORK/.waited"
     return 1
