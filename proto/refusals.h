@@ -480,7 +480,8 @@ enum refusal_by {
     X(COMPATIBILITY, OF_PLAN, FINAL, BY_CHECKER,                                                   \
       "the destination does not meet the VM's requirements", "")                                   \
     X(CAPACITY, OF_PLAN, FINAL, BY_CHECKER, "a host's capacity would be exceeded", "")             \
-    X(RULE, OF_PLAN, FINAL, BY_CHECKER, "a mandatory (must) rule would be violated", "")           \
+    X(RULE, OF_PLAN, FINAL, BY_PLANNER | BY_CHECKER, "a mandatory (must) rule would be violated",  \
+      "")                                                                                          \
     X(ORDER, OF_PLAN, FINAL, BY_CHECKER,                                                           \
       "an action comes too early in the plan, or was not requested", "")
 

@@ -142,8 +142,8 @@ def case_xml(case: Case, name: str) -> str:
         devices += disk_xml(case.path(disk), disk.target, disk.format, encryption * disk.encrypted,
                             "<readonly/>" * disk.read_only + base * disk.names_base, disk.volume)
     if case.seed_image != "none":
-        devices += (f"<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><source file='{case.seed_path}'/>"
-                    "<target dev='hdd' bus='ide'/><readonly/></disk>")
+        devices += ("<disk type='file' device='cdrom'><driver name='qemu' type='raw'/>"
+                    f"<source file='{case.seed_path}'/><target dev='hdd' bus='ide'/><readonly/></disk>")
     if "tpm" in case.features:
         devices += "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"
     # The firmware is a halt instruction, because OVMF would rewrite the variable store while the test compares it.

@@ -83,7 +83,8 @@ def observe_vm(case: Case, host: Host) -> Observation:
         for chain in disk.findall("backingStore"):
             disk.remove(chain)
     devices = stored.findall("devices")[0]  # libvirt itself reorders the implicit controllers in a migration
-    for controller in sorted(devices.findall("controller"), key=lambda item: (item.attrib["type"], item.attrib["index"])):
+    controllers = devices.findall("controller")
+    for controller in sorted(controllers, key=lambda item: (item.attrib["type"], item.attrib["index"])):
         devices.remove(controller)
         devices.append(controller)
     result.facts["definition"] = ElementTree.canonicalize(ElementTree.tostring(stored, "unicode"), strip_text=True)
