@@ -127,7 +127,10 @@ static bool try_script(const char *directory, const char *name)
         rc = run(text, len, name, lua_ms, &err);
         took = children_ms() - before;
         passed = now_ms() - start;
-        good_time = took <= lua_ms + LATE_MS && passed <= PASSES_MS;
+        /* The search's calls of filter and score may take ten times the limit in total. */
+        bool has_pair_calls = strstr(text, "P.filter") != NULL || strstr(text, "P.score") != NULL;
+        msec allowed = rc == 0 && has_pair_calls ? 10 * lua_ms : lua_ms;
+        good_time = took <= allowed + LATE_MS && passed <= PASSES_MS;
     }
     const char *outcome = rc == 0 ? "ok" : err.msg;
     bool good_answer = is_expected(expect, outcome) ||

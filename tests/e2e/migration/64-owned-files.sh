@@ -58,12 +58,12 @@ END
 volume_group hv1 "$loop1"
 volume_group hv2 "$loop2"
 pool hv1 fast /var/lib/libvirt/fast
-on hv1 "yes web | head -c 368K >web-seed; yes db | head -c 368K >db-seed
+on hv1 "yes web | dd iflag=fullblock bs=368K count=1 status=none >web-seed; yes db | dd iflag=fullblock bs=368K count=1 status=none >db-seed
     truncate -s 16M base; qemu-io -f raw -c 'write -P 2 0 1M' base
     qemu-img create -q -f qcow2 -b $IMAGES/base -F raw clone; qemu-io -c 'write -P 3 1M 1M' clone
     qemu-img create -q -f qcow2 ../fast/data $((16 * 1024 * 1024 + 512)); qemu-io -c 'write -P 4 16M 512' ../fast/data
     virsh -q 'pool-refresh fast; vol-create-as vg web 8M'; qemu-io -f raw -c 'write -P 5 0 8M' /dev/$GROUP/web" >/dev/null
-on hv2 "yes other | head -c 16M >base; yes other | head -c 368K >db-seed"
+on hv2 "yes other | dd iflag=fullblock bs=16M count=1 status=none >base; yes other | dd iflag=fullblock bs=368K count=1 status=none >db-seed"
 lab guest add web --host hv1 --memory 64 --disk none
 lab guest add db --host hv1 --memory 64
 attach web file vdb qcow2 "<source file='$IMAGES/clone'/><backingStore type='file'><format type='raw'/><source file='$IMAGES/base'/></backingStore>"
@@ -88,10 +88,10 @@ check "also in JSON, with their sizes" lists_files
 check "the VM moves" approve
 holds_data() { # HOST POOL_DIRECTORY
     on "$1" "qemu-io -rU -c 'read -P 2 0 1M' -c 'read -P 3 1M 1M' clone; qemu-io -rU -c 'read -P 4 16M 512' $2/data
-        qemu-io -rU -f raw -c 'read -P 5 0 8M' /dev/$GROUP/web; yes web | head -c 368K | cmp - web-seed"
+        qemu-io -rU -f raw -c 'read -P 5 0 8M' /dev/$GROUP/web; yes web | dd iflag=fullblock bs=368K count=1 status=none | cmp - web-seed"
 }
 check "with the data of every disk" holds_data hv2 ../other
-check "the other base image is untouched" on hv2 "yes other | head -c 16M | cmp - base"
+check "the other base image is untouched" on hv2 "yes other | dd iflag=fullblock bs=16M count=1 status=none | cmp - base"
 check "the old files and the old logical volume are deleted" wait_until 40 on hv1 \
     "test ! -e clone; test ! -e web-seed; test ! -e ../fast/data; test ! -e /dev/$GROUP/web"
 check "the VM starts again without its base image" on hv2 "rm base; virsh -q 'destroy web; start web'"
@@ -99,5 +99,5 @@ check "and returns" migrates web hv1
 check "with the same data" holds_data hv1 ../fast
 
 check "a VM on shared storage moves with its cloud-init image" migrates db hv2
-check "which arrives unchanged" on hv2 "yes db | head -c 368K | cmp - db-seed"
+check "which arrives unchanged" on hv2 "yes db | dd iflag=fullblock bs=368K count=1 status=none | cmp - db-seed"
 check "and the guest keeps running" beats_on db

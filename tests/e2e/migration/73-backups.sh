@@ -37,7 +37,7 @@ refused() { # PATTERN ARGUMENT...
     fi
     has -E "$1" <"$WORK/refusal"
 }
-approve() { skein_on hv1 plan approve --yes $(as approver) "$@" "$(cat "$WORK/plan")"; }
+approve() { skein_on hv1 plan approve --yes $(as approver) "$(cat "$WORK/plan")"; }
 status_has() { { skein_on hv1 status -o json || :; } | jq -r '.. | objects | select(.code? and .message?) | "\(.code) \(.message)"' | has -E "$1"; }
 guide_block() { awk -v n="$1" '/^```/ { inside = !inside; count += inside; next } inside && count == n' "$REPO/docs/how-to/back-up-vms.md"; }
 approve_waiting() {
