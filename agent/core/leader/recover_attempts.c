@@ -1,0 +1,113 @@
+/* leader/recover_attempts.c - what earlier recovery plans and the VM's record mean for its next
+ * restart. */
+#include "agent/core/leader/recover_priv.h"
+
+#define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
+#define AVOID_DOUBLINGS 6
+
+static int by_uuid_and_time(const void *a, const void *b)
+{
+    const struct recovery_attempt *x = a, *y = b;
+    int order = strcmp(x->item->move->uuid, y->item->move->uuid);
+    return order != 0 ? order : (x->ended > y->ended) - (x->ended < y->ended);
+}
+
+void recovery_collect_attempts(struct recovery_round *r)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
+        const struct plan *p = plans[i];
+        for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
+            ARRAY_RESERVE(r->attempts, r->cap_attempts, r->n_attempts + 1);
+            r->attempts[r->n_attempts++] = (struct recovery_attempt){
+                .item = item,
+                .open = !plan_state_ended(p->state) && !plan_action_ended(plan_item_state(item)),
+                .ended = item->report != NULL ? (msec)item->report->ended_at_ms : p->changed_at};
+        }
+    }
+    if (r->n_attempts > 0)
+        qsort(r->attempts, r->n_attempts, sizeof *r->attempts, by_uuid_and_time);
+}
+
+size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret)
+{
+    size_t low = 0, high = r->n_attempts;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(r->attempts[middle].item->move->uuid, uuid) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    while (high < r->n_attempts && strcmp(r->attempts[high].item->move->uuid, uuid) == 0)
+        high++;
+    *ret = low;
+    return high;
+}
+
+bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm)
+{
+    struct err err;
+    if (vm->definition == NULL || ha_check_restart(state_ha(r->state), vm, &err) < 0)
+        return false;
+    for (size_t i, end = recovery_find_attempts(r, vm->uuid, &i); i < end; i++)
+        if (r->attempts[i].open)
+            return false;
+    return true;
+}
+
+/* An attempt that a leader change has voided says nothing about its host. */
+static bool counts_as_failure(const struct recovery_attempt *a, const Skein__VmRecord *vm)
+{
+    const Skein__ActionReport *report = a->item->report;
+    return a->item->move->down_since == (msec)vm->down_since_ms &&
+           (report == NULL || report->code == NULL || err_from_name(report->code) != ERR_STALE);
+}
+
+json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm)
+{
+    json_t *hosts = json_object();
+    _cleanup_json_ json_t *failures = json_object();
+    for (size_t i, end = recovery_find_attempts(r, vm->uuid, &i); i < end; i++) {
+        const struct recovery_attempt *a = &r->attempts[i];
+        const Skein__ActionReport *report = a->item->report;
+        const char *host = a->item->move->to;
+        if (!counts_as_failure(a, vm))
+            continue;
+        json_int_t before = json_integer_value(json_object_get(failures, host));
+        if (report != NULL && report->code != NULL &&
+            err_from_name(report->code) == ERR_INCOMPATIBLE)
+            before =
+                MAX(before, (json_int_t)AVOID_DOUBLINGS - 1); /* only an operator can fix that */
+        json_object_set_new(failures, host, json_integer(before + 1));
+        if (r->s->now.wall - a->ended < (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS))
+            json_object_set_new(hosts, host,
+                                json_sprintf("the last start on %s failed: %s", host,
+                                             report != NULL && report->message != NULL
+                                                 ? report->message
+                                                 : "its plan ended"));
+    }
+    return hosts;
+}
+
+json_t *recovery_proof_text(const struct recovery_round *r, const Skein__VmRecord *vm)
+{
+    const Skein__VmInterruption *last =
+        vm->n_interruptions > 0 ? vm->interruptions[vm->n_interruptions - 1] : NULL;
+    const char *host = last != NULL ? last->host : vm->host;
+    const Skein__HostRecord *h = ha_host(state_ha(r->state), host);
+    const char *by = h != NULL && h->proof != NULL && h->proof->by != NULL ? h->proof->by : "?";
+    Skein__ProofKind proof = last != NULL ? last->proof : HA_PROOF(REQUEST);
+    if (last == NULL)
+        return json_sprintf("the VM was interrupted on %s, and no host holds it", host);
+    if (proof == HA_PROOF(REBOOT))
+        return json_sprintf("%s reported that it has rebooted and does not run the VM", host);
+    if (proof == HA_PROOF(OPERATOR))
+        return json_sprintf("%s confirmed that %s is powered off", by, host);
+    if (proof == HA_PROOF(FENCE))
+        return json_sprintf("%s verified with a fence device that %s is fenced", by, host);
+    if (proof == HA_PROOF(LEASE))
+        return json_sprintf("%s is lost, and a storage lease guards the VM", host);
+    return json_string("an operator requested the restart, and no host holds the VM");
+}

@@ -1,0 +1,134 @@
+/* leader/recover_plan.c - chooses hosts for the VMs of a recovery round, and proposes the plan. */
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/recover_priv.h"
+
+#define UNWAKEABLE_MS 600000
+#define PRIORITY_DEFAULT 50 /* as in the planner's model */
+#define STARTS_MAX 500      /* in one plan */
+
+/* open: the hosts that are being woken. Otherwise those whose wake action has recently failed. */
+static json_t *hosts_with_wake(const struct recovery_round *r, bool open)
+{
+    json_t *hosts = json_object();
+    for (size_t i, end = recovery_find_attempts(r, "", &i); i < end; i++) {
+        const struct recovery_attempt *a = &r->attempts[i];
+        bool failed = !a->open &&
+                      plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                      r->s->now.wall - a->ended < UNWAKEABLE_MS;
+        if (open ? a->open : failed)
+            json_object_set_new(hosts, a->item->move->to, json_true());
+    }
+    return hosts;
+}
+
+static uint32_t priority_of(const struct restart_vm *vm)
+{
+    const Skein__VmDetail *detail = vm->definition->vm;
+    return detail->has_priority ? detail->priority : PRIORITY_DEFAULT;
+}
+
+static int by_priority(const void *a, const void *b)
+{
+    const struct restart_vm *x = a, *y = b;
+    if (priority_of(x) != priority_of(y))
+        return priority_of(x) > priority_of(y) ? -1 : 1;
+    return strcmp(x->record->uuid, y->record->uuid);
+}
+
+static json_t *start_action(const struct recovery_round *r, const struct restart_vm *vm,
+                            size_t number)
+{
+    char digest[HASH_HEX_SIZE];
+    const Skein__VmRecord *record = vm->record;
+    ha_definition_digest(record->definition, digest);
+    return json_pack("{s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:o}", "id",
+                     json_sprintf("s1-%zu", number), "type", "start", "vm", record->name, "uuid",
+                     record->uuid, "from", record->host, "to", vm->host, "definition_digest",
+                     digest, "down_since_ms", (json_int_t)record->down_since_ms, "reason",
+                     recovery_proof_text(r, record));
+}
+
+static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
+{
+    json_t *actions = json_array();
+    _cleanup_json_ json_t *waking = hosts_with_wake(r, true);
+    for (size_t i = 0; i < r->n_vms && json_array_size(actions) < STARTS_MAX; i++)
+        if (r->vms[i].host != NULL && !r->vms[i].planned)
+            json_array_append_new(actions,
+                                  start_action(r, &r->vms[i], json_array_size(actions) + 1));
+    for (size_t i = 0; i < json_array_size(wake); i++)
+        if (json_object_get(waking, json_string_value(json_array_get(wake, i))) == NULL)
+            json_array_append_new(
+                actions, json_pack("{s:o, s:s, s:O, s:s}", "id",
+                                   json_sprintf("s1-%zu", json_array_size(actions) + 1), "type",
+                                   "wake", "host", json_array_get(wake, i), "reason",
+                                   "the running hosts cannot take all interrupted VMs"));
+    return actions;
+}
+
+static int propose(const struct recovery_round *r, const struct question *q, json_t *actions,
+                   struct err *err)
+{
+    const json_t *first = json_array_get(actions, 0);
+    _cleanup_(freep) char *reason = xasprintf("restart of interrupted VMs: %s",
+                                              json_string_value(json_object_get(first, "reason")));
+    _cleanup_json_ json_t *doc = json_pack(
+        "{s:s, s:s, s:s, s:I, s:{s:n, s:n}, s:[{s:O}], s:[]}", "class", PLAN_CLASS_RECOVERY,
+        "reason", reason, "snapshot_digest", q->snapshot_digest, "seed", (json_int_t)q->seed,
+        "policy", "name", "digest", "steps", "actions", actions, "refused");
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    size_t len;
+    if (canon_dump(doc, &text, &len, err) < 0 ||
+        plan_body_parse((const uint8_t *)text, len, &body, err) < 0)
+        return -(int)err->code;
+    leader_put_plan(r->d, r->s, r->view, r->state, q,
+                    &(struct evaluated){.body = text, .body_len = len}, body,
+                    &(struct leader_origin){.key = RECOVERY_KEY, .author = "planner"});
+    return 0;
+}
+
+/* Agents of earlier versions cannot start VMs. */
+static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
+{
+    const json_t *hosts = json_object_get(snapshot, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i);
+        const struct view_host *h =
+            view_find(r->view, json_string_value(json_object_get(host, "name")));
+        if (h == NULL || !view_fresh(h, r->s->now, r->d->conf->stale_after) ||
+            snapshot_sleeps(h, r->state, r->s))
+            continue;
+        if (h->gone || ha_is_lost(ha_host(state_ha(r->state), h->name)))
+            json_object_set_new(host, "state", json_string("offline"));
+        else if (h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_HA)
+            json_object_set_new(host, "state", json_string("cordoned"));
+    }
+}
+
+int recovery_make_plan(struct recovery_round *r, struct err *err)
+{
+    static const char *const sets[] = {"hosts", "vms", "rules", NULL};
+    uint8_t hash[HASH_SIZE];
+    _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
+    _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q.seed);
+    _cleanup_json_ json_t *unwakeable = hosts_with_wake(r, false), *wake = json_array();
+    qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
+    leader_guards(r->d, r->state, snapshot);
+    leader_drop_back_off(snapshot);
+    close_old_hosts(r, snapshot);
+    restart_plan_prepare(snapshot, r->vms, r->n_vms);
+    if (canon_dump_sets(snapshot, sets, &q.snapshot, &q.snapshot_len, err) < 0 ||
+        restart_plan_place(q.snapshot, q.snapshot_len, r->vms, r->n_vms,
+                           json_object_get(r->vetoes, RESTART_TAG_RULES), unwakeable, wake,
+                           err) < 0)
+        return -(int)err->code;
+    hash_domain(SNAPSHOT_SCHEMA, q.snapshot, q.snapshot_len, hash);
+    hash_hex(hash, q.snapshot_digest);
+    if (r->vetoes == NULL &&
+        leader_recovery_ask(r->d, r->s, r->view, r->state, &q, r->vms, r->n_vms))
+        return 0;
+    restart_plan_check(q.snapshot, q.snapshot_len, q.snapshot_digest, r->vms, r->n_vms);
+    _cleanup_json_ json_t *actions = list_actions(r, wake);
+    return json_array_size(actions) > 0 ? propose(r, &q, actions, err) : 0;
+}

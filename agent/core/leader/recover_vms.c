@@ -1,0 +1,93 @@
+/* leader/recover_vms.c - selects the VMs of a recovery round. */
+#include "agent/core/leader/recover_priv.h"
+
+#define RETURNING_MS 8000   /* a VM waits this long for its own host */
+#define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
+
+static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
+{
+    ProtobufCMessage *m = NULL;
+    struct err err;
+    if (record == NULL || record->definition == NULL ||
+        host_signed_peek(record->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+        return NULL;
+    if (((Skein__VmDefinition *)m)->vm == NULL) {
+        decoded_free(m);
+        return NULL;
+    }
+    ARRAY_RESERVE(r->vms, r->cap_vms, r->n_vms + 1);
+    r->vms[r->n_vms] =
+        (struct restart_vm){.record = record, .definition = (Skein__VmDefinition *)m};
+    return &r->vms[r->n_vms++];
+}
+
+/* A host that has rebooted takes its own VMs back, as it would with autostart. */
+static bool can_stay(const struct recovery_round *r, const struct restart_vm *vm)
+{
+    const char *name = vm->record->host;
+    const struct view_host *h = view_find(r->view, name);
+    return h != NULL && !h->gone && h->summary != NULL && h->summary->hypervisor_ok &&
+           h->summary->state <= SKEIN__HOST_STATE__HOST_CORDONED &&
+           admin_host_state(state_admin(r->state), name) <= SKEIN__HOST_STATE__HOST_CORDONED &&
+           view_fresh(h, r->s->now, r->d->conf->stale_after) &&
+           !ha_is_lost(ha_host(state_ha(r->state), name)) &&
+           json_object_get(vm->excluded, name) == NULL;
+}
+
+/* A host's statement can reach the leader before the news that the host is up again. */
+static bool home_is_returning(const struct recovery_round *r, const struct restart_vm *vm)
+{
+    const char *name = vm->record->host;
+    const struct view_host *h = view_find(r->view, name);
+    bool is_seen = h != NULL && !h->gone && h->summary != NULL && h->summary->hypervisor_ok &&
+                   view_fresh(h, r->s->now, r->d->conf->stale_after);
+    return !is_seen && h != NULL && !ha_is_lost(ha_host(state_ha(r->state), name)) &&
+           json_object_get(vm->excluded, name) == NULL;
+}
+
+void recovery_add_due_vms(struct recovery_round *r)
+{
+    Skein__VmRecord *const *down;
+    msec since =
+        r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
+    r->d->recovery.returning_since = 0;
+    for (size_t i = 0, n = ha_down_vms(state_ha(r->state), &down); i < n; i++) {
+        struct restart_vm *vm = recovery_is_due(r, down[i]) ? add_vm(r, down[i]) : NULL;
+        if (vm == NULL)
+            continue;
+        vm->excluded = recovery_hosts_to_avoid(r, down[i]);
+        vm->unwanted = json_object_get(r->vetoes, down[i]->uuid);
+        if (can_stay(r, vm))
+            vm->host = xstrdup(down[i]->host);
+        if (!home_is_returning(r, vm))
+            continue;
+        r->d->recovery.returning_since = since;
+        if (r->s->now.mono - since < RETURNING_MS) { /* a later round takes the VM */
+            skein__vm_definition__free_unpacked(vm->definition, NULL);
+            json_decref(vm->excluded);
+            r->n_vms--;
+        }
+    }
+}
+
+void recovery_add_starting_vms(struct recovery_round *r)
+{
+    const char *last = "";
+    for (size_t i = 0; i < r->n_attempts; i++) {
+        const struct recovery_attempt *a = &r->attempts[i];
+        const struct plan_move *m = a->item->move;
+        const Skein__VmRecord *record = ha_vm(state_ha(r->state), m->uuid);
+        bool is_new = plan_item_state(a->item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                      r->s->now.wall - a->ended < UNREPORTED_MS && record != NULL &&
+                      ha_holder(record, m->to) != NULL;
+        struct restart_vm *vm =
+            (a->open || is_new) && strcmp(m->uuid, last) != 0 && view_find(r->view, m->to) != NULL
+                ? add_vm(r, record)
+                : NULL;
+        if (vm == NULL)
+            continue;
+        vm->host = xstrdup(m->to);
+        vm->planned = true;
+        last = m->uuid;
+    }
+}
