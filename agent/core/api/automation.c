@@ -14,20 +14,8 @@ static size_t list_orders(const struct api_context *c, struct automation **ret)
 
 int api_check_until_revoked(const struct api_context *c, struct err *err)
 {
-    /* Any host may be a source or destination, which verifies the order itself. */
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
-        if (view_reachable(h) && h->capability != NULL && h->capability->speaks < VIEW_SPEAKS_AUTO)
-            return err_set(err, ERR_UNAVAILABLE,
-                           "the agent on %s does not support automation levels; upgrade the agent, "
-                           "or use skein order add until then",
-                           h->name);
-    }
-    if (!view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO))
-        return err_set(err, ERR_UNAVAILABLE,
-                       "not all voters are known to support automation levels; start or upgrade "
-                       "their agents, or use skein order add until then");
-    return 0;
+    return view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
+                                "use skein order add until then", err);
 }
 
 /* ---- status ---- */

@@ -178,6 +178,10 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return leader_check_drain_approval(c->duty, c->state, vote, err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
+    if (vote->n_with > 0 && view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
+                                                 "requests for VMs that a rule keeps together",
+                                                 "drain the host", err) < 0)
+        return -(int)err->code;
     if (start_request_is(vote->parameters))
         return check_start(c, vote->to, err);
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);

@@ -103,8 +103,13 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_VM_POWER 13       /* permits for shutdowns and starts by a policy */
 #define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
 #define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
+#define VIEW_SPEAKS_GROUP_REQUESTS 14 /* the command "migrate" with "with" */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
+/* For a feature that sources and destinations verify too: all voters and all reachable hosts must
+ * speak the version. The error names the feature, and ends with the alternative to an upgrade. */
+int view_check_all_speak(const struct view *view, const struct node_conf *conf, unsigned version,
+                         const char *feature, const char *alternative, struct err *err);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */
 bool view_counts(const Skein__VmDetail *vm);

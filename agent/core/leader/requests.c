@@ -7,6 +7,7 @@
 #include "agent/core/leader/start_plan.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
+#include "proto/base/shell.h"
 
 #define FAILURES_MAX 3     /* a person waits for the answer */
 #define WAVE_RETRY_MS 5000 /* between two attempts to plan a wave */
@@ -278,19 +279,21 @@ static void hear_failure(struct leader *d, struct step *s, const struct err *err
     end(d, s, err->msg);
 }
 
-/* The planner migrates VMs with a must affinity together, but a user's signature covers one VM. */
-static int check_one_vm(const Skein__RequestRecord *request, const struct plan_body *body,
-                        struct err *err)
+/* The planner migrates VMs with a must affinity together, and the signature must cover them all. */
+static int check_group(const struct state *state, const Skein__RequestRecord *request,
+                       const struct plan_body *body, msec wall, struct err *err)
 {
     if (request == NULL || request->rolls_back != NULL || request->drill)
         return 0;
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
-        if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0)
+        if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0 &&
+            !state_request_covers_group(state, request, body, wall))
             return err_set(err, ERR_CONFLICT,
-                           "RULE_AFFINITY: a must rule keeps %s together with %s, but a request "
-                           "migrates only one VM; drain the host, or change the rule to a should "
-                           "rule; try: skein rule list",
-                           request->vm, m->vm);
+                           "RULE_AFFINITY: a must rule keeps %s together with %s, but the request "
+                           "does not include that VM; a request can migrate up to %d VMs, without "
+                           "--disks and --accept-loss; try: %s",
+                           request->vm, m->vm, GATE_GROUP_MAX + 1,
+                           SHELL("skein migrate %s %s", request->vm, request->to));
     return 0;
 }
 
@@ -335,7 +338,8 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
     } else if (leader_body_read(s, q, "", "", NULL, answer, &body, &err) < 0) {
         leader_body_refused(d, s, q, NULL, &err);
         end(d, s, err.msg);
-    } else if (check_one_vm(state_request(state, d->requests.nonce), body, &err) < 0) {
+    } else if (check_group(state, state_request(state, d->requests.nonce), body, s->now.wall,
+                           &err) < 0) {
         q->failures = 0;
         leader_outcome(q, s, err.msg);
         end(d, s, err.msg);

@@ -43,7 +43,7 @@
     X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, \
       "plan digest ticket") \
     X(GATE_MIGRATE, "migrate", "/v1/migrations", BY_OPERATOR, SINCE_ALWAYS, \
-      "vm uuid to parameters start source placement") \
+      "vm uuid to parameters start source placement with") \
     X(GATE_ORDER, "order", "/v1/orders", BY_ADMIN, SINCE_ALWAYS, \
       "name policy policy_digest classes hosts max_actions moves_per_hour windows rollback " \
       "alerts_from until_revoked") \

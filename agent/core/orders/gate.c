@@ -54,6 +54,35 @@ static int read_how(const json_t *command, struct gate_vote *v, struct err *err)
     return 0;
 }
 
+/* The VMs of a group share the parameters, so no parameter may describe a single VM. */
+static bool suits_group(const char *parameters)
+{
+    struct migration_choice how;
+    gate_how(parameters, &how);
+    return how.mode != MIGRATE_OFFLINE && how.mode != MIGRATE_STORAGE && how.accepted == 0 &&
+           how.disks[0] == '\0';
+}
+
+static int read_group(const json_t *command, struct gate_vote *v, struct err *err)
+{
+    const json_t *with = json_object_get(command, "with");
+    if (with == NULL)
+        return 0;
+    if (json_array_size(with) == 0 || json_array_size(with) > GATE_GROUP_MAX)
+        return err_set(err, ERR_INVALID, "command: \"with\" must list 1 to %d VMs", GATE_GROUP_MAX);
+    if (start_request_in(command) || !suits_group(v->parameters))
+        return err_set(
+            err, ERR_INVALID,
+            "command: \"with\" requires a live migration without \"disks\" and \"accept_loss\"");
+    for (; v->n_with < json_array_size(with); v->n_with++) {
+        const char *uuid = json_string_value(json_array_get(with, v->n_with));
+        if (uuid == NULL || !uuid_is_valid(uuid))
+            return err_set(err, ERR_INVALID, "command: with[%zu] is not a UUID", v->n_with);
+        snprintf(v->with[v->n_with], UUID_SIZE, "%s", uuid);
+    }
+    return 0;
+}
+
 static int read_request(const json_t *command, struct gate_vote *v, struct err *err)
 {
     if (command_text(command, "vm", false, v->vm, sizeof v->vm, err) < 0 ||
@@ -62,9 +91,12 @@ static int read_request(const json_t *command, struct gate_vote *v, struct err *
         return -(int)err->code;
     if (!uuid_is_valid(v->uuid))
         return err_set(err, ERR_INVALID, "command: \"uuid\" is not a UUID");
+    int rc;
     if (start_request_in(command))
-        return start_request_read(command, v->parameters, err);
-    return read_how(command, v, err);
+        rc = start_request_read(command, v->parameters, err);
+    else
+        rc = read_how(command, v, err);
+    return rc < 0 ? rc : read_group(command, v, err);
 }
 
 static int read_command(const json_t *command, struct gate_vote *v, struct err *err)
@@ -148,6 +180,27 @@ bool gate_is_drill(const struct plan_body *body, const char *host)
     return only && body->moves[body->n_moves - 1].type == PLAN_WAKE;
 }
 
+static size_t count_moves_of(const struct plan_body *body, const char *uuid)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < body->n_moves; i++)
+        n += strcmp(body->moves[i].uuid, uuid) == 0;
+    return n;
+}
+
+bool gate_covers_moves(const struct gate_vote *request, const struct plan_body *body)
+{
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
+        bool named = strcmp(m->uuid, request->uuid) == 0;
+        for (size_t i = 0; i < request->n_with && m->type == PLAN_MIGRATE; i++)
+            named = named || strcmp(m->uuid, request->with[i]) == 0;
+        if (!named || count_moves_of(body, m->uuid) != 1 || strcmp(m->to, request->to) != 0 ||
+            !gate_same_how(request->parameters, &m->how))
+            return false;
+    }
+    return count_moves_of(body, request->uuid) == 1;
+}
+
 static bool counts(const struct gate_vote *v, const struct plan_body *body, msec wall)
 {
     if (wall >= v->expires_at || !has_role(v))
@@ -155,9 +208,7 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
     if (v->verb == GATE_MIGRATE && start_request_concerns(v->parameters, body))
         return start_request_matches(v->parameters, v->uuid, v->to, body);
     if (v->verb == GATE_MIGRATE)
-        return body->n_moves == 1 && strcmp(v->uuid, body->moves[0].uuid) == 0 &&
-               strcmp(v->to, body->moves[0].to) == 0 &&
-               gate_same_how(v->parameters, &body->moves[0].how);
+        return gate_covers_moves(v, body);
     struct err why;
     if (v->verb == GATE_ORDER)
         return order_covers(&v->order, body, wall, &why) == 0;

@@ -38,6 +38,8 @@
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 
+#define GATE_GROUP_MAX 31 /* further VMs in one request for a migration */
+
 /* A verified command about a plan, or a request for a move. */
 struct gate_vote {
     enum gate_verb verb;
@@ -49,10 +51,16 @@ struct gate_vote {
     bool rollback;                                  /* approve: putting things back included */
     char vm[256], uuid[UUID_SIZE], to[256];         /* migrate; drill: to, the host */
     char parameters[GATE_PARAMETERS_MAX];           /* migrate: how, as JSON; "": as is best */
-    char reason[GATE_REASON_MAX];                   /* may be empty */
-    char ticket[GATES_TICKET_MAX + 1];              /* approve; may be empty */
-    struct order order;                             /* order; order-remove: its id is in digest */
+    char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: the VMs that go along to the same host */
+    size_t n_with;
+    char reason[GATE_REASON_MAX];      /* may be empty */
+    char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */
+    struct order order;                /* order; order-remove: its id is in digest */
 };
+
+/* Does the plan migrate the request's VM, and otherwise only VMs that the request names, each once,
+ * to the requested host and in the requested way? */
+bool gate_covers_moves(const struct gate_vote *request, const struct plan_body *body);
 
 /* Reads a command that was verified: known type, all fields well formed, a role that may give it.
  */

@@ -94,6 +94,16 @@ static int attach_rollback(struct state *st, struct plan *p, const Skein__Reques
     return 0;
 }
 
+bool state_request_covers_group(const struct state *st, const Skein__RequestRecord *r,
+                                const struct plan_body *body, msec wall)
+{
+    _cleanup_(freep) struct gate_vote *vote = xcalloc(1, sizeof *vote);
+    struct err ignored;
+    return gate_read(st->conf->trust, st->conf->cluster_uuid, r->vote->envelope.data,
+                     r->vote->envelope.len, wall, vote, &ignored) == 0 &&
+           vote->n_with > 0 && gate_covers_moves(vote, body);
+}
+
 static int check_asked(const struct state *st, const struct plan *p, const Skein__RequestRecord *r,
                        struct err *err)
 {
@@ -107,6 +117,8 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
     if (r->drill && gate_is_drill(p->body, r->to))
         return 0;
     if (start_request_matches(r->parameters, r->uuid, r->to, p->body))
+        return 0;
+    if (p->body->n_moves > 1 && state_request_covers_group(st, r, p->body, st->last.at))
         return 0;
     if (r->drill || start_request_concerns(r->parameters, p->body) || p->body->n_moves != 1 ||
         strcmp(p->body->moves[0].uuid, r->uuid) != 0 || strcmp(p->body->moves[0].to, r->to) != 0)

@@ -140,6 +140,9 @@ void state_learn(struct state *st, const Skein__Bulletin *bulletin, msec wall);
 size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret);
 const Skein__RequestRecord *state_request(const struct state *st, const char *nonce);
 bool state_request_open(const Skein__RequestRecord *r); /* it has neither a plan nor a refusal */
+/* Does the signed request name further VMs, and cover all migrations of this plan? */
+bool state_request_covers_group(const struct state *st, const Skein__RequestRecord *r,
+                                const struct plan_body *body, msec wall);
 
 /* Standing orders in force (some may have expired), oldest first; key is the order's digest. */
 size_t state_orders(const struct state *st, Skein__Vote *const **ret);

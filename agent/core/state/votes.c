@@ -51,6 +51,8 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
         set_text(v.digest, sizeof v.digest, other ? r->digest : p->body->digest);
         set_text(v.uuid, sizeof v.uuid, p->body->moves[0].uuid);
         set_text(v.to, sizeof v.to, p->body->moves[0].to);
+        for (size_t k = 1; k < p->body->n_moves && v.n_with < GATE_GROUP_MAX; k++)
+            set_text(v.with[v.n_with++], UUID_SIZE, p->body->moves[k].uuid);
         if (!start_request_of(p->body, v.parameters))
             set_how(&v, &p->body->moves[0].how);
         set_text(v.reason, sizeof v.reason, r->reason);

@@ -8,6 +8,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
@@ -126,6 +127,48 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
     return 0;
 }
 
+/* Adds the VMs that must rules take along to the command. Returns false if there are none. */
+static bool add_group(const struct cli *cli, json_t *command)
+{
+    _cleanup_json_ json_t *preview = NULL, *with = json_array();
+    const char *uuid = text_of(command, "uuid");
+    json_t *request =
+        json_pack("{s:s, s:[{s:s, s:s}], s:O*}", "kind", "moves", "moves", "vm", uuid, "to",
+                  text_of(command, "to"), "parameters", json_at(command, "parameters"));
+    if (preview_ask(cli, request, &preview, &(struct err){0}) < 0)
+        return false;
+    const json_t *moves = json_at(preview, "moves");
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        const json_t *move = json_array_get(moves, i);
+        if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
+            continue;
+        _cleanup_(freep) char *name = text_escape(text_of(move, "vm"));
+        fprintf(stderr, "%s must migrate too, because a rule keeps the VMs together\n", name);
+        json_array_append(with, json_at(move, "uuid"));
+    }
+    json_object_set(command, "with", with);
+    return json_array_size(with) > 0;
+}
+
+/* A signature must name every VM of the plan. If the leader refuses the request because a rule
+ * takes further VMs along, a second request names them. Takes command. */
+static int post_request(const struct cli *cli, const struct signer *signer, json_t *command,
+                        json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *group = json_deep_copy(command);
+    struct err second;
+    int rc = sign_post(cli, signer, command, "/v1/migrations", ret, err);
+    if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group))
+        return rc;
+    int again = sign_post(cli, signer, TAKE_PTR(group), "/v1/migrations", ret, &second);
+    /* The first refusal explains the limits of a group, and is all that an older leader has. */
+    if (again == -ERR_INVALID)
+        return rc;
+    if (again < 0)
+        *err = second;
+    return again;
+}
+
 static int request(const struct cli *cli, const struct sign_args *args, json_t *how,
                    const struct migration_choice *choice, struct signer **signer, json_t **ret,
                    struct err *err)
@@ -155,7 +198,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (how != NULL)
         json_object_set(command, "parameters", how);
-    rc = sign_post(cli, *signer, command, "/v1/migrations", ret, err);
+    rc = post_request(cli, *signer, command, ret, err);
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
         reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});
@@ -179,6 +222,7 @@ CLI_COMMAND(
     "       skein migrate [...] --storage DISK=POOL VM\n\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
     "Requires the operator or admin role. VM is a name or a UUID. A paused VM stays paused.\n"
+    "The plan includes the VMs that a must rule keeps on the same host as VM.\n"
     "Without HOST, the destination is the best host according to skein place. Capacity for a\n"
     "running VM is reserved on that host until the plan ends.\n\n" SELF_APPROVAL_HELP
     "The planner chooses how to migrate the VM, unless you give one of these options:\n",

@@ -43,14 +43,16 @@ check "and a second large VM is refused" prints MEMORY refusal skein migrate db2
 check "until the plan is cancelled" skein plan cancel --yes "$(cat "$WORK/plan")" $(as operator)
 check "which frees the capacity" wait_until 10 prints hv2 skein place --vcpus 1 --memory-mib 32768 --dry-run
 
-check "a request moves a small VM to hv2" request app hv2
+check "a rule keeps two small VMs together" skein rule add --yes --type affinity --vms app,cache pair $(as operator)
+check "a loss cannot be accepted for both" prints "keeps app together with cache" refusal skein migrate --accept-loss snapshots app hv2 $(as operator)
+check "a request moves one of them to hv2" request app hv2
 check "and is approved" approve
-check "the leader sees it there" wait_until 10 eval "skein drain --dry-run hv2 -o json | jq -e '.hosts[0].vms == 1 and .moving == []'"
+check "the leader sees both there" wait_until 10 eval "skein drain --dry-run hv2 -o json | jq -e '.hosts[0].vms == 2 and .moving == []'"
 
 check "the shipped policy answers drains" answered_by maintenance_drain
 check "a promotion says that it changes that" prints "now answers drains" skein policy promote "$SIM_FOLDER/careful_drain.lua" $(as admin)
 check "and the preview follows" wait_until 10 answered_by careful_drain
-check "with the policy's filter" wait_until 20 eval "skein drain --dry-run hv2 -o json | tee '$WORK/preview' | jq -e '[.moves[].to] == [\"hv3\"]'"
+check "with the policy's filter" wait_until 20 eval "skein drain --dry-run hv2 -o json | tee '$WORK/preview' | jq -e '[.moves[].to] == [\"hv3\", \"hv3\"]'"
 check "a drain is ordered" skein drain hv2 $(as admin)
 check "and gets one plan" wait_until 20 only_plan_is_of careful_drain
 check "which waits" plan_waits drain

@@ -67,6 +67,52 @@ static void one_approver_opens(void **state)
     assert_err(check(&f, NOW + MINUTE, &v, &err), &err, ERR_DENIED, "has expired");
 }
 
+/* A request for VM 1 to hv2, with the members of `more`. */
+static int read_request(const char *more, struct gate_vote *ret, struct err *err)
+{
+    char uuid[UUID_SIZE];
+    json_t *command = json_loads(more, 0, NULL);
+    json_object_update_new(command, json_pack("{s:s, s:s, s:s}", "type", "migrate", "uuid",
+                                              test_uuid(1, uuid), "to", "hv2"));
+    _cleanup_(freep) char *envelope =
+        test_envelope("olga", TRUST_OPERATOR, 1, NOW + MINUTE, command);
+    return gate_read(&test_trust, "cluster", (uint8_t *)envelope, strlen(envelope), NOW, ret, err);
+}
+
+static bool covers(const struct gate_vote *request, const struct test_move *moves, size_t n)
+{
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct err err = {0};
+    size_t len;
+    _cleanup_(freep) char *text = test_body("", "user", 1, NULL, moves, n, &len);
+    assert_ok(plan_body_parse((uint8_t *)text, len, &body, &err), &err);
+    return gate_covers_moves(request, body);
+}
+
+static void a_request_covers_only_its_group(void **state)
+{
+    (void)state;
+    const struct test_move first = {0, 1, "hv1", "hv2"}, second = {0, 2, "hv1", "hv2"};
+    struct gate_vote alone, group;
+    struct err err = {0};
+    char uuid[UUID_SIZE];
+    _cleanup_(freep) char *with = xasprintf("{\"with\": [\"%s\"]}", test_uuid(2, uuid));
+    _cleanup_(freep) char *offline =
+        xasprintf("{\"with\": [\"%s\"], \"parameters\": {\"mode\": \"offline\"}}", uuid);
+    assert_ok(read_request("{}", &alone, &err), &err);
+    assert_ok(read_request(with, &group, &err), &err);
+    assert_true(covers(&group, (struct test_move[]){second, first}, 2));
+    assert_true(covers(&group, &first, 1));
+    assert_false(covers(&alone, (struct test_move[]){first, second}, 2));
+    assert_false(covers(&group, &second, 1));
+    assert_false(covers(&group, (struct test_move[]){first, {0, 3, "hv1", "hv2"}}, 2));
+    assert_false(covers(&group, (struct test_move[]){first, {0, 2, "hv1", "hv3"}}, 2));
+    assert_err(read_request("{\"with\": []}", &group, &err), &err, ERR_INVALID, "1 to 31 VMs");
+    assert_err(read_request("{\"with\": [\"web1\"]}", &group, &err), &err, ERR_INVALID,
+               "with[0] is not a UUID");
+    assert_err(read_request(offline, &group, &err), &err, ERR_INVALID, "requires a live migration");
+}
+
 static void others_do_not_count(void **state)
 {
     (void)state;
@@ -239,6 +285,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_approver_opens),
+        cmocka_unit_test(a_request_covers_only_its_group),
         cmocka_unit_test(others_do_not_count),
         cmocka_unit_test(forged_and_broken_envelopes_do_not_count),
         cmocka_unit_test(an_altered_body_opens_nothing),
