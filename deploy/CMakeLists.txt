@@ -8,8 +8,10 @@ install(TARGETS skein-libvirt skein-curl LIBRARY DESTINATION lib/skein) # where 
 if(TARGET skein-bmc)
     install(TARGETS skein-bmc RUNTIME DESTINATION lib/skein)
 endif()
-install(PROGRAMS libvirt-listen fence-ipmitool DESTINATION lib/skein)
-configure_file(fence-ipmitool ${CMAKE_BINARY_DIR}/lib/skein/fence-ipmitool COPYONLY)
+install(PROGRAMS libvirt-listen fence-ipmitool fence-snmpget DESTINATION lib/skein)
+foreach(wrapper fence-ipmitool fence-snmpget)
+    configure_file(${wrapper} ${CMAKE_BINARY_DIR}/lib/skein/${wrapper} COPYONLY)
+endforeach()
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/policies/ DESTINATION ${CMAKE_INSTALL_DATADIR}/skein/policies)
 install(DIRECTORY selinux DESTINATION ${CMAKE_INSTALL_DATADIR}/skein)
 install(CODE "

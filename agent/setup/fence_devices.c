@@ -7,7 +7,6 @@
 #include "proto/base/util.h"
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
-#define NAME_LENGTH_MAX 200 /* with the suffix, it is a file name */
 #define AGENT_DIRECTORY "/usr/sbin"
 #define MESSAGE_MAX 200
 
@@ -38,8 +37,18 @@ bool fence_option_is_secret(const char *key)
 bool fence_name_is_valid(const char *name)
 {
     size_t len = strlen(name);
-    return len > 0 && len <= NAME_LENGTH_MAX && strchr(".-", name[0]) == NULL &&
+    return len > 0 && len <= FENCE_NAME_MAX && strchr(".-", name[0]) == NULL &&
            strspn(name, WORD_CHARACTERS ".") == len;
+}
+
+bool fence_section_is_valid(const char *name)
+{
+    _cleanup_(freep) char *device = xstrdup(name);
+    char *slash = strchr(device, '/');
+    if (slash == NULL)
+        return fence_name_is_valid(device);
+    *slash = '\0';
+    return fence_name_is_valid(device) && fence_name_is_valid(slash + 1);
 }
 
 /* ---- devices ---- */
@@ -70,16 +79,58 @@ static size_t position_of(const struct fence_devices *devices, const char *name)
     return i;
 }
 
+static bool is_same_device(const char *section, const char *other)
+{
+    size_t len = strcspn(section, "/");
+    return len == strcspn(other, "/") && strncmp(section, other, len) == 0;
+}
+
+size_t fence_devices_group(const struct fence_devices *devices,
+                           struct fence_group ret[FENCE_DEVICES_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < devices->n; i++) {
+        const char *name = devices->items[i].name;
+        size_t k = 0;
+        while (k < n && !is_same_device(ret[k].name, name))
+            k++;
+        if (k == n) {
+            REQUIRE(n < FENCE_DEVICES_MAX);
+            ret[n++] = (struct fence_group){0};
+            snprintf(ret[k].name, sizeof ret[k].name, "%.*s", (int)strcspn(name, "/"), name);
+        }
+        ret[k].parts[ret[k].n_parts++] = &devices->items[i];
+    }
+    return n;
+}
+
+static int check_new_section(const struct fence_devices *devices, const char *name, struct err *err)
+{
+    struct fence_group groups[FENCE_DEVICES_MAX];
+    size_t n = fence_devices_group(devices, groups), k = 0;
+    while (k < n && !is_same_device(groups[k].name, name))
+        k++;
+    if (k == FENCE_DEVICES_MAX)
+        return err_set(err, ERR_LIMIT, "a host can have at most %d fence devices",
+                       FENCE_DEVICES_MAX);
+    if (devices->n == FENCE_SECTIONS_MAX)
+        return err_set(err, ERR_LIMIT, "the fence devices of a host can have at most %d parts",
+                       FENCE_SECTIONS_MAX);
+    if (k < n && (strchr(name, '/') == NULL || strchr(groups[k].parts[0]->name, '/') == NULL))
+        return err_set(err, ERR_CONFLICT,
+                       "%s conflicts with %s; name every part of the device, as in %s/a and %s/b",
+                       name, groups[k].parts[0]->name, groups[k].name, groups[k].name);
+    return 0;
+}
+
 int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
                       struct err *err)
 {
     size_t i = position_of(devices, name);
-    if (!fence_name_is_valid(name))
-        return err_set(err, ERR_INVALID,
-                       "a device name may contain only letters, digits, '.', '_' and '-'");
-    if (i == FENCE_DEVICES_MAX)
-        return err_set(err, ERR_LIMIT, "a host can have at most %d fence devices",
-                       FENCE_DEVICES_MAX);
+    if (!fence_section_is_valid(name))
+        return err_set(err, ERR_INVALID, FENCE_NAME_RULE);
+    if (i == devices->n && check_new_section(devices, name, err) < 0)
+        return -(int)err->code;
     if (i < devices->n)
         device_done(&devices->items[i]);
     else
@@ -91,13 +142,17 @@ int fence_devices_put(struct fence_devices *devices, const char *name, struct fe
 
 bool fence_devices_remove(struct fence_devices *devices, const char *name)
 {
-    size_t i = position_of(devices, name);
-    if (i == devices->n)
-        return false;
-    device_done(&devices->items[i]);
-    devices->n--;
-    memmove(&devices->items[i], &devices->items[i + 1], (devices->n - i) * sizeof *devices->items);
-    return true;
+    bool all_parts = strchr(name, '/') == NULL;
+    size_t before = devices->n;
+    devices->n = 0;
+    for (size_t i = 0; i < before; i++) {
+        struct fence_device *device = &devices->items[i];
+        if (strcmp(device->name, name) == 0 || (all_parts && is_same_device(device->name, name)))
+            device_done(device);
+        else
+            devices->items[devices->n++] = *device;
+    }
+    return devices->n < before;
 }
 
 const char *fence_device_get(const struct fence_device *device, const char *key)
@@ -113,7 +168,7 @@ static int set_agent(struct fence_device *device, const char *agent, struct err 
     bool standard = strncmp(agent, "fence_", strlen("fence_")) == 0 && fence_name_is_valid(agent);
     if (device->agent != NULL)
         return err_set(err, ERR_INVALID, "the agent is set twice");
-    if (!standard && (agent[0] != '/' || strlen(agent) > NAME_LENGTH_MAX))
+    if (!standard && (agent[0] != '/' || strlen(agent) > FENCE_NAME_MAX))
         return err_set(err, ERR_INVALID,
                        "the agent must be a name such as fence_ipmilan, or an absolute path");
     device->agent = xstrdup(agent);
@@ -279,15 +334,41 @@ void fence_device_id(const struct fence_device *device, char *ret, size_t size)
     snprintf(ret, size, "%s", hex);
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+void fence_group_id(const struct fence_group *group, char *ret, size_t size)
+{
+    char ids[FENCE_SECTIONS_MAX][HASH_HEX_SIZE] = {0}, hex[HASH_HEX_SIZE];
+    uint8_t hash[HASH_SIZE];
+    if (group->n_parts == 1) {
+        fence_device_id(group->parts[0], ret, size);
+        return;
+    }
+    for (size_t i = 0; i < group->n_parts; i++)
+        fence_device_id(group->parts[i], ids[i], sizeof ids[i]);
+    qsort(ids, group->n_parts, sizeof *ids, compare_ids);
+    hash_domain("skein.fence-parts/1", ids, group->n_parts * sizeof *ids, hash);
+    hash_hex(hash, hex);
+    snprintf(ret, size, "%s", hex);
+}
+
 /* ---- the agent ---- */
+
+static const char *agent_name(const struct fence_device *device)
+{
+    const char *slash = strrchr(device->agent, '/');
+    return slash != NULL ? slash + 1 : device->agent;
+}
 
 static bool runs_ipmitool(const struct fence_device *device)
 {
     static const char *const agents[] = {
         "fence_ipmilan", "fence_ipmilanplus", "fence_idrac", "fence_ilo3",
         "fence_ilo4",    "fence_ilo5",        "fence_imm",   NULL};
-    const char *slash = strrchr(device->agent, '/');
-    return is_any(slash != NULL ? slash + 1 : device->agent, agents);
+    return is_any(agent_name(device), agents);
 }
 
 /* alias: the option's older name, or NULL. */
@@ -318,23 +399,72 @@ bool fence_device_same_target(const struct fence_device *a, const struct fence_d
     return strcasecmp(x, y) == 0;
 }
 
+/* Agents that differ from fencing.py's defaults in a way that matters. From fence-agents 4.12. */
+static const struct agent_traits {
+    const char *agent;
+    /* The SNMP values for on and off, if the agent reports every other value as off. */
+    const char *known_states;
+    const char *power_timeout; /* the agent's default, if it exceeds 30 s */
+} traits[] = {
+    {"fence_aliyun", .power_timeout = "60"},    {"fence_apc_snmp", .known_states = "1,2"},
+    {"fence_aws", .power_timeout = "60"},       {"fence_azure_arm", .power_timeout = "150"},
+    {"fence_emerson", .known_states = "1,2"},   {"fence_gce", .power_timeout = "60"},
+    {"fence_ibmblade", .known_states = "0,1"},  {"fence_intelmodular", .known_states = "0,2"},
+    {"fence_ipdu", .known_states = "0,1"},      {"fence_kubevirt", .power_timeout = "40"},
+    {"fence_openstack", .power_timeout = "60"}, {"fence_tripplite_snmp", .known_states = "1,2"},
+};
+
+static struct agent_traits traits_of(const struct fence_device *device)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(traits); i++)
+        if (strcmp(traits[i].agent, agent_name(device)) == 0)
+            return traits[i];
+    return (struct agent_traits){0};
+}
+
+/* A count or a number of seconds. The agent itself reports a malformed value. */
+static msec number_or(const struct fence_device *device, const char *key, const char *fallback)
+{
+    long long number = strtoll(option_or(device, key, NULL, fallback), NULL, 10);
+    return MIN(MAX(number, 0), FENCE_AGENT_TIMEOUT_MAX_MS / 1000);
+}
+
+/* The base timeout covers the default options. Every wait that the options add extends it. */
+static msec timeout_of(const struct fence_device *device, const char *action)
+{
+    const char *usual = traits_of(device).power_timeout;
+    const char *power_timeout = option_or(device, "power_timeout", NULL, usual);
+    if (power_timeout != NULL && strcmp(power_timeout, "0") == 0) /* the agent waits forever */
+        return FENCE_AGENT_TIMEOUT_MAX_MS;
+    /* power_timeout counts polls. Each poll takes a query and a sleep. */
+    msec poll = 1 + number_or(device, "stonith_status_sleep", "1");
+    msec round = number_or(device, "power_wait", "0") +
+                 number_or(device, "power_timeout", usual != NULL ? usual : "0") * poll;
+    msec rounds = strcmp(action, "on") == 0 ? 1 + number_or(device, "retry_on", "1") : 1;
+    msec seconds = number_or(device, "delay", "0") + number_or(device, "login_timeout", "0") +
+                   number_or(device, "shell_timeout", "0") + rounds * round;
+    return MIN(FENCE_AGENT_TIMEOUT_MS + seconds * 1000, (msec)FENCE_AGENT_TIMEOUT_MAX_MS);
+}
+
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
-                                        const char *ipmitool)
+                                        const char *wrappers)
 {
     static const char *const passwords[] = {"password", "passwd", NULL};
     struct fence_command command = {
         .program = device->agent[0] == '/' ? xstrdup(device->agent)
                                            : xasprintf(AGENT_DIRECTORY "/%s", device->agent),
+        .timeout = timeout_of(device, action),
     };
     struct buf input = {0};
+    const char *known_states = traits_of(device).known_states;
     /* These agents would put the password on ipmitool's command line. */
-    bool wraps = ipmitool != NULL && runs_ipmitool(device) &&
+    bool wraps = wrappers != NULL && runs_ipmitool(device) &&
                  fence_device_get(device, "ipmitool_path") == NULL;
     for (size_t i = 0; i < device->n_options; i++) {
         const struct fence_option *option = &device->options[i];
         if (wraps && command.password_variable == NULL && is_any(option->key, passwords)) {
             command.password_variable = xasprintf("IPMI_PASSWORD=%s", option->value);
-            add_option(&input, "ipmitool_path", "=", ipmitool);
+            buf_addf(&input, "ipmitool_path=%s/fence-ipmitool\n", wrappers);
         } else {
             add_option(&input, option->key, "=", option->value);
         }
@@ -343,6 +473,10 @@ struct fence_command fence_command_make(const struct fence_device *device, const
      * 4 s before the first poll would only delay the restart. */
     if (runs_ipmitool(device) && fence_device_get(device, "power_wait") == NULL)
         add_option(&input, "power_wait", "=", "0");
+    /* An agent uses the last value of an option that it receives twice. */
+    if (wrappers != NULL && known_states != NULL && strcmp(action, "status") == 0)
+        buf_addf(&input, "snmpget_path=%s/fence-snmpget %s %s\n", wrappers, known_states,
+                 option_or(device, "snmpget_path", NULL, "snmpget"));
     add_option(&input, "action", "=", action);
     command.input = buf_take(&input);
     return command;

@@ -8,6 +8,9 @@
  *     agent = fence_ipmilan
  *     ip = 192.0.2.13
  *
+ * Sections with names such as [pdu/a] and [pdu/b] are the parts of one device, pdu. Such a device
+ * is off only if all of its parts are off.
+ *
  * All other options go to the agent's standard input, so that no secret is on a command line. */
 #ifndef SKEIN_AGENT_SETUP_FENCE_DEVICES_H
 #define SKEIN_AGENT_SETUP_FENCE_DEVICES_H
@@ -16,13 +19,20 @@
 #include <stddef.h>
 
 #include "proto/base/err.h"
+#include "proto/base/units.h"
 
 #define FENCE_DIRECTORY "/etc/skein/fence"
 #define FENCE_FILE_SUFFIX ".conf"
 #define FENCE_FILE_MAX (64u << 10)
-#define FENCE_DEVICES_MAX 4 /* of one host */
+#define FENCE_DEVICES_MAX 4   /* of one host */
+#define FENCE_SECTIONS_MAX 16 /* of one host, counting each part of a device */
+#define FENCE_NAME_MAX 200    /* with the suffix, a name is a file name */
+#define FENCE_NAME_RULE                                                                            \
+    "a device name may contain only letters, digits, '.', '_' and '-', and one '/' before the "    \
+    "name of a part"
 #define FENCE_OPTIONS_MAX 32
-#define FENCE_AGENT_TIMEOUT_MS 60000 /* the agents give up after 20 to 30 s themselves */
+#define FENCE_AGENT_TIMEOUT_MS 60000 /* with their default options, the agents give up earlier */
+#define FENCE_AGENT_TIMEOUT_MAX_MS 600000
 
 struct fence_option {
     char *key, *value; /* owned */
@@ -35,7 +45,7 @@ struct fence_device {
 };
 
 struct fence_devices {
-    struct fence_device items[FENCE_DEVICES_MAX];
+    struct fence_device items[FENCE_SECTIONS_MAX];
     size_t n;
 };
 
@@ -46,6 +56,7 @@ void fence_devices_done(struct fence_devices *devices);
 /* The device with this name, emptied, or a new one at the end. */
 int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
                       struct err *err);
+/* Removes one part, or a device with all of its parts. False if there is none with this name. */
 bool fence_devices_remove(struct fence_devices *devices, const char *name);
 
 /* Sets "agent" or an option. */
@@ -53,7 +64,21 @@ int fence_device_set(struct fence_device *device, const char *key, const char *v
                      struct err *err);
 const char *fence_device_get(const struct fence_device *device, const char *key); /* or NULL */
 bool fence_option_is_secret(const char *key);
-bool fence_name_is_valid(const char *name); /* of a host or a device */
+bool fence_name_is_valid(const char *name);    /* of a host or a device */
+bool fence_section_is_valid(const char *name); /* DEVICE or DEVICE/PART */
+
+/* A device as the fencer uses it: one section, or all parts of a device. */
+struct fence_group {
+    char name[FENCE_NAME_MAX + 1];
+    const struct fence_device *parts[FENCE_SECTIONS_MAX]; /* borrowed */
+    size_t n_parts;
+};
+
+/* Returns the number of devices, which are in the order of their first sections. */
+size_t fence_devices_group(const struct fence_devices *devices,
+                           struct fence_group ret[FENCE_DEVICES_MAX]);
+/* Like fence_device_id(). Adding or removing a part changes the ID, and their order does not. */
+void fence_group_id(const struct fence_group *group, char *ret, size_t size);
 
 /* Identifies the outlet that a device switches, in hexadecimal digits. A new password or timeout
  * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */
@@ -67,11 +92,12 @@ struct fence_command {
     char *program;
     char *input;
     char *password_variable; /* "NAME=VALUE" for its environment, or NULL */
+    msec timeout;            /* follows the device's options, such as power_timeout and delay */
 };
 
-/* action: "status", "off" or "on". ipmitool: the path of deploy/fence-ipmitool, or NULL. */
+/* action: "status", "off" or "on". wrappers: the directory of deploy/fence-*, or NULL. */
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
-                                        const char *ipmitool);
+                                        const char *wrappers);
 void fence_command_done(struct fence_command *command);
 
 /* Interprets the agent's exit status and output. ret_on is set for "status", and is NULL for the

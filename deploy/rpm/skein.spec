@@ -126,6 +126,7 @@ fi
 %dir %{_sysconfdir}/skein/hooks
 %{_prefix}/sbin/skein-agent
 %{_prefix}/lib/skein/fence-ipmitool
+%{_prefix}/lib/skein/fence-snmpget
 %{_prefix}/lib/skein/libvirt-listen
 %{_prefix}/lib/skein/skein-bmc
 %{_prefix}/lib/sysusers.d/skein-agent.conf

@@ -38,9 +38,9 @@ struct change {
 
 static int query_status(const struct fence_device *device, bool *ret_on, struct err *err)
 {
-    _cleanup_(freep) char *ipmitool = installed_path("lib/skein/fence-ipmitool");
+    _cleanup_(freep) char *wrappers = installed_path("lib/skein");
     _cleanup_(fence_command_done) struct fence_command command =
-        fence_command_make(device, "status", ipmitool);
+        fence_command_make(device, "status", wrappers);
     _cleanup_(freep) char *out = NULL, *errors = NULL;
     const char *const argv[] = {command.program, NULL};
     struct run run;
@@ -311,8 +311,8 @@ static int check_names(const struct cli *cli, const struct change *c)
 {
     if (!fence_name_is_valid(c->host))
         return cli_usage(cli, "the first argument must be a host's name, as in skein hosts");
-    if (c->name != NULL && !fence_name_is_valid(c->name))
-        return cli_usage(cli, "a device name may contain only letters, digits, '.', '_' and '-'");
+    if (c->name != NULL && !fence_section_is_valid(c->name))
+        return cli_usage(cli, FENCE_NAME_RULE);
     return 0;
 }
 
@@ -320,8 +320,9 @@ CLI_COMMAND(
     cmd_fence_remove, struct change, c,
     (.name = "fence remove", .formats = CLI_JSON, .min = 1, .max = 2, .column = 26),
     "usage: skein fence remove [--on FENCER,...] HOST [NAME]\n\n"
-    "Remove a fence device of HOST, or all of its devices. After the last fencer has removed a\n"
-    "device, the device needs a new drill to be used again. Requires root.\n\n",
+    "Remove a fence device of HOST, a part such as pdu/a, or all of its devices. After the last\n"
+    "fencer has removed a device, the device needs a new drill to be used again. Requires "
+    "root.\n\n",
     PLACE_OPTIONS(c), EXAMPLES("  skein fence remove --on hv1,hv2 hv3 pdu\n"))
 {
     int rc;
@@ -408,6 +409,8 @@ CLI_COMMAND(
     "                       HOST AGENT OPTION=VALUE...\n\n"
     "Add a device that can power off HOST, such as its BMC or a PDU outlet. A device with the\n"
     "same name is replaced. Skein tries a host's devices in the order in which you add them.\n\n"
+    "If HOST has power supplies on several PDUs, add each PDU as a part of one device, with\n"
+    "names such as pdu/a and pdu/b. The device is off only if all of its parts are off.\n\n"
     "AGENT is a program from the package fence-agents, and its manual page lists the options\n"
     "under STDIN PARAMETERS. The command queries the power status once, and saves the device\n"
     "only if that works. Add every device on at least two fencers, which are the voters by\n"
@@ -421,7 +424,8 @@ CLI_COMMAND(
     OPTION("--no-check", a.c.no_check, "save the device without querying it"), PLACE_OPTIONS(a.c),
     EXAMPLES(
         "  skein fence add --on hv1,hv2 hv3 fence_ipmilan ip=192.0.2.13 username=fencer lanplus=1\n"
-        "  skein fence add --name pdu hv3 fence_apc ip=192.0.2.50 plug=7,8 username=apc ssh=1\n"))
+        "  skein fence add --name pdu/a hv3 fence_apc ip=192.0.2.50 plug=7 username=apc ssh=1\n"
+        "  skein fence add --name pdu/b hv3 fence_apc ip=192.0.2.51 plug=7 username=apc ssh=1\n"))
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
     int rc;

@@ -13,6 +13,7 @@
 #define OUTPUT_MAX (1u << 20)
 #define QUERY_TIMEOUT_MS 3000
 #define ACQUIRE_TIMEOUT_MS 300000 /* sanlock may wait for the lease to expire */
+#define OWNER_NAME_MAX 47         /* sanlock 3.8 stores only this much of a host's name */
 #define ACQUIRED "lease-acquired"
 
 /* The output of "sanlock client ARGUMENTS", to be freed. NULL if the command has failed. */
@@ -96,6 +97,14 @@ void sanlock_find_leases(Skein__HostDetail *detail)
     }
 }
 
+bool sanlock_lists_owner(const char *hosts, const char *lease)
+{
+    int len = (int)strcspn(lease, " ");
+    _cleanup_(freep) char *whole = xasprintf("owner_name=%.*s\n", len, lease),
+                          *cut = xasprintf("owner_name=%.*s\n", MIN(len, OWNER_NAME_MAX), lease);
+    return strstr(hosts, whole) != NULL || strstr(hosts, cut) != NULL;
+}
+
 int sanlock_try_lease(const char *lease, struct err *err)
 {
     const char *resource = strchr(lease, ' ');
@@ -103,13 +112,12 @@ int sanlock_try_lease(const char *lease, struct err *err)
         return err_set(err, ERR_INVALID, "the lease is malformed");
     if (access(SOCKET, F_OK) < 0)
         return err_set(err, ERR_UNSUPPORTED, "sanlock is not running on the fencer");
-    _cleanup_(freep) char *owner = xasprintf("owner_name=%.*s\n", (int)(resource - lease), lease);
     resource++;
     _cleanup_(freep) char *lockspace = xasprintf("%.*s", (int)fields(resource, 1), resource);
     const char *const list[] = {"sanlock", "client", "host_status", "-s", lockspace, "-D", NULL};
     _cleanup_(freep) char *hosts = run(list, QUERY_TIMEOUT_MS, err);
     /* A lockspace on local storage has the same name and path, but other members. */
-    if (hosts == NULL || strstr(hosts, owner) == NULL)
+    if (hosts == NULL || !sanlock_lists_owner(hosts, lease))
         return err_set(err, ERR_UNSUPPORTED,
                        "the fencer does not share the sanlock lockspace %s with the host",
                        lockspace);

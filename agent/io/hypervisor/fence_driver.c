@@ -56,13 +56,14 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
     uint64_t version = 0;
     if (load(directory, host, &devices, &version, &err) < 0)
         add_device(report, cap, host, version)->message = text_label(err.msg, MESSAGE_MAX);
-    for (size_t i = 0; i < devices.n; i++) {
+    struct fence_group groups[FENCE_DEVICES_MAX];
+    for (size_t i = 0, n = fence_devices_group(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
         Skein__FenceDevice *device = add_device(report, cap, host, version);
-        fence_device_id(&devices.items[i], id, sizeof id);
+        fence_group_id(&groups[i], id, sizeof id);
         device->id = xstrdup(id);
-        device->name = xstrdup(devices.items[i].name);
-        device->agent = text_label(devices.items[i].agent, 200);
+        device->name = xstrdup(groups[i].name);
+        device->agent = text_label(groups[i].parts[0]->agent, 200);
     }
 }
 
@@ -107,9 +108,9 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
 {
     static const char *const actions[] = {
         [FENCE_OP_STATUS] = "status", [FENCE_OP_OFF] = "off", [FENCE_OP_ON] = "on"};
-    _cleanup_(freep) char *ipmitool = installed_path("lib/skein/fence-ipmitool");
+    _cleanup_(freep) char *wrappers = installed_path("lib/skein");
     _cleanup_(fence_command_done) struct fence_command command =
-        fence_command_make(device, actions[op], ipmitool);
+        fence_command_make(device, actions[op], wrappers);
     const char *const argv[] = {command.program, NULL};
     char output[OUTPUT_MAX];
     int status = 0;
@@ -117,10 +118,32 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
         return err_set(err, ERR_NOT_FOUND, "%s does not exist; install the package fence-agents",
                        command.program);
     if (command_check_owner(command.program, err) < 0 ||
-        command_run_with(argv, command.password_variable, command.input, FENCE_AGENT_TIMEOUT_MS,
-                         output, sizeof output, &status, err) < 0)
+        command_run_with(argv, command.password_variable, command.input, command.timeout, output,
+                         sizeof output, &status, err) < 0)
         return -(int)err->code;
     return fence_command_result(device, status, output, op == FENCE_OP_STATUS ? ret_on : NULL, err);
+}
+
+/* A power-on is tried on every part, because one working feed is enough for the host. */
+static int run_parts(const struct fence_group *group, enum fence_op op, bool *ret_on,
+                     struct err *err)
+{
+    bool any_on = false;
+    int rc = 0;
+    for (size_t i = 0; i < group->n_parts && (rc == 0 || op == FENCE_OP_ON); i++) {
+        struct err failure = {0};
+        bool on = false;
+        if (run_agent(group->parts[i], op, &on, &failure) < 0) {
+            *err = failure;
+            rc = -(int)err->code;
+            if (group->n_parts > 1)
+                err_wrap(err, "part %s", group->parts[i]->name);
+        }
+        any_on = any_on || on;
+    }
+    if (rc == 0)
+        *ret_on = any_on;
+    return rc;
 }
 
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,
@@ -135,11 +158,12 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
     }
     if (load(directory, host, &devices, &version, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < devices.n; i++) {
+    struct fence_group groups[FENCE_DEVICES_MAX];
+    for (size_t i = 0, n = fence_devices_group(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
-        fence_device_id(&devices.items[i], id, sizeof id);
+        fence_group_id(&groups[i], id, sizeof id);
         if (strcmp(id, call->device) == 0)
-            return run_agent(&devices.items[i], call->op, &ret->on, err);
+            return run_parts(&groups[i], call->op, &ret->on, err);
     }
     return err_set(err, ERR_NOT_FOUND, "the fence device of %s was changed or removed", host);
 }

@@ -20,7 +20,7 @@ sanlock_on() {
         : >/run/watchdog
         LD_PRELOAD=$3 setsid wdmd -D -w /run/watchdog </dev/null >/var/log/libvirt/wdmd.log 2>&1 &
         until [ -S /run/wdmd/wdmd.sock ]; do kill -0 $!; sleep 0.1; done
-        SANLOCK_PRIVILEGED=0 setsid sanlock daemon -D -w 1 -l 0 -h 0 -U root -G root -e "$1" </dev/null >/var/log/libvirt/sanlock.log 2>&1 &
+        SANLOCK_PRIVILEGED=0 setsid sanlock daemon -D -w 1 -l 0 -h 0 -U root -G root -e "$1.a-name-of-48-characters-like-the-default.org" </dev/null >/var/log/libvirt/sanlock.log 2>&1 &
         until sanlock client status >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done
         sanlock client add_lockspace -s "vms:${1#hv}:$2:0" -o 1
         echo "lock_manager = \"sanlock\"" >>/etc/libvirt/qemu.conf

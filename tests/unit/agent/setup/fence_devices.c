@@ -111,12 +111,13 @@ static void the_ipmi_password_goes_into_the_environment(void **state _unused_)
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
     parse(BMC "[pdu]\nagent=fence_apc\npassword=hunter3", &devices);
     _cleanup_(fence_command_done) struct fence_command ipmi =
-        fence_command_make(&devices.items[0], "off", "/lib/wrapper");
+        fence_command_make(&devices.items[0], "off", "/lib");
     _cleanup_(fence_command_done) struct fence_command pdu =
-        fence_command_make(&devices.items[1], "status", "/lib/wrapper");
+        fence_command_make(&devices.items[1], "status", "/lib");
     assert_string_equal(ipmi.program, "/usr/sbin/fence_ipmilan");
-    assert_string_equal(ipmi.input, "ip=192.0.2.13\nusername=ada\nipmitool_path=/lib/wrapper\n"
-                                    "power_wait=0\naction=off\n");
+    assert_string_equal(ipmi.input,
+                        "ip=192.0.2.13\nusername=ada\nipmitool_path=/lib/fence-ipmitool\n"
+                        "power_wait=0\naction=off\n");
     assert_string_equal(ipmi.password_variable, "IPMI_PASSWORD=hunter2");
     assert_string_equal(pdu.input, "password=hunter3\naction=status\n");
     assert_null(pdu.password_variable);
@@ -141,6 +142,55 @@ static void off_needs_both_the_exit_status_and_the_text(void **state _unused_)
         ERR_IO, "1: ******* is wrong");
 }
 
+static msec timeout_of(const char *text, const char *action)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    parse(text, &devices);
+    _cleanup_(fence_command_done) struct fence_command command =
+        fence_command_make(&devices.items[0], action, NULL);
+    return command.timeout;
+}
+
+static void the_timeout_follows_the_options(void **state _unused_)
+{
+    assert_int_equal(timeout_of(BMC, "off"), 60000);
+    assert_int_equal(timeout_of(BMC "delay=90", "off"), 150000);
+    assert_int_equal(timeout_of(BMC "power-timeout=50\npower_wait=4", "off"), 164000);
+    assert_int_equal(timeout_of(BMC "power-timeout=50\npower_wait=4", "on"), 268000);
+    assert_int_equal(timeout_of("[vm]\nagent=fence_azure_arm", "off"), 360000);
+    assert_int_equal(timeout_of(BMC "power_timeout=0", "off"), 600000);
+    assert_int_equal(timeout_of(BMC "delay=99999999999999999999", "off"), 600000);
+}
+
+static void the_parts_of_a_device_share_one_id(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices first = {0}, second = {0};
+    struct fence_group a[FENCE_DEVICES_MAX], b[FENCE_DEVICES_MAX];
+    struct fence_device *added;
+    struct err err = {0};
+    char ids[3][17];
+    parse(PDU("pdu/a") "plug=7\n" BMC PDU("pdu/b") "plug=8\n", &first);
+    parse(PDU("feeds/y") "plug=8\n" PDU("feeds/x") "plug=7\n", &second);
+    assert_int_equal(fence_devices_group(&first, a), 2);
+    assert_int_equal(fence_devices_group(&second, b), 1);
+    assert_string_equal(a[0].name, "pdu");
+    fence_group_id(&a[0], ids[0], sizeof ids[0]);
+    fence_group_id(&b[0], ids[1], sizeof ids[1]);
+    assert_string_equal(ids[0], ids[1]);
+
+    assert_true(fence_devices_remove(&second, "feeds/x"));
+    assert_int_equal(fence_devices_group(&second, b), 1);
+    fence_group_id(&b[0], ids[2], sizeof ids[2]);
+    assert_string_not_equal(ids[0], ids[2]);
+
+    assert_err(fence_devices_put(&first, "pdu", &added, &err), &err, ERR_CONFLICT, "every part");
+    assert_err(fence_devices_put(&first, "bmc/b", &added, &err), &err, ERR_CONFLICT, "every part");
+    assert_err(fence_devices_put(&first, "pdu/a/b", &added, &err), &err, ERR_INVALID, "one '/'");
+    assert_true(fence_devices_remove(&first, "pdu"));
+    assert_int_equal(first.n, 1);
+    assert_string_equal(first.items[0].name, "bmc");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +201,8 @@ int main(void)
         cmocka_unit_test(one_bmc_or_outlet_is_recognised),
         cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
         cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
+        cmocka_unit_test(the_timeout_follows_the_options),
+        cmocka_unit_test(the_parts_of_a_device_share_one_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
