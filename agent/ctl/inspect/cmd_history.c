@@ -1,4 +1,6 @@
 /* skein history: who moved what, when and why, in the whole cluster. */
+#include <time.h>
+
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -128,7 +130,9 @@ CLI_COMMAND(
     "migrations outside Skein (virsh), drains, rolling updates, cordons, holds and freezes.\n\n"
     "With VM or HOST, show only its records, even if it no longer exists. If a host and a VM have\n"
     "the same name, write host/NAME or vm/NAME.\n\n",
-    OPTION("--since TIME", a.since, "show only the last TIME, such as 90m, 12h or 7d"),
+    OPTION("--since TIME", a.since,
+           "show only the records since TIME, such as 90m, 7d, 22:00,\n"
+           "yesterday or 2026-12-24, in your local time zone"),
     OPTION("--user NAME", a.user, "show only what this user requested or approved"),
     OPTION_NUMBER("-n, --limit N", a.limit, LIMIT_DEFAULT, LIMIT_MAX,
                   "show the newest N records (default: 50)"),
@@ -136,12 +140,14 @@ CLI_COMMAND(
     EXAMPLES("  skein history\n"
              "  skein history web1\n"
              "  skein history hv3 --since 7d\n"
+             "  skein history --since 22:00\n"
              "  skein history --user anna -o json | jq -r '.records[].vm'\n"))
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(buf_done) struct buf path = {0};
     int64_t seconds = 0;
-    if (a.since != NULL && duration_parse("--since", a.since, SINCE_MAX_S, &seconds, err) < 0)
+    if (a.since != NULL &&
+        since_parse("--since", a.since, (msec)time(NULL) * 1000, SINCE_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.since != NULL && a.since[strspn(a.since, "0123456789")] == '\0')
         fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", a.since,

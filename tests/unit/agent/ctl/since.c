@@ -1,0 +1,55 @@
+/* The values of --since. */
+#include "agent/ctl/common/duration.h"
+
+#include "proto/base/util.h"
+#include "tests/lib/test.h"
+
+#define DAY 86400
+
+/* The start of the period in UTC, for a user in Central Europe. */
+static void assert_since(const char *now_text, const char *text, const char *expected)
+{
+    struct err err = {0};
+    msec now, start;
+    int64_t seconds;
+    assert_ok(time_parse(now_text, &now, &err), &err);
+    assert_ok(time_parse(expected, &start, &err), &err);
+    assert_ok(since_parse("--since", text, now, 365 * DAY, &seconds, &err), &err);
+    assert_in_range(seconds - (now - start) / 1000, 0, 1);
+}
+
+static void times_are_local(void **state _unused_)
+{
+    const char *morning = "2027-01-01T07:00:00Z";
+    assert_since(morning, "90m", "2027-01-01T05:30:00Z");
+    assert_since(morning, "22:00", "2026-12-31T21:00:00Z");
+    assert_since(morning, "7:30", "2027-01-01T06:30:00Z");
+    assert_since(morning, "22:00 UTC", "2026-12-31T22:00:00Z");
+    assert_since(morning, "today", "2026-12-31T23:00:00Z");
+    assert_since(morning, " Yesterday ", "2026-12-30T23:00:00Z");
+    assert_since(morning, "yesterday 6:15", "2026-12-31T05:15:00Z");
+    assert_since(morning, "2026-07-01", "2026-06-30T22:00:00Z");
+    assert_since(morning, "2026-12-24T22:00:00Z", "2026-12-24T22:00:00Z");
+    assert_since("2026-10-25T08:00:00Z", "22:00", "2026-10-24T20:00:00Z"); /* a clock change */
+}
+
+static void other_values_are_refused(void **state _unused_)
+{
+    const msec now = 1798786800000; /* 2027-01-01T07:00:00Z */
+    struct err err = {0};
+    int64_t s;
+    assert_err(since_parse("--since", "monday", now, DAY, &s, &err), &err, ERR_INVALID, "22:00");
+    assert_err(since_parse("--since", "25:00", now, DAY, &s, &err), &err, ERR_INVALID, "25:00");
+    assert_err(since_parse("--since", "today 9:00", now, DAY, &s, &err), &err, ERR_INVALID,
+               "future");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(times_are_local),
+        cmocka_unit_test(other_values_are_refused),
+    };
+    setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
