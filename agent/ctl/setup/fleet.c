@@ -316,8 +316,12 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 
 /* ---- undo ---- */
 
+/* After apt remove, only the copy that the package has left in the undo record exists. */
 #define UNDO(how)                                                                                  \
-    "if [ -e " HOST_UNDO " ]; then skein setup --undo " how "; else echo nothing to undo; fi"
+    "kept=" HOST_UNDO "/program; if [ ! -e " HOST_UNDO " ]; then echo nothing to undo; "           \
+    "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \
+    "$kept/loader --library-path $kept $kept/skein setup --undo " how "; "                         \
+    "else skein setup --undo " how "; fi"
 
 static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
                     enum host_consent consent, struct err *err)
@@ -327,7 +331,10 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
         return -(int)err->code;
     for (size_t i = 0; i < n; i++)
         printf("== %s\n%s\n", tasks[i].host->name, tasks[i].out);
-    if (consent == HOST_DRY_RUN)
+    size_t unchanged = 0;
+    for (size_t i = 0; i < n; i++)
+        unchanged += strstr(tasks[i].out, "nothing to undo") != NULL;
+    if (consent == HOST_DRY_RUN || unchanged == n)
         return 0;
     if (host_agree(consent, "Revert these changes and stop the agents?", err) < 0)
         return -(int)err->code;

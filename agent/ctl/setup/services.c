@@ -181,10 +181,16 @@ static bool was(const json_t *unit, const char *what)
     return json_is_true(json_object_get(unit, what));
 }
 
+/* A purge undoes the setup after the package's units are gone. */
+static bool is_installed(const char *unit)
+{
+    return run_succeeds((const char *const[]){"systemctl", "cat", unit, NULL});
+}
+
 int services_stop(const struct undo *undo, struct err *err)
 {
     const json_t *agent = json_object_get(json_object_get(undo->doc, "units"), AGENT);
-    int rc = agent != NULL ? systemctl("stop", AGENT, NULL, err) : 0;
+    int rc = agent != NULL && is_installed(AGENT) ? systemctl("stop", AGENT, NULL, err) : 0;
     if (rc < 0 || agent == NULL)
         return rc;
     /* What came with the agent; without it its firewall would refuse every migration. */
@@ -228,7 +234,7 @@ int services_restore(const struct undo *undo, struct err *err)
             rc = disable(unit, err);
         if (rc == 0 && is_active(unit) && !was(state, "runs") && !serves_guests(unit, modular))
             rc = systemctl("stop", unit, NULL, err);
-        if (rc == 0 && strcmp(unit, AGENT) == 0 && was(state, "runs"))
+        if (rc == 0 && strcmp(unit, AGENT) == 0 && was(state, "runs") && is_installed(unit))
             rc = systemctl("start", unit, NULL, err);
     }
     const json_t *units = json_object_get(undo->doc, "units");

@@ -2,14 +2,14 @@
 # `skein setup` on machines as people have them (deploy/machines): from a workstation, one command makes a cluster of three hosts,
 # of which two serve other TLS clients and one has no Skein yet; the second time nothing changes; a further host, installed from
 # sources under a prefix of its own, is one command; the tutorial's commands lead to an automatic migration and a chat message; the
-# first host is removed with its roles; and every file can be put back.
+# first host is removed with its roles; and every file can be put back, by --undo or by a purge.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
 . "$E2E/lib/guide.sh"
 
 HOSTS="hv1 hv2 hv3"
-desk() { on desk bash -c "cd /root; $1"; }
+desk() { on desk timeout --foreground 400 bash -c "cd /root; $1"; }
 # The reader's webhook is a receiver on the workstation.
 terminal() { desk "${1//https:\/\/hooks.slack.com/http://192.0.2.101:8080}"; }
 open_pages install/13-setup.sh tutorials/three-host-cluster.md how-to/add-remove-hosts.md
@@ -161,7 +161,12 @@ desk 'mkdir group_vars; printf "%s\n" "who: root" "ansible_user: \"{{ who }}\"" 
 play() { desk 'ansible-playbook -i hosts.ini ansible/site.yml'; }
 check "and set up again, by the role for Ansible" prints "hosts    4 up" play
 check "whose second run changes nothing" eval 'play >"$WORK/play"; lacks "changed=[1-9]" "$WORK/play"'
+check "a purge reverts the setup, also without a library of the program" on hv2 sh -ec 'dpkg --remove skein-agent skein
+    dpkg --remove --force-depends libyaml-0-2; dpkg --purge skein-agent skein; [ ! -e /var/lib/skein ]'
+check "hv3 has no program left" on hv3 dpkg --remove skein-agent skein
 check "all are undone" desk 'skein setup --undo --yes hv1 hv2 hv3 hv4'
+check "a purge after that changes nothing else" bare hv3
+check "a second undo has nothing to do" eval 'desk "skein setup --undo --yes hv2 hv3" >"$WORK/undo"; lacks undone "$WORK/undo"'
 check "every file is as before" together "$HOSTS" unchanged
 check "other clients are served still" served
 check "the guest runs on still" beats hv1 web1
