@@ -53,7 +53,7 @@ CLI_COMMAND(
         "  2. Stop all remaining agents. VMs keep running.\n"
         "  3. Run skein recover on each remaining voter. Choose the voter with the highest term,\n"
         "     and among those the one with the highest entry.\n"
-        "  4. Set raft.voters to the new voters in every agent.conf.\n"
+        "  4. Set raft.voters in every agent.conf. The voters may be the same as before.\n"
         "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
         "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
         "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"

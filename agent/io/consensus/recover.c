@@ -274,9 +274,8 @@ static int work(struct recover *r, FILE *to, struct err *err)
         return rc;
     if (r->log.term == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "no Raft log was found; try another voter. If no host has a log: stop all "
-                       "agents, list new voters in raft.voters on every host, and start the agents "
-                       "(see skein recover --help)");
+                       "no Raft log was found; try another voter. If no host has a log, see: "
+                       "skein recover --help");
     if ((rc = look_at_voters(r, &is_new, err)) < 0)
         return rc;
     describe(r, to);
@@ -287,10 +286,11 @@ static int work(struct recover *r, FILE *to, struct err *err)
                 warning);
         return 0;
     }
-    if (r->conf->from == NULL && is_new)
+    /* The same voters need a recovery only if the other voters have lost their logs. */
+    if (r->conf->from == NULL && is_new && r->conf->out == NULL)
         return err_set(err, ERR_CONFLICT,
                        "the Raft log already belongs to the voters in raft.voters; list the new "
-                       "voters in raft.voters before you run the recovery");
+                       "voters in raft.voters, or use --out to give the log to the same voters");
     if (r->conf->from != NULL && !is_new)
         return err_set(err, ERR_CONFLICT,
                        "%s belongs to different voters than those in raft.voters", r->conf->from);

@@ -26,7 +26,8 @@ struct recover_conf {
 };
 
 /* Prints what is held and what was, or would be, done. ERR_CONFLICT: the agent runs, or the log has
- * these voters already. ERR_NOT_FOUND: there is no log. ERR_INVALID: the configuration. */
+ * these voters and no out is given. ERR_NOT_FOUND: there is no log. ERR_INVALID: the configuration.
+ */
 int recover_run(const struct recover_conf *conf, FILE *to, struct err *err);
 
 #endif

@@ -250,6 +250,18 @@ static void the_log_is_given_to_other_voters(void **state)
     audited(w->other, 1);
 }
 
+static void the_same_voters_can_recover_again(void **state)
+{
+    struct world *w = *state;
+    struct recover_conf conf = conf_of(w);
+    assert_ok(run(w, &conf), &w->err);
+    says(w, "term 8, entry 12");
+    conf.out = w->out;
+    assert_ok(run(w, &conf), &w->err);
+    says(w, "term 9, entry 12");
+    audited(w->dir, 2);
+}
+
 /* Where voters are replaced, those that recover are a later group than all that were. */
 static void those_that_recover_are_the_newest_group(void **state)
 {
@@ -372,6 +384,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(without_a_yes_nothing_is_done, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_log_is_given_to_other_voters, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_same_voters_can_recover_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(those_that_recover_are_the_newest_group, set_up, tear_down),
         cmocka_unit_test_setup_teardown(killed_at_any_time_nothing_is_without_a_record, set_up,
                                         tear_down),
