@@ -10,6 +10,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/finding.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"
@@ -206,6 +207,8 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
                        "%s signed the current roster, which would become invalid; another admin "
                        "must first run: %s",
                        name, SHELL("skein user remove %s", name));
+    if (o->person != NULL && finding_check_ha_signer(o->cli, name, err) < 0)
+        return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
         return rc;

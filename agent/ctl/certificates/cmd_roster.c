@@ -6,6 +6,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
@@ -246,6 +247,8 @@ static CLI_COMMAND(
         authority_open(o.directory, NULL, args_now(), &a, err) < 0)
         return cli_failed(err);
     user_context_signer(cli, &a, &by);
+    if (o.remove != NULL && finding_check_ha_signer(cli, o.remove, err) < 0)
+        return cli_failed(err);
     return verb->run(&a, &o, &by, err) < 0 ? cli_failed(err) : 0;
 }
 

@@ -1,5 +1,8 @@
 #include "agent/ctl/common/finding.h"
 
+#include <unistd.h>
+
+#include "agent/ctl/common/sign.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -46,6 +49,24 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             stderr,
             "warning: new hosts will reject the %s that %s signed (%s); set them again with %s\n",
             list, user, keys.data, command);
+}
+
+int finding_check_ha_signer(const struct cli *cli, const char *user, struct err *err)
+{
+    _cleanup_json_ json_t *ha = NULL;
+    struct err unavailable;
+    if (cli_call(cli, "/v1/ha", NULL, &ha, &unavailable) < 0 ||
+        strcmp(text_of(ha, "consent.person"), user) != 0)
+        return 0;
+    fprintf(stderr,
+            "warning: %s enabled high availability, so this change stops all fencing and restarts "
+            "until an admin runs skein ha enable again (skein ha status shows the options)\n",
+            user);
+    /* A script that withdraws a stolen key must not be held up. */
+    bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    if (asks && sign_ask(cli, &(struct sign_args){0}, "Continue?") != 0)
+        return err_set(err, ERR_CANCELLED, "first run skein ha enable as another admin");
+    return 0;
 }
 
 void finding_warn_signer(const struct cli *cli, const char *user, roles kept)

@@ -13,4 +13,8 @@ void finding_warn(const struct cli *cli, const char *code, const char *about);
  * roles that the user's signing key still has. */
 void finding_warn_signer(const struct cli *cli, const char *user, roles kept);
 
+/* Call this before a change that takes the admin role from the user's key. Warns if that key has
+ * enabled high availability. On a terminal it then asks, and fails if the answer is no. */
+int finding_check_ha_signer(const struct cli *cli, const char *user, struct err *err);
+
 #endif

@@ -1,6 +1,7 @@
 #include "agent/ctl/common/sign.h"
 
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
@@ -232,4 +233,20 @@ int sign_by_name(const struct cli *cli, const struct sign_args *args, const char
     else if (done != NULL)
         printf("%s %s %s.\n", done, key, cli->operands[0]);
     return 0;
+}
+
+int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question)
+{
+    char line[16];
+    if (sign->yes)
+        return 0;
+    if (!isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    fflush(stdout);
+    fprintf(stderr, "%s [y/N] ", question);
+    if (fgets(line, sizeof line, stdin) != NULL &&
+        (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0))
+        return 0;
+    fputs("Nothing was signed.\n", stderr);
+    return 1;
 }

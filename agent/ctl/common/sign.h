@@ -39,6 +39,9 @@ int sign_check(const struct cli *cli, struct sign_args *args);
 /* The same for a dry run, which needs no key. */
 int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
+/* Asks for confirmation, unless --yes was given. Returns 0 to continue, or the exit status. */
+int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question);
+
 struct cluster;
 struct signer; /* opaque: an opened key, and the cluster it signs for */
 

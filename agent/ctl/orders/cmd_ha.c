@@ -1,7 +1,5 @@
 /* skein ha: enable high availability, confirm that a host is off, and deal with VMs that are down.
  */
-#include <unistd.h>
-
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -16,23 +14,7 @@
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
 
-/* ---- asking and signing ---- */
-
-/* Returns 0 to continue, or the exit status. */
-static int ask(const struct cli *cli, const struct sign_args *sign, const char *question)
-{
-    char line[16];
-    if (sign->yes)
-        return 0;
-    if (!isatty(STDIN_FILENO))
-        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
-    fprintf(stderr, "%s [y/N] ", question);
-    if (fgets(line, sizeof line, stdin) != NULL &&
-        (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0))
-        return 0;
-    fputs("Nothing was signed.\n", stderr);
-    return 1;
-}
+/* ---- signing ---- */
 
 /* Takes command. Returns the exit status. */
 static int submit(const struct cli *cli, const struct sign_args *sign, json_t *command,
@@ -178,7 +160,7 @@ static CLI_COMMAND(
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
     warn_of_unused_tags(cli, json_object_get(command, "tags"));
-    if ((rc = ask(cli, &a.sign, enable_warning)) != 0)
+    if ((rc = sign_ask(cli, &a.sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
@@ -270,7 +252,7 @@ static CLI_COMMAND(
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
                   restarted, left, host, host);
-    if ((rc = ask(cli, &sign, question)) != 0)
+    if ((rc = sign_ask(cli, &sign, question)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
@@ -296,7 +278,7 @@ static CLI_COMMAND(
     _cleanup_(freep) char *question =
         xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
                   json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
-    if ((rc = ask(cli, &sign, question)) != 0)
+    if ((rc = sign_ask(cli, &sign, question)) != 0)
         return rc;
     return submit(cli, &sign,
                   json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]),
