@@ -14,6 +14,7 @@
 #include "planner/core/result.h"
 #include "planner/core/solve.h"
 #include "planner/core/tiers.h"
+#include "planner/core/wake.h"
 #include "proto/base/util.h"
 
 /* The default budget, in evaluations. */
@@ -565,7 +566,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
                           struct err *err)
 {
     if (p->wake != NULL)
-        return power_wake_first(p, ret, err);
+        return wake_first(p, ret, err);
     struct verdicts verdicts;
     _cleanup_(freep) bool *awake = NULL;
     verdicts_init(&verdicts, p);
@@ -573,7 +574,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     if (awake != NULL && is_done(r) && !(p->empty_spares && power_has_standby(r)))
         spare_moves(p, &verdicts, awake, &r);
     verdicts_done(&verdicts);
-    int rc = p->power ? power_wake(p, &r, err) : 0;
+    int rc = p->power ? wake_as_needed(p, &r, err) : 0;
     if (rc < 0)
         planner_result_free(r);
     else

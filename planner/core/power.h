@@ -1,4 +1,4 @@
-/* power.h - hosts that a plan wakes, and those it puts on standby. Pure; internal to the core. */
+/* power.h - the hosts that a plan puts into standby. Pure; internal to the core. */
 #ifndef SKEIN_PLANNER_CORE_POWER_H
 #define SKEIN_PLANNER_CORE_POWER_H
 
@@ -16,13 +16,6 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 
 /* As many hosts go on standby, by fewer moves. */
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
-
-/* Where VMs found no host: the same problem with hosts of standby woken first, as few as help. *r
- * is replaced by the better plan. */
-int power_wake(const struct planner_problem *p, struct planner_result **r, struct err *err);
-
-/* p->wake: its hosts are woken in a first step, and the rest is planned as if they were up. */
-int power_wake_first(const struct planner_problem *p, struct planner_result **r, struct err *err);
 
 /* As r's reason: why packing would let no host sleep. */
 void power_say_none_sleeps(const struct model *m, struct planner_result *r);

@@ -157,6 +157,8 @@ struct model_host {
     enum tri can_wake, standby_allowed;
     int64_t wake_seconds;
     msec last_wake_proof;
+    msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
+    const char *needed_for; /* "plan", "roll" or "placement": the host must be awake; or NULL */
 
     struct model_storage *storage;
     int n_storage;
@@ -288,12 +290,14 @@ struct model_link {
 /* Moves an hour where no limit is given: as many as VMs run, and so many at least, so that small
  * fleets still pack in one evening. */
 #define MODEL_MOVES_LEAST 20
+#define MODEL_MIN_UP_SECONDS 3600
 
 struct model_limits {
     int64_t total, inflow_per_host, outflow_per_host; /* migrations in one step */
     int64_t n_plus;
     int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;         /* what moves must save for what they cost */
+    int64_t min_up_seconds; /* a woken host does not enter standby within this time */
 };
 
 struct model {

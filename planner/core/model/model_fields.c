@@ -66,6 +66,8 @@ static const struct field power_fields[] = {
     {"wake_seconds", FIELD_CEIL, HOST(wake_seconds), NULL},
     {"standby_allowed", FIELD_BOOL, HOST(standby_allowed), NULL},
     {"last_wake_proof", FIELD_TIME, HOST(last_wake_proof), NULL},
+    {"woken_at", FIELD_TIME, HOST(woken_at), NULL},
+    {"needed_for", FIELD_STRING, HOST(needed_for), NULL},
     HOST_METRICS(HOST_POWER){0},
 };
 
@@ -312,6 +314,7 @@ static const struct model_host host_unknown = {.observed_at = QUANTITY_UNKNOWN,
                                                .standby_allowed = TRI_UNKNOWN,
                                                .wake_seconds = QUANTITY_UNKNOWN,
                                                .last_wake_proof = QUANTITY_UNKNOWN,
+                                               .woken_at = QUANTITY_UNKNOWN,
                                                .migration_mbps = QUANTITY_UNKNOWN,
                                                .measured_out_mbps = QUANTITY_UNKNOWN,
                                                .measured_in_mbps = QUANTITY_UNKNOWN,

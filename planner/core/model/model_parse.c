@@ -63,6 +63,7 @@ static const struct field limit_fields[] = {
     {"n_plus", FIELD_FLOOR, offsetof(struct model_limits, n_plus), NULL},
     {"moves_per_hour", FIELD_FLOOR, offsetof(struct model_limits, moves_per_hour), NULL},
     {"min_gain", FIELD_MILLI, offsetof(struct model_limits, min_gain), NULL},
+    {"min_up_seconds", FIELD_CEIL, offsetof(struct model_limits, min_up_seconds), NULL},
     {0},
 };
 
@@ -499,7 +500,8 @@ int model_parse_shared(const char *text, size_t len, struct model_shared *shared
     m->limits = (struct model_limits){.total = 5,
                                       .inflow_per_host = 1,
                                       .outflow_per_host = 2,
-                                      .moves_per_hour = QUANTITY_UNKNOWN};
+                                      .moves_per_hour = QUANTITY_UNKNOWN,
+                                      .min_up_seconds = MODEL_MIN_UP_SECONDS};
     int rc = parse_into(m, text, len, shared, err != NULL ? err : &local);
     if (rc < 0)
         return rc;

@@ -1,0 +1,357 @@
+#include "planner/core/wake.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "planner/core/constraints/survive.h"
+#include "planner/core/plan/applied.h"
+#include "planner/core/planner.h"
+#include "planner/core/power.h"
+#include "proto/base/util.h"
+
+/* Trials that may be spent on removing hosts from a sufficient choice. A trial can be a whole
+ * search, so a fleet with more than SMALL_PAIRS pairs of a VM and a host gets fewer trials. */
+#define SMALL_PAIRS 100000
+#define TRIALS_SMALL 48
+#define TRIALS_LARGE 6
+
+/* ---- which hosts wake ---- */
+
+static bool has_standby_tag(const struct model_host *h, const char *value)
+{
+    const char *tag = model_tag(&h->tags, "standby");
+    return tag != NULL && strcmp(tag, value) == 0;
+}
+
+/* Waking a host must not release VMs that the snapshot shows as running on that host. */
+static bool can_be_woken(const struct model *m, const struct model_host *h)
+{
+    if (h->state != HOST_STANDBY || h->implausible != NULL || h->can_wake != TRI_YES)
+        return false;
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]))
+            return false;
+    return true;
+}
+
+bool wake_can(const struct model *m, int host)
+{
+    return can_be_woken(m, &m->hosts[host]) && !has_standby_tag(&m->hosts[host], "keep");
+}
+
+static milli idle_watts(const struct model_host *h)
+{
+    milli watts = host_watts_at(h, 0);
+    return watts != QUANTITY_UNKNOWN ? watts : INT64_MAX;
+}
+
+static int by_thrift(const void *a, const void *b, void *hosts)
+{
+    int p = *(const int *)a, q = *(const int *)b;
+    const struct model_host *x = (struct model_host *)hosts + p,
+                            *y = (struct model_host *)hosts + q;
+    if (idle_watts(x) != idle_watts(y))
+        return idle_watts(x) < idle_watts(y) ? -1 : 1;
+    if (x->total_mib != y->total_mib)
+        return x->total_mib > y->total_mib ? -1 : 1;
+    return p - q;
+}
+
+int wake_order(const struct model *m, int *ret)
+{
+    int n = 0;
+    for (int h = 0; h < m->n_hosts; h++)
+        if (wake_can(m, h))
+            ret[n++] = h;
+    qsort_r(ret, (size_t)n, sizeof *ret, by_thrift, m->hosts);
+    return n;
+}
+
+struct choice {
+    const struct model *m;
+    wake_trial *trial;
+    void *ctx;
+    const int *order;
+    bool *chosen, *tried; /* [n_hosts] */
+    int64_t shortfall;    /* with the chosen hosts */
+};
+
+static bool take_if_within(struct choice *c, int64_t accepted)
+{
+    int64_t shortfall = c->trial(c->ctx, c->tried, accepted);
+    if (shortfall > accepted)
+        return false;
+    c->shortfall = shortfall;
+    memcpy(c->chosen, c->tried, (size_t)c->m->n_hosts * sizeof *c->chosen);
+    return true;
+}
+
+static bool take_first(struct choice *c, int n, int64_t accepted)
+{
+    memset(c->tried, 0, (size_t)c->m->n_hosts * sizeof *c->tried);
+    for (int i = 0; i < n; i++)
+        c->tried[c->order[i]] = true;
+    return take_if_within(c, accepted);
+}
+
+/* Chooses the shortest beginning of the order that helps most, and returns its length. */
+static int take_shortest(struct choice *c, int asleep)
+{
+    int enough = 0, too_few = 0;
+    for (int n = 1; c->shortfall > 0 && n / 2 < asleep; n *= 2)
+        if (take_first(c, MIN(n, asleep), c->shortfall - 1)) {
+            enough = MIN(n, asleep);
+            too_few = n / 2;
+        }
+    while (enough - too_few > 1) {
+        int n = (enough + too_few) / 2;
+        if (take_first(c, n, c->shortfall))
+            enough = n;
+        else
+            too_few = n;
+    }
+    return enough;
+}
+
+/* A thrifty host may be too small or incompatible. Tries without ever smaller groups of the first
+ * n hosts, the hungriest first. */
+static void drop_useless(struct choice *c, int n)
+{
+    bool is_small = (int64_t)c->m->n_hosts * c->m->n_vms <= SMALL_PAIRS;
+    int trials = is_small ? TRIALS_SMALL : TRIALS_LARGE;
+    for (int group = n; group > 0; group /= 2)
+        for (int end = n; end > 0 && trials > 0; end -= group) {
+            bool differs = false;
+            memcpy(c->tried, c->chosen, (size_t)c->m->n_hosts * sizeof *c->tried);
+            for (int i = MAX(end - group, 0); i < end; i++) {
+                differs = differs || c->tried[c->order[i]];
+                c->tried[c->order[i]] = false;
+            }
+            trials -= differs;
+            if (differs)
+                take_if_within(c, c->shortfall);
+        }
+}
+
+int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial, void *ctx,
+                    bool *ret)
+{
+    _cleanup_(freep) int *order = xcalloc((size_t)m->n_hosts + 1, sizeof *order);
+    _cleanup_(freep) bool *tried = xcalloc((size_t)m->n_hosts + 1, sizeof *tried);
+    struct choice c = {m, trial, ctx, order, ret, tried, shortfall};
+    int n = take_shortest(&c, wake_order(m, order));
+    drop_useless(&c, n - 1); /* the last host is needed, or the choice would be shorter */
+    return c.shortfall;
+}
+
+/* ---- plans ---- */
+
+/* The model after r's migrations, with these hosts up. r may be NULL. */
+static struct model *with_woken(const struct model *m, const struct planner_result *r,
+                                const bool *wake)
+{
+    _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
+    for (int v = 0; v < m->n_vms; v++)
+        at[v] = MODEL_NONE;
+    for (int i = 0; r != NULL && i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_MIGRATE)
+            at[r->actions[i].vm] = r->actions[i].to;
+    struct model *x = applied_new(m, at);
+    for (int h = 0; h < m->n_hosts; h++)
+        if (wake[h] && can_be_woken(m, &m->hosts[h]))
+            x->hosts[h].state = HOST_UP;
+    return x;
+}
+
+static bool receives(const struct planner_result *r, int host)
+{
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type != PLAN_STANDBY && r->actions[i].to == host)
+            return true;
+    return false;
+}
+
+static void say_why(const struct model_host *h, bool asked, const struct planner_result *r,
+                    int host, struct planner_action *a)
+{
+    if (h->needed_for != NULL && asked)
+        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s",
+                 strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for, h->name);
+    else if (asked)
+        snprintf(a->reason, sizeof a->reason, "%s is wanted awake", h->name);
+    else if (receives(r, host))
+        snprintf(a->reason, sizeof a->reason,
+                 "%s is needed, because the VMs do not fit on the other hosts", h->name);
+    else
+        snprintf(a->reason, sizeof a->reason, "%s is needed for the N+%" PRId64 " reserve", h->name,
+                 r->n_plus);
+}
+
+/* The hosts wake in r's first step, which is a new step unless it already wakes hosts. */
+static void add_wakes(const struct model *m, const bool *wake, bool asked, struct planner_result *r)
+{
+    struct planner_action *all = xcalloc((size_t)(r->n_actions + m->n_hosts) + 1, sizeof *all);
+    int n = 0;
+    int64_t longest = 0;
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (!wake[h] || !can_be_woken(m, &m->hosts[h]))
+            continue;
+        struct planner_action *a = &all[n++];
+        *a = (struct planner_action){
+            .type = PLAN_WAKE, .vm = MODEL_NONE, .from = MODEL_NONE, .to = h};
+        a->estimate.ms = sat_mul(known_or_zero(m->hosts[h].wake_seconds), 1000);
+        longest = MAX(longest, a->estimate.ms);
+        say_why(&m->hosts[h], asked, r, h, a);
+    }
+    bool is_new_step = n > 0 && (r->n_actions == 0 || r->actions[0].type != PLAN_WAKE);
+    for (int i = 0; i < r->n_actions; i++) {
+        all[n] = r->actions[i];
+        all[n++].step += is_new_step;
+    }
+    free(r->actions);
+    r->actions = all;
+    r->n_actions = n;
+    r->n_steps += is_new_step;
+    if (is_new_step)
+        r->makespan_ms = sat_add(r->makespan_ms, longest);
+}
+
+/* The relief and the VMs that found no host. What a limit holds back moves in a later plan. */
+static int64_t missing(const struct planner_result *r)
+{
+    int64_t n = r->relief_missing;
+    for (int i = 0; i < r->n_refusals; i++) {
+        const struct planner_refusal *x = &r->refusals[i];
+        n += x->vm != MODEL_NONE && x->host == MODEL_NONE &&
+             refusal_get(x->why.code)->of == OF_MOVE && x->why.code != FIT_LIMIT &&
+             x->why.code != FIT_MOVES_PER_HOUR;
+    }
+    return n;
+}
+
+struct waking {
+    const struct planner_problem *p;
+    struct planner_result **r; /* the best plan so far, without its wake actions */
+    bool *woken;               /* [n_hosts] the hosts that this plan takes as up */
+    struct err *err;
+    int rc;
+};
+
+/* A drain also lacks the VMs whose moves were left out to keep the reserve. */
+static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
+{
+    int64_t n = missing(r);
+    bool for_reserve = false;
+    for (int i = 0; i < r->n_refusals && p->mode == PLANNER_DRAIN; i++)
+        for_reserve = for_reserve || r->refusals[i].why.code == FIT_N_PLUS;
+    for (int i = 0; i < p->n_sources && p->mode == PLANNER_DRAIN && (n > 0 || for_reserve); i++)
+        n += r->after[p->sources[i]].vms;
+    return n;
+}
+
+static int64_t try_plan(void *ctx, const bool *wake, int64_t accepted)
+{
+    struct waking *w = ctx;
+    _cleanup_(model_freep) struct model *m = with_woken(w->p->model, NULL, wake);
+    struct planner_problem with = *w->p;
+    struct planner_result *r = NULL;
+    with.model = m;
+    with.power = false;
+    if (w->rc < 0 || (w->rc = planner_run(&with, &r, w->err)) < 0)
+        return INT64_MAX;
+    int64_t shortfall = plan_shortfall(w->p, r);
+    planner_result_free(shortfall <= accepted ? *w->r : r);
+    if (shortfall <= accepted)
+        *w->r = r;
+    return shortfall;
+}
+
+/* The host failures that could not be tolerated after the plan, with and without the rules. */
+static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
+{
+    const struct waking *w = ctx;
+    const struct model *before = w->p->model;
+    _cleanup_(freep) bool *up = xcalloc((size_t)before->n_hosts + 1, sizeof *up);
+    for (int h = 0; h < before->n_hosts; h++)
+        up[h] = wake[h] || w->woken[h];
+    _cleanup_(model_freep) struct model *m = with_woken(before, *w->r, up);
+    const struct planner_problem after = {.model = m, .mode = PLANNER_MOVES, .now = w->p->now};
+    struct verdicts none;
+    verdicts_init(&none, &after);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&after, &none);
+    _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
+    int64_t k = MIN((*w->r)->n_plus, (int64_t)m->n_hosts);
+    int64_t shortfall = k - survive_most_with_rules(l, s, k);
+    if (shortfall > 0)
+        shortfall += k - survive_most(l, s, k);
+    verdicts_done(&none);
+    return shortfall;
+}
+
+/* The plan is made again, because it may as well use the hosts that wake for the reserve. */
+static void wake_for_reserve(struct waking *w)
+{
+    const struct model *m = w->p->model;
+    const struct planner_result *r = *w->r;
+    if (r->n_plus <= 0 || power_has_standby(r) || (r->n_plus_kept >= r->n_plus && m->n_rules == 0))
+        return;
+    _cleanup_(freep) bool *more = xcalloc((size_t)m->n_hosts + 1, sizeof *more);
+    int64_t shortfall = reserve_shortfall(w, more, 0);
+    if (wake_choose(m, shortfall, reserve_shortfall, w, more) == shortfall)
+        return;
+    for (int h = 0; h < m->n_hosts; h++)
+        w->woken[h] = w->woken[h] || more[h];
+    try_plan(w, w->woken, plan_shortfall(w->p, r));
+}
+
+int wake_as_needed(const struct planner_problem *p, struct planner_result **r, struct err *err)
+{
+    const struct model *m = p->model;
+    _cleanup_(freep) int *order = xcalloc((size_t)m->n_hosts + 1, sizeof *order);
+    _cleanup_(freep) bool *woken = xcalloc((size_t)m->n_hosts + 1, sizeof *woken);
+    struct waking w = {p, r, woken, err, 0};
+    if (wake_order(m, order) == 0)
+        return 0;
+    wake_choose(m, plan_shortfall(p, *r), try_plan, &w, woken);
+    for (int h = 0; h < m->n_hosts && (*r)->n_plus <= 0; h++)
+        woken[h] = woken[h] && receives(*r, h);
+    wake_for_reserve(&w);
+    add_wakes(m, woken, false, *r);
+    return w.rc;
+}
+
+int wake_first(const struct planner_problem *p, struct planner_result **r, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = with_woken(p->model, NULL, p->wake);
+    struct planner_problem with = *p;
+    for (int h = 0; h < m->n_hosts; h++)
+        if (m->hosts[h].state != p->model->hosts[h].state)
+            m->hosts[h].needed_for = "plan"; /* the same plan must not put it into standby again */
+    with.model = m;
+    with.wake = NULL;
+    int rc = planner_run(&with, r, err);
+    if (rc == 0)
+        add_wakes(p->model, p->wake, true, *r);
+    return rc;
+}
+
+/* ---- which hosts stay up ---- */
+
+bool wake_keeps_up(const struct model *m, int host, msec now)
+{
+    const struct model_host *h = &m->hosts[host];
+    bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
+                     now - h->woken_at < sat_mul(m->limits.min_up_seconds, 1000);
+    return is_recent || h->needed_for != NULL || has_standby_tag(h, "never");
+}
+
+bool wake_drain_waits(const struct model *m, msec now)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        for (int i = 0; i < h->n_vms && h->state == HOST_DRAINING; i++)
+            if (m->vms[h->vms[i]].in_flight ||
+                fit_movable(m, h->vms[i], now, 0, true, NULL) == FIT_OK)
+                return true;
+    return false;
+}

@@ -1,0 +1,45 @@
+/* wake.h - the rule for power that every job uses. Pure.
+ *
+ * A host in standby wakes if the job cannot succeed without it, and only then. Hosts that draw less
+ * power wake first. A host stays up for a minimum time after it has woken, and while a job needs
+ * it.
+ */
+#ifndef SKEIN_PLANNER_CORE_WAKE_H
+#define SKEIN_PLANNER_CORE_WAKE_H
+
+#include "planner/core/constraints/problem.h"
+
+/* ---- which hosts wake ---- */
+
+/* Is the host in standby, and may a job that needs capacity wake it? */
+bool wake_can(const struct model *m, int host);
+
+/* Lists those hosts in ret ([n_hosts]), the lowest idle power first. Returns their number. */
+int wake_order(const struct model *m, int *ret);
+
+/* How much a job lacks if the hosts of `wake` ([n_hosts]) are up; 0 if it lacks nothing. A result
+ * of at most `accepted` makes these hosts the current choice. */
+typedef int64_t wake_trial(void *ctx, const bool *wake, int64_t accepted);
+
+/* Chooses few and thrifty hosts that reduce the job's shortfall as far as all hosts would.
+ * ret ([n_hosts]) begins as false. Returns the remaining shortfall. */
+int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial, void *ctx,
+                    bool *ret);
+
+/* ---- plans ---- */
+
+/* Replaces *r by a plan that first wakes hosts, if that places more VMs or restores N+k. */
+int wake_as_needed(const struct planner_problem *p, struct planner_result **r, struct err *err);
+
+/* The hosts of p->wake wake in a first step, and the rest is planned as if they were up. */
+int wake_first(const struct planner_problem *p, struct planner_result **r, struct err *err);
+
+/* ---- which hosts stay up ---- */
+
+/* Has the host woken recently, does a job need it, or does its tag forbid standby? */
+bool wake_keeps_up(const struct model *m, int host, msec now);
+
+/* Does a drain have VMs left to move? Any host may then be needed for them or for the reserve. */
+bool wake_drain_waits(const struct model *m, msec now);
+
+#endif
