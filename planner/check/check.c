@@ -420,6 +420,24 @@ static void check_plain(struct checker *c, int h)
              vcpus, w->hosts[h].vcpus);
 }
 
+/* A VM that leaves in the same step still occupies its memory. */
+static void check_physical(struct checker *c, int h)
+{
+    const struct world *w = &c->w;
+    int64_t resident = 0, arriving = 0;
+    for (int v = 0; v < w->n_vms && w->hosts[h].physical >= 0; v++) {
+        if (w->vms[v].counts && w->vms[v].at == h)
+            resident += w->vms[v].resident;
+        else if (w->vms[v].counts && c->to[v] == h)
+            arriving += w->vms[v].resident;
+    }
+    if (arriving > 0 && resident + arriving > w->hosts[h].physical)
+        find(c, "", FIT_CAPACITY,
+             "the VMs on %s would use %" PRId64 " MiB, but the host has %" PRId64
+             " MiB of physical memory for VMs",
+             w->hosts[h].name, resident + arriving, w->hosts[h].physical);
+}
+
 /* Pages of one size: those free in the snapshot, less who came, plus who left in earlier steps. */
 static void check_pages(struct checker *c, int h, const json_t *pool)
 {
@@ -500,6 +518,7 @@ static void check_capacity(struct checker *c)
         if (!receives(c, h))
             continue;
         check_plain(c, h);
+        check_physical(c, h);
         json_array_foreach(json_object_get(c->w.hosts[h].json, "hugepages"), i, pool)
             check_pages(c, h, pool);
         check_disk(c, h);

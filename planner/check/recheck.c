@@ -195,11 +195,13 @@ static void check_fit(struct recheck *c, struct item *it)
     const struct world *w = &c->w;
     const struct w_vm *vm = &w->vms[it->vm];
     int64_t memory = w->hosts[it->to].memory, vcpus = w->hosts[it->to].vcpus;
+    int64_t physical = w->hosts[it->to].physical;
     const char *problem = world_incompatible(w, it->vm, it->from, it->to, it->a->copies_storage);
     for (const struct w_vm *o = w->vms; o < w->vms + w->n_vms; o++)
         if (o->counts && o->at == it->to) {
             memory -= o->pages > 0 ? 0 : MAX(o->memory, 0);
             vcpus -= MAX(o->vcpus, 0);
+            physical -= o->resident;
         }
     if (problem != NULL && !it->a->accepts_losses)
         judge(it, RECHECK_REFUSED, "VM %s cannot move to %s: %s", it->a->vm, it->a->to, problem);
@@ -207,6 +209,11 @@ static void check_fit(struct recheck *c, struct item *it)
         judge(it, RECHECK_REFUSED,
               "VM %s needs %" PRId64 " MiB of memory, but %s has %" PRId64 " MiB left", it->a->vm,
               vm->memory, it->a->to, MAX(memory, 0));
+    else if (vm->counts && w->hosts[it->to].physical >= 0 && vm->resident > MAX(physical, 0))
+        judge(it, RECHECK_REFUSED,
+              "VM %s uses %" PRId64 " MiB of memory, but %s has %" PRId64
+              " MiB of physical memory left",
+              it->a->vm, vm->resident, it->a->to, MAX(physical, 0));
     else if (vm->counts && vm->vcpus > vcpus)
         judge(it, RECHECK_REFUSED, "VM %s needs %" PRId64 " vCPUs, but %s has %" PRId64 " left",
               it->a->vm, vm->vcpus, it->a->to, MAX(vcpus, 0));

@@ -102,6 +102,24 @@ static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
     v->page_kib = MAX(amount(o, "hugepages_kib", false), 0);
     if (v->page_kib > 0 && v->memory >= 0)
         v->pages = (v->memory * 1024 + v->page_kib - 1) / v->page_kib;
+    if (v->pages == 0)
+        v->resident = MAX(MIN(amount(o, "memory_used_mib", true), v->memory), 0);
+}
+
+/* The free memory, and the memory that the host's VMs would free by leaving. */
+static void measure_physical(struct world *w)
+{
+    for (const struct w_vm *vm = w->vms; vm < w->vms + w->n_vms; vm++)
+        if (vm->counts)
+            w->hosts[vm->home].physical += vm->resident;
+    for (struct w_host *h = w->hosts; h < w->hosts + w->n_hosts; h++) {
+        const json_t *memory = json_object_get(h->json, "memory");
+        int64_t total = amount(memory, "total_mib", false), used = amount(memory, "used_mib", true);
+        if (total >= 0 && used >= 0 && number_or(memory, "overcommit", 1) > 1.0005)
+            h->physical = MIN(MAX(total - used, 0) + h->physical, total);
+        else
+            h->physical = -1;
+    }
 }
 
 static bool tags_fit(const json_t *have, const json_t *want)
@@ -339,6 +357,7 @@ static void read_all(struct world *w)
         enter(w->name_index, w->vms[w->n_vms].name, w->n_vms);
         enter(w->uuid_index, w->vms[w->n_vms].uuid, w->n_vms);
     }
+    measure_physical(w);
     for (size_t i = 0; i < json_array_size(rules); i++)
         add_rules(w, json_array_get(rules, i), &cap_rules);
     w->total = limit(limits, "total", 5);

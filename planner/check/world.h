@@ -16,6 +16,7 @@ struct w_host {
     bool plausible;
     int processor;         /* number of the first host with the same one */
     int64_t memory, vcpus; /* what VMs may have of it, MiB and number */
+    int64_t physical;      /* MiB of physical memory for VMs; -1: the host does not overcommit */
     const json_t *json;
     double *copied_in; /* [storage] MiB of disks copied to it so far; NULL: none. Owned */
 };
@@ -26,6 +27,7 @@ struct w_vm {
     bool counts;                            /* it takes resources */
     bool started;                           /* by the plan: it held nothing at home */
     int64_t memory, vcpus, page_kib, pages; /* pages: then memory is not plain */
+    int64_t resident; /* MiB of physical memory outside huge pages; 0 if not known */
     const json_t *json;
     const json_t *accepted; /* "accept_loss" of the action that is being checked, or NULL */
 };

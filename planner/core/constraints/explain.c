@@ -6,6 +6,7 @@
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower.h"
+#include "planner/core/constraints/physical_memory.h"
 #include "proto/base/util.h"
 
 /* The VM would not fit even if the host were empty. */
@@ -41,6 +42,8 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
                        name, MAX(room, 0));
         return fit_relax(ret, c, "memory_mib", lack, NULL, "free %" PRId64 " MiB on %s", lack,
                          name);
+    case LOWER_RESIDENT:
+        return physical_refuse(&l->m->vms[vm], &l->m->hosts[host], room, ret);
     case LOWER_VCPUS:
         c = fit_refuse(ret, FIT_VCPUS, "%s needs %" PRId64 " vCPUs, %s has %" PRId64 " left", who,
                        need, name, MAX(room, 0));

@@ -112,7 +112,7 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
         int r = -1;
         c->answer->full[h] = !c->suits[h] ? "the host cannot run VMs of this kind"
                              : n == 0 || state_has_room(s, m->n_vms - 1, h, &r) ? ""
-                             : r == LOWER_MEMORY                                ? "memory"
+                             : r == LOWER_MEMORY || r == LOWER_RESIDENT         ? "memory"
                              : r == LOWER_VCPUS                                 ? "vcpus"
                              : r == LOWER_DISK || r >= l->first_pool            ? "disk"
                                                                                 : "huge pages";

@@ -6,6 +6,7 @@
 
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/lower_pools.h"
+#include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/prefetch.h"
 #include "planner/core/search/kinds.h"
 #include "proto/base/util.h"
@@ -50,6 +51,7 @@ static void set_demand(struct lower *l, int v)
         page_resource(l, vm->hugepages_kib);
     else if (vm->memory_mib != QUANTITY_UNKNOWN)
         d[LOWER_MEMORY] = vm->memory_mib;
+    d[LOWER_RESIDENT] = physical_resident_mib(vm);
     d[LOWER_VCPUS] = MAX(vm->vcpus, 0);
     d[LOWER_CPU] = used_cores(vm);
     if (l->p->vm_load != NULL && l->p->vm_load[v] != QUANTITY_UNKNOWN)
@@ -131,6 +133,7 @@ static void survey_vms(struct lower *l)
     l->arrives = arena_array(&l->arena, n, sizeof *l->arrives);
     l->disk_kinds = arena_array(&l->arena, n, sizeof *l->disk_kinds);
     l->numa_vms = arena_array(&l->arena, n, sizeof *l->numa_vms);
+    l->resident_at_home = arena_array(&l->arena, (size_t)m->n_hosts + 1, sizeof(int64_t));
     lower_classes_begin(l, &classes);
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
@@ -142,6 +145,7 @@ static void survey_vms(struct lower *l)
         l->arrives[v] =
             vm->in_flight && vm->in_flight_to != MODEL_NONE && vm->in_flight_to != vm->host;
         set_demand(l, v);
+        l->resident_at_home[vm->home] += physical_resident_mib(vm);
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
         if (vm->numa_nodes > 0)
@@ -196,6 +200,7 @@ static void set_capacity(struct lower *l, int host)
         for (int r = 0; r < in->n_resources; r++)
             there[r] += in->demand[(size_t)h->vms[i] * (size_t)in->n_resources + (size_t)r];
     c[LOWER_MEMORY] = known_or_zero(host_memory_for_vms_mib(h));
+    c[LOWER_RESIDENT] = MIN(physical_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));
     c[LOWER_CPU] = l->p->mode == PLANNER_CONSOLIDATE
                        ? known_or_zero(h->cores) * safety_pct(l->p) / 100

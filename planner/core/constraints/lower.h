@@ -12,12 +12,13 @@
 /* Resources that every lowered instance has, by index; huge pages of each size follow, then
  * any pools (lower_pools.h), and then the problem's limits. */
 enum lower_resource {
-    LOWER_MEMORY, /* MiB for VMs, hard */
-    LOWER_VCPUS,  /* hard */
-    LOWER_CPU,    /* milli-cores used: soft; up to the safety level where hosts are packed */
-    LOWER_LOAD,   /* the caller's own, hard where there is one */
-    LOWER_DISK,   /* MiB of local storage for copied disks; what a mover left is not given back */
-    LOWER_PAGES   /* first of the huge-page sizes */
+    LOWER_MEMORY,   /* MiB for VMs, hard */
+    LOWER_VCPUS,    /* hard */
+    LOWER_CPU,      /* milli-cores used: soft; up to the safety level where hosts are packed */
+    LOWER_LOAD,     /* the caller's own, hard where there is one */
+    LOWER_DISK,     /* MiB of local storage for copied disks; what a mover left is not given back */
+    LOWER_RESIDENT, /* MiB of physical memory; hard on hosts that overcommit memory */
+    LOWER_PAGES     /* first of the huge-page sizes */
 };
 
 #define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
@@ -40,6 +41,7 @@ struct lower {
     int first_pool;
     int first_limit;           /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
+    int64_t *resident_at_home; /* [host] MiB that its VMs occupied in the snapshot */
     bool *runs;                /* [vm] it has a host, and holds resources */
     bool *arrives;             /* [vm] it runs, and is being migrated to another host */
     int *numa_vms, n_numa_vms; /* those bound to NUMA nodes */

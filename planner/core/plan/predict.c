@@ -15,6 +15,7 @@
 #define UNKNOWN_LINK_MBPS 1000
 #define DEFAULT_DOWNTIME_MS 500
 #define MAX_ROUNDS 30
+#define HARDLY_CONVERGES_COPIES 3 /* of the memory; a quiet VM sends it about once */
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
 
@@ -323,6 +324,21 @@ bool predict_converges(const struct model *m, const struct planner_action *a)
 {
     int64_t kib_s = capped(share_kib_s(m, a->from, a->to, 1, 1), &a->how);
     return migrate_is_postcopy(a->how.mode) || converges(&m->vms[a->vm], kib_s, &a->how);
+}
+
+bool predict_hardly_converges(const struct model *m, int v)
+{
+    const struct model_vm *vm = &m->vms[v];
+    if (vm->dirty_mib_s == QUANTITY_UNKNOWN || vm->host == MODEL_NONE ||
+        vm->postcopy_allowed == TRI_YES)
+        return false;
+    const struct model_host *host = &m->hosts[vm->host];
+    int64_t kib_s = MAX(measured_kib_s(link_kib_s(host), host->measured_out_mbps), 1024);
+    struct api_client g = guest_of(vm, kib_s);
+    if (g.dirty_kib_s < kib_s / 2)
+        return false;
+    struct course c = precopy(g, kib_s, allowed_downtime(vm), false);
+    return !c.converged || c.sent_kib > sat_mul(g.memory_kib, HARDLY_CONVERGES_COPIES);
 }
 
 void predict_as_asked(const struct model *m, int v, int from, int to,

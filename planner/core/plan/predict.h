@@ -26,6 +26,10 @@ int64_t predict_links_ms(const struct model *m, const struct planner_action *ste
 /* Alone on its links, would it end without slowing the guest down? */
 bool predict_converges(const struct model *m, const struct planner_action *a);
 
+/* Does the VM write so fast that a migration over its host's link would need throttling, or would
+ * send its memory several times over? */
+bool predict_hardly_converges(const struct model *m, int vm);
+
 /* As predict_move(), for a way that a person chose, alone on its links; *how as predict_move() left
  * it. A limit that he set bounds what it would have been. */
 void predict_as_asked(const struct model *m, int vm, int from, int to,

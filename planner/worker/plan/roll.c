@@ -212,6 +212,7 @@ static struct model *after_wave(const struct model *original, const struct model
     }
     for (int v = 0; v < m->n_vms; v++) {
         struct model_vm *vm = &m->vms[v];
+        vm->home = at[v];
         vm->state = before->vms[v].state;
         vm->last_move = before->vms[v].last_move;
         vm->previous_host = before->vms[v].previous_host;
