@@ -1,5 +1,6 @@
 -- balance: relieves contention first, the worst host first: a host that is nearly out of CPU or memory, or whose VMs
 -- wait for either. Without contention, it evens out CPU use only if the difference is large and lasts.
+-- Contention overrides the cooldown of the host's VMs.
 -- I/O pressure moves nothing, because a VM takes its I/O to the same shared storage.
 
 local P = policy {
@@ -58,13 +59,25 @@ local function excluded(p, host)
     end
 end
 
+-- A VM keeps its cooldown if its last move does not show in the measurements yet, or if it takes the contention with it
+-- wherever it goes.
+local function keeps_cooldown(c, vm)
+    return not vm.movable and vm.last_move ~= nil and (c.now - vm.last_move < duration("5m") or (vm.moves_24h or 0) >= 5)
+end
+
+local function only_rests(c, vm)
+    return not vm.movable and vm.last_move ~= nil and c.now - vm.last_move < duration("24h") and not keeps_cooldown(c, vm)
+        and vm.state == "running" and #(vm.blockers or {}) == 0 and (vm.hold_until or 0) <= c.now
+end
+
 -- Can any VM leave these hosts within the limits? After 50,000 pairs of a VM and a host, the answer is assumed to be yes.
-local function can_relieve(c, hosts, what)
+local function can_relieve(c, hosts, what, urgent)
     local p, pairs_left = c.params, 50000
     local function can_leave(vm)
-        if not vm.movable or not vm.cpu.used or what ~= "mem" and vm.cpu.used == 0 then return false end
+        local rests = urgent and only_rests(c, vm)
+        if not (vm.movable or rests) or not vm.cpu.used or what ~= "mem" and vm.cpu.used == 0 then return false end
         pairs_left = pairs_left - #c.hosts
-        return pairs_left < 0 or vm:destinations{ n_plus = false }:any(function(host)
+        return pairs_left < 0 or (rests and c.hosts:where{ state = "up" } or vm:destinations{ n_plus = false }):any(function(host)
             if host == vm.host or excluded(p, host) then return false end
             local after = host:after(vm)
             return (after.cpu.util or math.huge) <= p.cpu_limit and memory_use(after) <= memory_limit(p, what)
@@ -105,7 +118,7 @@ local function assess(c)
         tasks[#tasks + 1] = { relieve = "cpu", hosts = waiting, why = "under pressure: " .. waiting:names() }
     end
     for _, t in ipairs(tasks) do
-        if #tasks == 1 or can_relieve(c, t.cause or t.hosts, t.relieve) then return t, t.why end
+        if #tasks == 1 or can_relieve(c, t.cause or t.hosts, t.relieve, t.relieve or t.contended) then return t, t.why end
     end
     return tasks[1], tasks[1] and tasks[1].why or spread
 end
@@ -120,9 +133,10 @@ function P.sources() return task and task.hosts end
 
 -- A nearly idle VM does not relieve a busy host, so its move would not pay.
 function P.select(c, host)
-    if not task or task.relieve == "mem" or host.cpu.util <= c.params.cpu_limit then return host.vms end
+    local vms = host.vms:where(function(vm) return not keeps_cooldown(c, vm) end)
+    if not task or task.relieve == "mem" or host.cpu.util <= c.params.cpu_limit then return vms end
     local least = math.min(host.cpu.cores / 100, host.cpu.used / #host.vms / 4)
-    return host.vms:where(function(vm) return (vm.cpu.used or least) >= least end)
+    return vms:where(function(vm) return (vm.cpu.used or least) >= least end)
 end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
@@ -141,8 +155,9 @@ end
 
 function P.objective(c)
     local p, what = c.params, task and task.relieve
+    local urgent = task and (what and task.hosts or task.contended and task.cause) or nil
     local o = {
-        max_moves = p.max_moves, no_return = duration("6h"),
+        max_moves = p.max_moves, urgent = urgent, no_return = duration(urgent and "1h" or "6h"),
         limits = { { of = "cpu", max = p.cpu_limit, code = "CPU_LIMIT", advice = "raise the parameter cpu_limit" },
                    { of = "mem.used", max = memory_limit(p, what), optional = true,
                      advice = "raise the parameter " .. (what == "mem" and "memory_limit" or "memory_high") },

@@ -214,3 +214,27 @@ test("a host that cannot be relieved does not delay the others", function()
     expect.reason("short of memory: h2")
     expect.moves(1)
 end)
+
+-- h1 has two VMs that use this much CPU each. They arrived at that time.
+local function just_arrived(cores, last_move, moves_24h)
+    local vm = { vcpus = 8, cpu_used_cores = cores, last_move = last_move, moves_24h = moves_24h, previous_host = "h2" }
+    return given(fleet(3, 2)):with{ taken_at = "2026-11-24T12:00:00Z", hosts = { h1 = { cpu = { used_cores = 2 * cores } } },
+                                    vms = { vm1 = vm, vm2 = vm } }
+end
+
+test("contention overrides the cooldown", function()
+    just_arrived(8, "2026-11-24T11:30:00Z", 1):run()
+    expect.move("vm1"):from("h1"):to("h3") -- it does not return to h2 within an hour
+end)
+
+test("a plan that the cooldown holds back says so", function()
+    just_arrived(6.5, "2026-11-24T11:30:00Z", 1):run()
+    expect.no_moves()
+    expect.reason("the cooldown holds back 2 VMs")
+end)
+
+test("VMs that take the contention with them keep their cooldown", function()
+    just_arrived(8, "2026-11-24T11:30:00Z", 5):run()
+    expect.no_moves()
+    expect.reason("the cooldown holds back 2 VMs")
+end)

@@ -1,6 +1,7 @@
 -- consolidation: keeps the fleet on as few hosts as its load needs, at any hour. It packs by what VMs can be expected to use,
 -- onto the hosts that draw least for their work, and leaves them room for bursts. A host that is overloaded all the same
--- gives away the fewest VMs that help. Hosts that stand empty go on standby, and wake when the others are too full.
+-- gives away the fewest VMs that help. Hosts that stand empty go on standby, and wake when the others are too full
+-- or the N+k reserve is lost.
 
 local P = policy {
     name = "consolidation", api = 1, goal = "consolidate", class = "optimise",
@@ -184,12 +185,18 @@ local function spares_for(c, cores)
     return names
 end
 
+local function lacks_reserve(c)
+    return c.hosts:any(function(h) return h.state == "standby" and is_spare(h) end) and not c:survives(c.params.n_plus)
+end
+
 local fleet
 local function look(c)
     if fleet then return fleet end
     fleet = survey_fleet(c)
     if #fleet.overloaded > 0 then
         fleet.spares = spares_for(c, math.max(fleet.lacking, fleet.excess * 100 / c.params.cpu_target))
+    elseif lacks_reserve(c) then
+        fleet.secures, fleet.over = true, c.hosts:where{ state = "up" }
     else
         fleet.over = left_over(c, fleet)
     end
@@ -203,6 +210,7 @@ function P.trigger(c)
     if #f.overloaded > 0 then
         return true, "overloaded: " .. c.hosts:where(function(h) return (f.of[h.name] or {}).excess end):names()
     end
+    if f.secures then return true, string.format("the N+%d reserve is lost while hosts are in standby", c.params.n_plus) end
     local idle = c.hosts:where(function(h) return h.power.can_wake and is_empty(h) and not stays_awake(h) end)
     if #f.over + #idle == 0 then return false, "no host can be spared" end
     return true, string.format("%d of %d hosts in use are candidates for standby, and %d are empty", #f.over, #f.used, #idle)
@@ -247,6 +255,7 @@ function P.objective(c)
     local f, p = look(c), c.params
     local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
     local relieves = #f.overloaded > 0
+    if f.secures then return { goal = "secure", n_plus = p.n_plus } end
     return {
         goal = relieves and "relieve" or "consolidate", resource = relieves and relief(c, f) or packing(c, f),
         n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
@@ -277,7 +286,7 @@ end
 function P.accept(c, plan)
     local f = look(c)
     local emptying_pays = f.settled or not c.hosts:any(function(h) return h.power.can_wake end)
-    return #f.overloaded > 0 or #plan.standby > 0 or plan.hosts_freed > 0 and emptying_pays, "no host would enter standby"
+    return #f.overloaded > 0 or f.secures or #plan.standby > 0 or plan.hosts_freed > 0 and emptying_pays, "no host would enter standby"
 end
 
 return P

@@ -132,3 +132,12 @@ test("a host that was too hot a moment ago takes no VMs", function()
     loaded({ 1, 1, 1, 1 }, { history = { every_s = 60, hosts = { h1 = { ["temp.cpu"] = { 78, 74, 60, 58 } } } } }):run()
     expect.rejected("vm7", "h1", "RECOVERING")
 end)
+
+test("a host wakes when the N+1 reserve is lost", function()
+    local large = { memory_mib = 24576 }
+    loaded({ 1, 1, 0 }, { hosts = { h3 = { state = "standby" } },
+                          vms = { vm1 = large, vm2 = large, vm3 = large, vm4 = large,
+                                  vm5 = { state = "stopped" }, vm6 = { state = "stopped" } } }):run()
+    expect.reason("the N+1 reserve is lost")
+    expect.wake("h3")
+end)

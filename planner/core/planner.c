@@ -8,6 +8,7 @@
 #include "planner/core/constraints/survive.h"
 #include "planner/core/gain.h"
 #include "planner/core/plan/applied.h"
+#include "planner/core/plan/predict.h"
 #include "planner/core/plan/sequence.h"
 #include "planner/core/power.h"
 #include "planner/core/refine/refine.h"
@@ -582,6 +583,24 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     return rc;
 }
 
+/* A migration that hardly converges is the last choice, and a VM whose cooldown is overridden
+ * moves only if no rested VM does as well. To be freed. */
+static uint8_t *count_extra_moves(const struct planner_problem *p)
+{
+    enum { HARDLY_CONVERGES = 9, IN_COOLDOWN = 1 };
+
+    uint8_t *extra = xcalloc((size_t)p->model->n_vms + 1, sizeof *extra);
+    for (int v = 0; v < p->model->n_vms; v++) {
+        if (predict_hardly_converges(p->model, v))
+            extra[v] = HARDLY_CONVERGES;
+        if (lower_cooldown(p, v) < p->cooldown_ms &&
+            fit_movable(p->model, v, p->now, p->cooldown_ms, p->override_holds, NULL) ==
+                FIT_COOLDOWN)
+            extra[v] += IN_COOLDOWN;
+    }
+    return extra;
+}
+
 int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err)
 {
     struct planner_problem with = *p;
@@ -589,6 +608,8 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
     int rc;
     if ((rc = check_indices(p, err)) < 0 || (rc = check_loads(p, err)) < 0)
         return rc;
+    _cleanup_(freep) uint8_t *extra_moves = count_extra_moves(p);
+    with.extra_moves = extra_moves;
     if (p->should == PLANNER_SHOULD_AUTO)
         with.should = tiers_first_pass(p);
     if ((rc = run_with_power(&with, &kept, err)) < 0)

@@ -167,6 +167,11 @@ static milli how_dear(const struct planner_problem *p)
     return weighed ? MAX(p->min_return, (milli)1000) : 1000;
 }
 
+static int64_t counts_as(const struct planner_problem *p, int vm)
+{
+    return p->extra_moves != NULL ? 1 + p->extra_moves[vm] : 1;
+}
+
 int64_t lower_move_price(const struct lower *l, int vm)
 {
     const struct planner_problem *p = l->p;
@@ -175,8 +180,8 @@ int64_t lower_move_price(const struct lower *l, int vm)
     if (has_weights(p) || p->vm_cost != NULL)
         return MAX(l->in.move_cost[vm], (int64_t)1);
     if (p->mode == PLANNER_RELIEVE) /* of as few, the smallest: no score of a host outweighs that */
-        return sat_add(RELIEF_MOVE, l->in.move_cost[vm]);
-    return sat_mul(l->weights.move, how_dear(p)) / 1000;
+        return sat_add(RELIEF_MOVE * counts_as(p, vm), l->in.move_cost[vm]);
+    return sat_mul(l->weights.move, how_dear(p) * counts_as(p, vm)) / 1000;
 }
 
 static void set_move_costs(struct lower *l, const struct planner_weights *w)
@@ -186,7 +191,8 @@ static void set_move_costs(struct lower *l, const struct planner_weights *w)
         return;
     for (int v = 0; v < l->in.n_vms; v++) {
         const struct model_vm *vm = &l->m->vms[v];
-        int64_t cost = sat_add(w->move, sat_mul(w->move_gib, known_or_zero(vm->memory_mib)) / 1024);
+        int64_t cost = sat_add(sat_mul(w->move, counts_as(l->p, v)),
+                               sat_mul(w->move_gib, known_or_zero(vm->memory_mib)) / 1024);
         if (l->p->vm_cost != NULL)
             cost = sat_add(cost, known_or_zero(l->p->vm_cost[v]) / 1000);
         l->in.move_cost[v] = sat_mul(cost, dearer) / 1000;

@@ -121,6 +121,7 @@ struct planner_problem {
     /* What moving a VM costs beside the weights, and in which order moves happen as far as that is
      * safe: the smallest first, then as without it. NULL = nothing; by priority. Thousandths. */
     const int64_t *vm_cost, *vm_order; /* [n_vms] */
+    const uint8_t *extra_moves; /* [n_vms] a move counts as this many more; set by planner_run() */
     const bool
         *awake; /* [n_hosts] hosts that are neither emptied nor put on standby; NULL = none */
     const char *load_unit; /* of what the thousandths are of, for messages: "°C" */

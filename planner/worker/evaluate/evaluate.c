@@ -236,6 +236,32 @@ static int ask_accept(struct evaluation *e, struct err *err)
     return evaluation_propose_nothing(e, text, err);
 }
 
+/* Without migrations, the reason begins with the VMs that the cooldown kept out of the search. */
+static void name_cooldowns(struct evaluation *e)
+{
+    const struct model *m = e->model;
+    struct fit_refusal why, first = {.amount = INT64_MAX};
+    char text[FIT_TEXT_MAX];
+    int n = 0;
+    for (int v = 0; v < m->n_vms && e->result->n_actions == 0 && !e->none_moves; v++) {
+        int host = m->vms[v].host;
+        if (host == MODEL_NONE || !e->is_source[host] ||
+            (e->candidate[v] && e->objective.urgent != NULL && e->objective.urgent[host]) ||
+            fit_movable(m, v, e->now, e->policy.cooldown_ms, policy_overrides_holds(&e->policy),
+                        &why) != FIT_COOLDOWN)
+            continue;
+        n++;
+        if (why.amount < first.amount)
+            first = why;
+    }
+    if (n == 0 || strstr(e->result->reason, "cooldown") != NULL)
+        return;
+    sandbox_text(text, sizeof text,
+                 "the cooldown holds back %d VM%s for at least %lld min; otherwise: %.190s", n,
+                 n == 1 ? "" : "s", (long long)(first.amount + 59999) / 60000, e->result->reason);
+    memcpy(e->result->reason, text, sizeof text);
+}
+
 /* What the policy says of VMs that should have left and find no host, or none in time. */
 static void ask_unplaceable(struct evaluation *e)
 {
@@ -357,6 +383,7 @@ static int evaluate(struct evaluation *e, struct err *err)
         return rc;
     if ((rc = ask_accept(e, err)) < 0)
         return rc;
+    name_cooldowns(e);
     word_actions(e);
     ask_unplaceable(e);
     add_fallbacks(e);

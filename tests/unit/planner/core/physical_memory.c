@@ -40,7 +40,9 @@ static void expect(const char *host, const char *vm, const char *refusal)
 
 static void under_overcommit_the_used_memory_must_be_available(void **state _unused_)
 {
-    expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':2000", NULL);
+    expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':1992", NULL);
+    expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':1993",
+           "of physical memory available");
     expect(OVERCOMMITS, "'memory_mib':16384,'memory_used_mib':2001",
            "big uses 2001 MiB of memory, but h2 has only 2000 MiB of physical memory available");
 }

@@ -1,0 +1,303 @@
+/* Which hosts wake and which stay up, resident memory over a plan, and the choice of the VM to
+ * move. The checker verifies every plan. */
+#include "tests/lib/test.h"
+
+#include "planner/check/check.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/core/planner.h"
+#include "proto/base/util.h"
+#include "proto/canon.h"
+
+struct fleet {
+    struct buf hosts, vms;
+    int n_vms;
+    const char *limits;
+    char *text;
+    struct model *m;
+    struct planner_result *r;
+};
+
+static void fleet_done(struct fleet *f)
+{
+    planner_result_free(f->r);
+    model_free(f->m);
+    free(f->text);
+    buf_done(&f->hosts);
+    buf_done(&f->vms);
+}
+
+#define FLEET(f) _cleanup_(fleet_done) struct fleet f = {.limits = ""}
+
+/* memory and power continue those objects, and more continues the host. */
+static void add_host_with(struct fleet *f, const char *name, const char *state, int gib, int watts,
+                          const char *memory, const char *power, const char *more)
+{
+    buf_addf(&f->hosts,
+             "%s{'name':'%s','state':'%s','migration_mbps':10000,'cpu':{'cores':64},"
+             "'memory':{'total_mib':%d%s},'power':{'can_wake':true,'standby_allowed':true,"
+             "'curve_watts':[%d,900,900,900,900,900,900,900,900,900,900]%s}%s}",
+             f->hosts.len > 0 ? "," : "", name, state, gib * 1024, memory, watts, power, more);
+}
+
+static void add_host(struct fleet *f, const char *name, const char *state, int gib, int watts)
+{
+    add_host_with(f, name, state, gib, watts, "", "", "");
+}
+
+static void add_vms(struct fleet *f, const char *host, int n, int gib, const char *more)
+{
+    for (int i = 0; i < n; i++, f->n_vms++)
+        buf_addf(&f->vms,
+                 "%s{'name':'v%02d','host':'%s','state':'running','vcpus':1,'memory_mib':%d%s}",
+                 f->n_vms > 0 ? "," : "", f->n_vms, host, gib * 1024, more);
+}
+
+static void parse(struct fleet *f)
+{
+    struct err err;
+    f->text = xasprintf("{'schema':'skein.snapshot/1','taken_at':'2026-11-24T23:30:00Z',"
+                        "'limits':{%s},'hosts':[%s],'vms':[%s]}",
+                        f->limits, f->hosts.data, f->vms.data);
+    for (char *c = f->text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    assert_ok(model_parse(f->text, strlen(f->text), &f->m, &err), &err);
+}
+
+/* The checker's first finding for the plan as it is now, or "". */
+static const char *finding(const struct fleet *f)
+{
+    static char message[512];
+    struct err err;
+    _cleanup_json_ json_t *body = NULL;
+    _cleanup_(check_report_freep) struct check_report *report = NULL;
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    const struct plan_origin origin = {.class = "drain", .reason = "test"};
+    assert_ok(plan_body_new(f->m, f->r, &origin, &body, &err), &err);
+    assert_ok(canon_dump(body, &text, &len, &err), &err);
+    assert_ok(plan_check(f->text, strlen(f->text), text, len, NULL, &report, &err), &err);
+    snprintf(message, sizeof message, "%s", report->ok ? "" : report->findings[0].message);
+    return message;
+}
+
+/* The source, if the mode has one, is the host "old". */
+static void plan(struct fleet *f, struct planner_problem p)
+{
+    struct err err;
+    parse(f);
+    int source = model_find_host(f->m, "old");
+    p.model = f->m;
+    p.now = f->m->taken_at;
+    p.power = true;
+    p.sources = &source;
+    p.n_sources = source != MODEL_NONE;
+    p.n_plus = QUANTITY_UNKNOWN;
+    assert_ok(planner_run(&p, &f->r, &err), &err);
+    assert_string_equal(finding(f), "");
+}
+
+#define MODE(name) ((struct planner_problem){.mode = PLANNER_##name})
+
+/* The VMs that migrate, or the hosts of the other actions. */
+static const char *subjects(const struct fleet *f, enum plan_action_type type)
+{
+    static char names[512];
+    size_t n = 0;
+    names[0] = '\0';
+    for (const struct planner_action *a = f->r->actions; a < f->r->actions + f->r->n_actions; a++)
+        if (a->type == type)
+            n += (size_t)snprintf(names + n, sizeof names - n, "%s%s", n > 0 ? " " : "",
+                                  a->vm != MODEL_NONE ? f->m->vms[a->vm].name
+                                                      : f->m->hosts[a->to].name);
+    return names;
+}
+
+static int64_t vms_left(const struct fleet *f)
+{
+    return f->r->after[model_find_host(f->m, "old")].vms;
+}
+
+/* ---- waking ---- */
+
+static void add_sleepers(struct fleet *f)
+{
+    add_host(f, "a-hungry", "standby", 64, 400);
+    add_host(f, "b-tiny", "standby", 8, 40);
+    add_host_with(f, "c-kept", "standby", 64, 50, "", "", ",'tags':{'standby':'keep'}");
+    add_host(f, "d-medium", "standby", 64, 200);
+    add_host(f, "e-thrifty", "standby", 64, 90);
+}
+
+static void a_drain_wakes_the_thriftiest_hosts_that_it_uses(void **state _unused_)
+{
+    static const char *const woken[] = {"", "e-thrifty", "d-medium e-thrifty",
+                                        "a-hungry d-medium e-thrifty"};
+    for (int i = 0; i < 4; i++) {
+        FLEET(f);
+        add_host(&f, "old", "draining", 512, 100);
+        add_host(&f, "up", "up", 64, 100);
+        add_vms(&f, "old", 4 + 4 * i, 16, "");
+        add_sleepers(&f);
+        plan(&f, MODE(DRAIN));
+        assert_string_equal(subjects(&f, PLAN_WAKE), woken[i]);
+        assert_int_equal(vms_left(&f), 0);
+    }
+}
+
+static void no_host_wakes_for_a_vm_that_fits_on_none(void **state _unused_)
+{
+    FLEET(f);
+    add_host(&f, "old", "draining", 512, 100);
+    add_vms(&f, "old", 1, 100, "");
+    add_sleepers(&f);
+    plan(&f, MODE(DRAIN));
+    assert_int_equal(f.r->n_actions, 0);
+}
+
+static void a_lost_reserve_wakes_a_host(void **state _unused_)
+{
+    for (int each = 2; each <= 3; each++) {
+        FLEET(f);
+        f.limits = "'n_plus':1";
+        add_host(&f, "h1", "up", 64, 100);
+        add_host(&f, "h2", "up", 64, 100);
+        add_vms(&f, "h1", each, 16, "");
+        add_vms(&f, "h2", each, 16, "");
+        add_sleepers(&f);
+        plan(&f, MODE(SECURE));
+        assert_string_equal(subjects(&f, PLAN_WAKE), each == 3 ? "e-thrifty" : "");
+        assert_int_equal(f.r->n_refusals, 0);
+        assert_int_equal(f.r->n_plus_kept, 1);
+    }
+}
+
+/* The VMs fit on the awake hosts, but only by using up the reserve. */
+static void a_drain_wakes_a_host_to_keep_the_reserve(void **state _unused_)
+{
+    FLEET(f);
+    f.limits = "'n_plus':1";
+    add_host(&f, "old", "draining", 64, 100);
+    add_host(&f, "h1", "up", 64, 100);
+    add_host(&f, "h2", "up", 64, 100);
+    add_vms(&f, "old", 2, 16, "");
+    add_vms(&f, "h1", 2, 16, "");
+    add_vms(&f, "h2", 2, 16, "");
+    add_sleepers(&f);
+    plan(&f, MODE(DRAIN));
+    assert_string_equal(subjects(&f, PLAN_WAKE), "e-thrifty");
+    assert_int_equal(vms_left(&f), 0);
+}
+
+/* ---- staying up ---- */
+
+static void add_empty_hosts(struct fleet *f)
+{
+    add_host(f, "used", "up", 64, 100);
+    add_vms(f, "used", 1, 8, "");
+    add_host(f, "idle", "up", 64, 100);
+    add_host_with(f, "long-up", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:30:00Z'", "");
+    add_host_with(f, "needed", "up", 64, 100, "", ",'needed_for':'plan'", "");
+    add_host_with(f, "never", "up", 64, 100, "", "", ",'tags':{'standby':'never'}");
+    add_host_with(f, "woken", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:31:00Z'", "");
+}
+
+static void woken_and_needed_hosts_stay_up(void **state _unused_)
+{
+    FLEET(f);
+    add_empty_hosts(&f);
+    plan(&f, MODE(CONSOLIDATE));
+    assert_string_equal(subjects(&f, PLAN_STANDBY), "idle long-up");
+    FLEET(shorter);
+    shorter.limits = "'min_up_seconds':600";
+    add_empty_hosts(&shorter);
+    plan(&shorter, MODE(CONSOLIDATE));
+    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up woken");
+}
+
+static void no_host_enters_standby_before_a_drain_has_run(void **state _unused_)
+{
+    FLEET(f);
+    add_empty_hosts(&f);
+    add_host(&f, "drained", "draining", 64, 100);
+    add_vms(&f, "drained", 1, 8, "");
+    plan(&f, MODE(CONSOLIDATE));
+    assert_string_equal(subjects(&f, PLAN_STANDBY), "");
+}
+
+/* ---- resident memory ---- */
+
+static void add_overcommitted_drain(struct fleet *f, const char *resident)
+{
+    add_host(f, "old", "draining", 128, 100);
+    add_host_with(f, "dense", "up", 32, 100, ",'used_mib':12288,'overcommit':4", "", "");
+    add_vms(f, "dense", 1, 16, ",'memory_used_mib':10240");
+    add_vms(f, "old", 6, 8, resident);
+}
+
+static void resident_memory_adds_up_over_a_plan(void **state _unused_)
+{
+    FLEET(light);
+    add_overcommitted_drain(&light, ",'memory_used_mib':1024");
+    plan(&light, MODE(DRAIN));
+    assert_int_equal(vms_left(&light), 0);
+    FLEET(f);
+    add_overcommitted_drain(&f, ",'memory_used_mib':7168");
+    plan(&f, MODE(DRAIN));
+    assert_int_equal(vms_left(&f), 4);
+    /* The plan for the light VMs is wrong for these. */
+    planner_result_free(f.r);
+    f.r = TAKE_PTR(light.r);
+    assert_string_equal(finding(&f), "the VMs on dense would use 31744 MiB, but the host has 30720 "
+                                     "MiB of physical memory for VMs");
+}
+
+/* ---- which VM moves ---- */
+
+static void expect_relief(struct fleet *f, int64_t relief, const char *moved)
+{
+    const int64_t load[] = {2000, 1000, 1000}, reliefs[] = {relief, 0};
+    const bool urgent[] = {true, false};
+    add_host(f, "old", "up", 128, 100);
+    add_host(f, "up", "up", 128, 100);
+    plan(f, (struct planner_problem){.mode = PLANNER_RELIEVE,
+                                     .vm_load = load,
+                                     .host_relief = reliefs,
+                                     .urgent = urgent,
+                                     .cooldown_ms = 3600000});
+    assert_string_equal(subjects(f, PLAN_MIGRATE), moved);
+}
+
+static void a_migration_that_hardly_converges_is_the_last_choice(void **state _unused_)
+{
+    for (int relief = 2000; relief <= 4000; relief += 2000) {
+        FLEET(f);
+        f.limits = "'inflow_per_host':3,'outflow_per_host':3";
+        add_vms(&f, "old", 1, 8, ",'dirty_mib_s':1050,'wset_mib':7000");
+        add_vms(&f, "old", 2, 24, ",'dirty_mib_s':2");
+        expect_relief(&f, relief, relief == 2000 ? "v01 v02" : "v00 v01 v02");
+    }
+}
+
+static void a_rested_vm_moves_before_one_in_its_cooldown(void **state _unused_)
+{
+    FLEET(f);
+    add_vms(&f, "old", 2, 8, ",'last_move':'2026-11-24T23:00:00Z'");
+    add_vms(&f, "old", 1, 16, "");
+    expect_relief(&f, 1000, "v02");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_drain_wakes_the_thriftiest_hosts_that_it_uses),
+        cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),
+        cmocka_unit_test(a_lost_reserve_wakes_a_host),
+        cmocka_unit_test(a_drain_wakes_a_host_to_keep_the_reserve),
+        cmocka_unit_test(woken_and_needed_hosts_stay_up),
+        cmocka_unit_test(no_host_enters_standby_before_a_drain_has_run),
+        cmocka_unit_test(resident_memory_adds_up_over_a_plan),
+        cmocka_unit_test(a_migration_that_hardly_converges_is_the_last_choice),
+        cmocka_unit_test(a_rested_vm_moves_before_one_in_its_cooldown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
