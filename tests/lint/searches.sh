@@ -14,8 +14,7 @@ restarts='agent/core/fleet/restart_plan.c'
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
 # Not converted yet: skein plan make without --policy builds its own problem from a snapshot file.
-# round.c still has the rolling update's former search, which only its unit test calls.
-unconverted='agent/ctl/plan/cmd_plan_make.c planner/core/round.c'
+unconverted='agent/ctl/plan/cmd_plan_make.c'
 
 callers=$(grep -rlE '\b(planner_run|place_run|site_waves_next)\(' --include='*.c' agent planner | sort)
 allowed="$function $searches $restarts $placement $unconverted"

@@ -1,7 +1,7 @@
 /* Hosts emptied in turn: few moves, and no turn that rules, N+k or the voters forbid. */
 #include "tests/lib/test.h"
 
-#include "planner/core/round.h"
+#include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
 /* Hosts hv0... of 64 GiB, the first three of which vote; VMs of 1 to 4 GiB, dealt out in turn. */
@@ -34,9 +34,18 @@ static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_pl
     size_t i;
     json_array_foreach(json_object_get(snapshot, "hosts"), i, host)
         json_array_append(names, json_object_get(host, "name"));
-    assert_ok(round_forecast(snapshot, &(struct round_ask){names, parallel, n_plus}, &ret, &err),
-              &err);
-    return ret;
+    const struct plan_request request = {.kind = PLAN_KIND_ROLL,
+                                         .preview = true,
+                                         .waiting = names,
+                                         .parallel = parallel,
+                                         .n_plus = n_plus};
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
+    _cleanup_(model_freep) struct model *m = NULL;
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    assert_ok(planning_run_shipped(&request, "maintenance_drain", m, 0, &ret, &err), &err);
+    json_t *outcome = json_incref(json_object_get(ret, "notes"));
+    json_decref(ret);
+    return outcome;
 }
 
 static size_t size_of(const json_t *o, const char *key)
