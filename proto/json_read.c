@@ -120,6 +120,16 @@ bool flag_at(const json_t *doc, const char *path)
     return json_is_true(json_at(doc, path));
 }
 
+int64_t integer_of(const json_t *doc, const char *path)
+{
+    return json_integer_value(json_at(doc, path));
+}
+
+bool has_text(const json_t *doc, const char *path, const char *text)
+{
+    return strcmp(text_of(doc, path), text) == 0;
+}
+
 int64_t number_at(const json_t *doc, const char *path)
 {
     const json_t *v = json_at(doc, path);

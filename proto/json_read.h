@@ -37,6 +37,10 @@ const char *text_or(const json_t *doc, const char *path, const char *fallback);
 const char *text_by_key(const json_t *object, const char *key);
 bool flag_at(const json_t *doc, const char *path); /* or false */
 
+int64_t integer_of(const json_t *doc, const char *path); /* or 0 */
+/* Does text_of() equal this text? */
+bool has_text(const json_t *doc, const char *path, const char *text);
+
 /* These functions return QUANTITY_UNKNOWN if there is no value. */
 int64_t number_at(const json_t *doc, const char *path); /* without its fraction */
 milli milli_at(const json_t *doc, const char *path);    /* in thousandths */

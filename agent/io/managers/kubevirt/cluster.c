@@ -140,7 +140,7 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
     for (size_t i = 0; i < json_array_size(terms); i++) {
         json_t *term = json_array_get(terms, i);
         const json_t *spaces = json_at(term, "namespaces");
-        if (!kube_is(term, "topologyKey", KUBE_HOSTNAME) ||
+        if (!has_text(term, "topologyKey", KUBE_HOSTNAME) ||
             !placement_selects(json_at(term, "labelSelector"), vmi) ||
             (json_array_size(spaces) > 0 && !json_lists(spaces, vm->owner)))
             continue;
@@ -154,7 +154,7 @@ void kube_cluster_add_instance(struct kube_cluster *c, const json_t *vmi)
     const char *uuid = instance_uuid(vmi), *node = text_of(vmi, "status.nodeName");
     _cleanup_(freep) char *name = instance_name(vmi);
     if (uuid == NULL || name == NULL || !kube_is_name(node) ||
-        kube_is(vmi, "status.phase", "Succeeded") || kube_is(vmi, "status.phase", "Failed") ||
+        has_text(vmi, "status.phase", "Succeeded") || has_text(vmi, "status.phase", "Failed") ||
         json_object_get(c->uuids, uuid) != NULL)
         return;
     json_object_set_new(c->uuids, uuid, json_true());

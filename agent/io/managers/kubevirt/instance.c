@@ -29,7 +29,7 @@ const char *instance_uuid(const json_t *vmi)
     const json_t *owners = json_at(vmi, "metadata.ownerReferences");
     const char *uid = text_of(vmi, "metadata.uid");
     for (size_t i = 0; i < json_array_size(owners); i++)
-        if (kube_is(json_array_get(owners, i), "kind", "VirtualMachine"))
+        if (has_text(json_array_get(owners, i), "kind", "VirtualMachine"))
             uid = text_of(json_array_get(owners, i), "uid");
     return uuid_is_valid(uid) ? uid : NULL;
 }
@@ -68,7 +68,7 @@ char *instance_blocker(const json_t *vmi)
     const json_t *condition = kube_condition(vmi, "LiveMigratable");
     const char *reason = text_of(condition, "reason");
     size_t i = 0;
-    if (!kube_is(condition, "status", "False"))
+    if (!has_text(condition, "status", "False"))
         return too_many_labels(vmi);
     while (strncmp(reason, remedies[i].reason, strlen(remedies[i].reason)) != 0)
         i++;
@@ -83,23 +83,23 @@ const char *instance_target(const json_t *vmi)
 {
     const json_t *state = json_at(vmi, "status.migrationState");
     bool over = json_is_true(json_at(state, "completed")) || json_is_true(json_at(state, "failed"));
-    return over || kube_is(state, "targetNode", "") ? NULL : text_of(state, "targetNode");
+    return over || has_text(state, "targetNode", "") ? NULL : text_of(state, "targetNode");
 }
 
 const char *instance_busy(const json_t *vmi, bool queued)
 {
     if (instance_target(vmi) != NULL)
         return "migrating";
-    if (!kube_is(vmi, "status.evacuationNodeName", ""))
+    if (!has_text(vmi, "status.evacuationNodeName", ""))
         return "evacuating";
     if (queued)
         return "preparing a migration";
     if (json_at(vmi, "metadata.deletionTimestamp") != NULL)
         return "stopping";
-    if (kube_is(kube_condition(vmi, "HotVCPUChange"), "status", "True") ||
-        kube_is(kube_condition(vmi, "HotMemoryChange"), "status", "True"))
+    if (has_text(kube_condition(vmi, "HotVCPUChange"), "status", "True") ||
+        has_text(kube_condition(vmi, "HotMemoryChange"), "status", "True"))
         return "resizing";
-    return kube_is(vmi, "status.phase", "Running") ? NULL : "starting";
+    return has_text(vmi, "status.phase", "Running") ? NULL : "starting";
 }
 
 /* The first of these that is a quantity above 0, or 0. */
@@ -170,12 +170,12 @@ void instance_describe(const json_t *vmi, bool queued, Skein__ManagerVm *ret)
     const json_t *last = json_at(vmi, "status.migrationState");
     const char *busy = instance_busy(vmi, queued), *target = instance_target(vmi);
     _cleanup_(freep) char *blocker = instance_blocker(vmi);
-    bool paused = kube_is(kube_condition(vmi, "Paused"), "status", "True");
+    bool paused = has_text(kube_condition(vmi, "Paused"), "status", "True");
     vm->owner = facts_text("%s", text_of(vmi, "metadata.namespace"));
     vm->name = facts_text("%s/%s", vm->owner, text_of(vmi, "metadata.name"));
     vm->has_state = 1;
     vm->state = paused ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_RUNNING;
-    vm->has_migrated = vm->migrated = kube_is(last, "targetNode", text_of(vmi, "status.nodeName"));
+    vm->has_migrated = vm->migrated = has_text(last, "targetNode", text_of(vmi, "status.nodeName"));
     describe_size(vmi, vm);
     describe_tags(vmi, vm);
     describe_pods(vmi, ret);

@@ -3,11 +3,6 @@
 #define NAME_LENGTH_MAX 253
 #define DIGITS "0123456789"
 
-bool kube_is(const json_t *object, const char *path, const char *text)
-{
-    return strcmp(text_of(object, path), text) == 0;
-}
-
 const char *kube_label(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(json_at(object, "metadata.labels"), key));
@@ -17,7 +12,7 @@ json_t *kube_condition(const json_t *object, const char *type)
 {
     const json_t *conditions = json_at(object, "status.conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
-        if (kube_is(json_array_get(conditions, i), "type", type))
+        if (has_text(json_array_get(conditions, i), "type", type))
             return json_array_get(conditions, i);
     return NULL;
 }

@@ -12,7 +12,6 @@
 
 #define KUBE_HOSTNAME "kubernetes.io/hostname" /* the label by which a node is selected */
 
-bool kube_is(const json_t *object, const char *path, const char *text);
 const char *kube_label(const json_t *object, const char *key); /* NULL: it has none */
 json_t *kube_condition(const json_t *object, const char *type);
 

@@ -16,14 +16,14 @@ const char *placement_closed(const json_t *node)
     const json_t *taints = json_at(node, "spec.taints");
     if (json_is_true(json_at(node, "spec.unschedulable")))
         return "the node is cordoned";
-    if (!kube_is(kube_condition(node, "Ready"), "status", "True"))
+    if (!has_text(kube_condition(node, "Ready"), "status", "True"))
         return "the node is not ready";
     if (schedulable == NULL)
         return "KubeVirt does not run on the node";
     if (strcmp(schedulable, "true") != 0)
         return "the node is labelled kubevirt.io/schedulable=false";
     for (size_t i = 0; i < json_array_size(taints); i++)
-        if (kube_is(json_array_get(taints, i), "key", "kubevirt.io/drain"))
+        if (has_text(json_array_get(taints, i), "key", "kubevirt.io/drain"))
             return "KubeVirt is draining the node";
     return NULL;
 }
@@ -63,7 +63,7 @@ static void want_processor(json_t *labels, const json_t *vmi, const json_t *home
     }
     for (size_t i = 0; i < json_array_size(features); i++) {
         const json_t *feature = json_array_get(features, i);
-        if (kube_is(feature, "policy", "") || kube_is(feature, "policy", "require"))
+        if (has_text(feature, "policy", "") || has_text(feature, "policy", "require"))
             want_label(labels, CPU_FEATURE, text_of(feature, "name"));
     }
 }
@@ -96,7 +96,7 @@ json_t *placement_demands(const json_t *vmi, const json_t *home)
 {
     json_t *labels = json_object();
     json_object_update(labels, json_at(vmi, "spec.nodeSelector"));
-    if (!kube_is(vmi, "spec.architecture", ""))
+    if (!has_text(vmi, "spec.architecture", ""))
         json_object_set(labels, "kubernetes.io/arch", json_at(vmi, "spec.architecture"));
     want_processor(labels, vmi, home);
     want_machine(labels, vmi, home);
@@ -184,12 +184,12 @@ static bool is_tolerated(const json_t *taint, const json_t *tolerations)
 {
     for (size_t i = 0; i < json_array_size(tolerations); i++) {
         const json_t *t = json_array_get(tolerations, i);
-        if ((kube_is(t, "effect", "") || kube_is(t, "effect", text_of(taint, "effect"))) &&
-            (kube_is(t, "key", "") || kube_is(t, "key", text_of(taint, "key"))) &&
-            (kube_is(t, "operator", "Exists") || kube_is(t, "value", text_of(taint, "value"))))
+        if ((has_text(t, "effect", "") || has_text(t, "effect", text_of(taint, "effect"))) &&
+            (has_text(t, "key", "") || has_text(t, "key", text_of(taint, "key"))) &&
+            (has_text(t, "operator", "Exists") || has_text(t, "value", text_of(taint, "value"))))
             return true;
     }
-    return kube_is(taint, "effect", "PreferNoSchedule");
+    return has_text(taint, "effect", "PreferNoSchedule");
 }
 
 char *placement_unmet(const json_t *demands, const json_t *node)
@@ -207,7 +207,7 @@ char *placement_unmet(const json_t *demands, const json_t *node)
         const json_t *taint = json_array_get(taints, i);
         if (!is_tolerated(taint, json_at(demands, "tolerations")))
             return xasprintf("taint %s%s%s:%s", text_of(taint, "key"),
-                             kube_is(taint, "value", "") ? "" : "=", text_of(taint, "value"),
+                             has_text(taint, "value", "") ? "" : "=", text_of(taint, "value"),
                              text_of(taint, "effect"));
     }
     if (size[0] == '\0')

@@ -12,8 +12,8 @@
 
 static bool is_final(const json_t *migration)
 {
-    return kube_is(migration, "status.phase", "Succeeded") ||
-           kube_is(migration, "status.phase", "Failed");
+    return has_text(migration, "status.phase", "Succeeded") ||
+           has_text(migration, "status.phase", "Failed");
 }
 
 bool vmim_is_open(const json_t *migration)
@@ -31,7 +31,7 @@ static int check_instance(const struct manager_move *move, const json_t *vmi, bo
     struct blocker b;
     if (uuid == NULL || strcmp(uuid, move->uuid) != 0)
         return err_set(err, ERR_CONFLICT, "a different VM now has this name in KubeVirt");
-    if (!kube_is(vmi, "status.nodeName", move->from))
+    if (!has_text(vmi, "status.nodeName", move->from))
         return err_set(err, ERR_CONFLICT, "KubeVirt reports the VM on node \"%s\", not on %s",
                        text_of(vmi, "status.nodeName"), move->from);
     if (busy != NULL)
@@ -105,7 +105,7 @@ static void read_absent(const struct manager_move *move, const json_t *vmi, bool
                         struct manager_progress *ret)
 {
     const char *target = instance_target(vmi);
-    if (kube_is(vmi, "status.nodeName", move->to) && target == NULL) {
+    if (has_text(vmi, "status.nodeName", move->to) && target == NULL) {
         say(ret, SKEIN__CARRY_PHASE__CARRY_DONE, "Succeeded");
     } else if (!existed) {
         ret->phase = SKEIN__CARRY_PHASE__CARRY_NONE;
@@ -123,7 +123,7 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
 {
     const Skein__CarryPhase failed = SKEIN__CARRY_PHASE__CARRY_FAILED;
     const char *target = text_of(state, "targetNode"), *why = text_of(state, "failureReason");
-    bool well = kube_is(migration, "status.phase", "Succeeded");
+    bool well = has_text(migration, "status.phase", "Succeeded");
     ret->cancelled = !well && (json_at(migration, "metadata.deletionTimestamp") != NULL ||
                                json_is_true(json_at(state, "abortRequested")));
     if (well && target[0] != '\0' && strcmp(target, move->to) != 0)

@@ -3,9 +3,10 @@
 #include <strings.h>
 
 #include "agent/io/managers/facts.h"
-#include "agent/io/managers/nova/member.h"
 #include "agent/io/managers/nova/migration.h"
 #include "agent/io/managers/nova/server.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define SPEC_SCOPE "skein:" /* of a flavor's extra specs that are meant for us */
 #define TAGS_MAX 64         /* as of a definition's */
@@ -16,9 +17,9 @@ void nova_books_enter(json_t *servers, const json_t *list)
     size_t i;
     json_array_foreach(list, i, server)
     {
-        const char *id = member_text(server, "id");
-        if (!uuid_is_valid(id) || member_is(server, SERVER_HOST, "") ||
-            member_is(server, "status", "DELETED") || member_is(server, "status", "SOFT_DELETED"))
+        const char *id = text_by_key(server, "id");
+        if (!uuid_is_valid(id) || has_text(server, SERVER_HOST, "") ||
+            has_text(server, "status", "DELETED") || has_text(server, "status", "SOFT_DELETED"))
             json_object_del(servers, id);
         else
             json_object_set_new(servers, id, nova_server_essence(server));
@@ -27,21 +28,21 @@ void nova_books_enter(json_t *servers, const json_t *list)
 
 bool nova_service_is_ours(const json_t *service)
 {
-    return member_is(service, "status", "disabled") &&
-           strncmp(member_text(service, "disabled_reason"), NOVA_MARK, strlen(NOVA_MARK)) == 0;
+    return has_text(service, "status", "disabled") &&
+           strncmp(text_by_key(service, "disabled_reason"), NOVA_MARK, strlen(NOVA_MARK)) == 0;
 }
 
 static void add_host(Skein__ManagerFacts *facts, const json_t *service)
 {
-    Skein__ManagerHost *host = facts_add_host(facts, member_text(service, "host"));
-    const char *reason = member_text(service, "disabled_reason");
-    if (member_is(service, "status", "UNKNOWN")) {
+    Skein__ManagerHost *host = facts_add_host(facts, text_by_key(service, "host"));
+    const char *reason = text_by_key(service, "disabled_reason");
+    if (has_text(service, "status", "UNKNOWN")) {
         host->closed = facts_text("its Nova cell is not responding");
     } else if (json_is_true(json_object_get(service, "forced_down"))) {
         host->closed = facts_text("its compute service is forced down");
-    } else if (!member_is(service, "state", "up")) {
+    } else if (!has_text(service, "state", "up")) {
         host->closed = facts_text("its compute service is down");
-    } else if (!member_is(service, "status", "enabled")) {
+    } else if (!has_text(service, "status", "enabled")) {
         host->closed =
             facts_text("its compute service is disabled%s%s", reason[0] ? ": " : "", reason);
         host->has_ours = host->ours = nova_service_is_ours(service);
@@ -52,7 +53,7 @@ static void add_host(Skein__ManagerFacts *facts, const json_t *service)
  * and metadata are its tenant's. */
 static void add_tags(Skein__VmDetail *vm, const json_t *server)
 {
-    const char *flavor = member_text(json_object_get(server, "flavor"), "original_name"), *key;
+    const char *flavor = text_by_key(json_object_get(server, "flavor"), "original_name"), *key;
     json_t *spec;
     if (flavor[0] != '\0')
         facts_add_tag(&vm->tags, &vm->n_tags, "flavor", flavor);
@@ -71,25 +72,25 @@ static void add_tags(Skein__VmDetail *vm, const json_t *server)
 
 static void add_vm(Skein__ManagerFacts *facts, const json_t *server, const json_t *migrations)
 {
-    const char *id = member_text(server, "id"), *busy = nova_server_busy(server);
-    Skein__ManagerVm *entry = facts_add_vm(facts, id, member_text(server, SERVER_HOST));
+    const char *id = text_by_key(server, "id"), *busy = nova_server_busy(server);
+    Skein__ManagerVm *entry = facts_add_vm(facts, id, text_by_key(server, SERVER_HOST));
     Skein__VmDetail *vm = entry->vm;
     _cleanup_(freep) char *refusal = nova_server_refusal(server);
-    if (!member_is(server, "name", ""))
-        vm->name = facts_text("%s", member_text(server, "name"));
-    if (!member_is(server, "tenant_id", ""))
-        vm->owner = facts_text("%s", member_text(server, "tenant_id"));
+    if (!has_text(server, "name", ""))
+        vm->name = facts_text("%s", text_by_key(server, "name"));
+    if (!has_text(server, "tenant_id", ""))
+        vm->owner = facts_text("%s", text_by_key(server, "tenant_id"));
     add_tags(vm, server);
     /* Nova 33 migrates a vTPM only with this flavor setting, and earlier releases never do. */
     entry->has_refuses_tpm = entry->refuses_tpm =
-        !member_is(nova_server_specs(server), "hw:tpm_secret_security", "host");
+        !has_text(nova_server_specs(server), "hw:tpm_secret_security", "host");
     if (refusal != NULL)
         facts_add_text(&vm->blockers, &vm->n_blockers, "MANAGER_REFUSES: %s", refusal);
     if (busy == NULL)
         return;
     const char *to = nova_migration_destination(migrations, id);
     entry->busy = facts_text("%s", busy);
-    if (to[0] != '\0' && !member_is(server, SERVER_HOST, to))
+    if (to[0] != '\0' && !has_text(server, SERVER_HOST, to))
         entry->to = facts_text("%s", to);
 }
 
@@ -101,7 +102,7 @@ Skein__ManagerFacts *nova_books_facts(const struct nova_books *books)
     size_t i;
     json_array_foreach(books->services, i, each)
     {
-        if (!member_is(each, "host", ""))
+        if (!has_text(each, "host", ""))
             add_host(facts, each);
     }
     json_object_foreach(books->servers, id, each)

@@ -5,8 +5,9 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "agent/io/managers/nova/member.h"
 #include "agent/setup/yaml_json.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define BLANKS " \t"
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
@@ -78,7 +79,7 @@ static json_t *settings_of(json_t *cloud)
     add_settings(settings, cloud);
     json_array_foreach(json_object_get(cloud, "regions"), i, region)
     {
-        if (member_is(region, "name", member_text(cloud, "region_name")))
+        if (has_text(region, "name", text_by_key(cloud, "region_name")))
             add_settings(settings, json_object_get(region, "values"));
     }
     return settings;
@@ -142,7 +143,7 @@ static int take(const json_t *cloud, struct nova_credentials *c, struct err *err
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        const char *value = member_text(cloud, keys[i].key);
+        const char *value = text_by_key(cloud, keys[i].key);
         const json_t *given = json_object_get(cloud, keys[i].key);
         if (given != NULL && !json_is_string(given))
             return err_set(err, ERR_INVALID,

@@ -1,7 +1,8 @@
 #include "agent/io/managers/nova/look.h"
 
-#include "agent/io/managers/nova/member.h"
 #include "agent/io/managers/nova/server.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define PAGE 500                       /* Nova gives fewer where its max_limit is lower */
 #define ENTRIES_MAX 100000             /* of a list */
@@ -43,7 +44,7 @@ static int read_servers(struct nova_talk *t, const char *filter, json_t *servers
         if (!json_is_array(list))
             return err_set(err, ERR_UNAVAILABLE, "Nova's response has no \"servers\" list");
         nova_books_enter(servers, list);
-        const char *last = member_text(json_array_get(list, json_array_size(list) - 1), "id");
+        const char *last = text_by_key(json_array_get(list, json_array_size(list) - 1), "id");
         if (json_array_size(json_object_get(page, "servers_links")) == 0 || !uuid_is_valid(last))
             return 0;
         memcpy(marker, last, sizeof marker);

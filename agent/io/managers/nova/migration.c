@@ -3,8 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "agent/io/managers/nova/member.h"
 #include "agent/io/managers/nova/server.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* A record and its server that disagree for so long, with nothing written, will stay so: twice the
  * time for which Nova's services wait for one another (rpc_response_timeout). */
@@ -14,7 +15,7 @@
 static bool is_one_of(const json_t *record, const char *const *statuses)
 {
     for (; *statuses != NULL; statuses++)
-        if (member_is(record, "status", *statuses))
+        if (has_text(record, "status", *statuses))
             return true;
     return false;
 }
@@ -36,7 +37,7 @@ static msec time_in(const json_t *object, const char *name)
 {
     char text[24];
     msec at;
-    snprintf(text, sizeof text, "%.19sZ", member_text(object, name));
+    snprintf(text, sizeof text, "%.19sZ", text_by_key(object, name));
     return time_parse(text, &at, NULL) == 0 ? at : 0;
 }
 
@@ -56,8 +57,8 @@ static const json_t *last_of(const json_t *records, const char *server)
     size_t i;
     json_array_foreach(records, i, record)
     {
-        if ((server == NULL || member_is(record, "instance_uuid", server)) &&
-            member_number(record, "id") > member_number(last, "id"))
+        if ((server == NULL || has_text(record, "instance_uuid", server)) &&
+            integer_of(record, "id") > integer_of(last, "id"))
             last = record;
     }
     return last;
@@ -65,7 +66,7 @@ static const json_t *last_of(const json_t *records, const char *server)
 
 void nova_migration_mark(const json_t *records, const char *user, char ret[MANAGER_TEXT_MAX])
 {
-    snprintf(ret, MANAGER_TEXT_MAX, "%" PRId64 " %s", member_number(last_of(records, NULL), "id"),
+    snprintf(ret, MANAGER_TEXT_MAX, "%" PRId64 " %s", integer_of(last_of(records, NULL), "id"),
              user);
 }
 
@@ -82,7 +83,7 @@ static const char *marked_user(const struct manager_move *move)
 
 static bool is_unsaid_or(const json_t *record, const char *name, const char *text)
 {
-    return member_is(record, name, "") || member_is(record, name, text);
+    return has_text(record, name, "") || has_text(record, name, text);
 }
 
 const json_t *nova_migration_find(const json_t *records, const struct manager_move *move)
@@ -91,11 +92,11 @@ const json_t *nova_migration_find(const json_t *records, const struct manager_mo
     size_t i;
     json_array_foreach(records, i, record)
     {
-        int64_t id = member_number(record, "id");
+        int64_t id = integer_of(record, "id");
         /* The user is said from 2.80 on, the destination once the scheduler has agreed. */
-        if (id > marked_number(move) && (first == NULL || id < member_number(first, "id")) &&
-            member_is(record, "instance_uuid", move->uuid) &&
-            member_is(record, "migration_type", "live-migration") &&
+        if (id > marked_number(move) && (first == NULL || id < integer_of(first, "id")) &&
+            has_text(record, "instance_uuid", move->uuid) &&
+            has_text(record, "migration_type", "live-migration") &&
             is_unsaid_or(record, "user_id", marked_user(move)) &&
             is_unsaid_or(record, "source_compute", move->from) &&
             is_unsaid_or(record, "dest_compute", move->to))
@@ -107,7 +108,7 @@ const json_t *nova_migration_find(const json_t *records, const struct manager_mo
 const char *nova_migration_destination(const json_t *records, const char *server)
 {
     const json_t *last = last_of(records, server);
-    return has_ended(last) ? "" : member_text(last, "dest_compute");
+    return has_ended(last) ? "" : text_by_key(last, "dest_compute");
 }
 
 bool nova_migration_is_lively(const json_t *record, msec now)
@@ -131,14 +132,14 @@ static struct manager_progress under_way(const json_t *record)
     bool runs = is_one_of(
         record, (const char *const[]){"running", "running (post-copy)", "post-migrating", NULL});
     return said(runs ? SKEIN__CARRY_PHASE__CARRY_RUNS : SKEIN__CARRY_PHASE__CARRY_WAITS, "%s",
-                member_text(record, "status"));
+                text_by_key(record, "status"));
 }
 
 static struct manager_progress was_aborted(const json_t *record)
 {
     struct manager_progress progress =
         said(SKEIN__CARRY_PHASE__CARRY_FAILED, "migration %" PRId64 " was aborted",
-             member_number(record, "id"));
+             integer_of(record, "id"));
     progress.cancelled = true;
     return progress;
 }
@@ -147,14 +148,14 @@ static struct manager_progress ended(const json_t *record, const json_t *server,
 {
     if (has_succeeded(record))
         return said(SKEIN__CARRY_PHASE__CARRY_DONE, "completed");
-    if (member_is(record, "status", "cancelled"))
+    if (has_text(record, "status", "cancelled"))
         return was_aborted(record);
-    const char *fault = member_text(json_object_get(server, "fault"), "message");
+    const char *fault = text_by_key(json_object_get(server, "fault"), "message");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED, "migration %" PRId64 " failed%s%s%.120s",
-                member_number(record, "id"),
+                integer_of(record, "id"),
                 stuck ? ", and the server is stuck in status MIGRATING"
-                : member_is(server, "status", "ERROR") ? ", and the server is in status ERROR"
-                                                       : "",
+                : has_text(server, "status", "ERROR") ? ", and the server is in status ERROR"
+                                                      : "",
                 fault[0] != '\0' ? ": " : "", fault);
 }
 
@@ -166,10 +167,10 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
         return under_way(record);
     if (server == NULL)
         return said(SKEIN__CARRY_PHASE__CARRY_FAILED, "the server was deleted");
-    bool migrating = member_is(server, SERVER_TASK, "migrating");
+    bool migrating = has_text(server, SERVER_TASK, "migrating");
     if (record == NULL) {
         /* The API sets the task; the record is the conductor's, whenever it gets the message. */
-        bool others = member_number(last, "id") > marked_number(move) && !has_ended(last);
+        bool others = integer_of(last, "id") > marked_number(move) && !has_ended(last);
         return migrating && !others
                    ? said(SKEIN__CARRY_PHASE__CARRY_WAITS, "waiting for nova-conductor")
                    : said(SKEIN__CARRY_PHASE__CARRY_NONE, "no migration record");
@@ -181,17 +182,17 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
                                   : ended(record, server, held);
     if (held || !abandoned)
         return under_way(record);
-    if (member_is(server, SERVER_HOST, move->to))
+    if (has_text(server, SERVER_HOST, move->to))
         return said(SKEIN__CARRY_PHASE__CARRY_DONE, "arrived");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED,
                 "the server is no longer migrating, but migration %" PRId64
                 " is stuck in status \"%.20s\"",
-                member_number(record, "id"), member_text(record, "status"));
+                integer_of(record, "id"), text_by_key(record, "status"));
 }
 
 static uint64_t mib_of(const json_t *running, const char *memory, const char *disk)
 {
-    int64_t bytes = sat_add(member_number(running, memory), member_number(running, disk));
+    int64_t bytes = sat_add(integer_of(running, memory), integer_of(running, disk));
     return (uint64_t)MAX(bytes, 0) >> 20;
 }
 
@@ -208,9 +209,9 @@ const char *nova_migration_request(const json_t *actions, const struct manager_m
     size_t i;
     json_array_foreach(actions, i, action) /* newest first */
     {
-        if (member_is(action, "action", "live-migration") &&
-            member_is(action, "user_id", marked_user(move)))
-            return member_text(action, "request_id");
+        if (has_text(action, "action", "live-migration") &&
+            has_text(action, "user_id", marked_user(move)))
+            return text_by_key(action, "request_id");
     }
     return "";
 }
@@ -222,15 +223,15 @@ bool nova_migration_find_abort(const json_t *actions, const json_t *record,
     const json_t *action;
     bool aborted = false;
     size_t i;
-    if (request[0] == '\0' || !member_is(record, "status", "failed"))
+    if (request[0] == '\0' || !has_text(record, "status", "failed"))
         return false;
     json_array_foreach(actions, i, action)
     {
-        if (member_is(action, "request_id", request))
+        if (has_text(action, "request_id", request))
             break;
-        if (member_is(action, "action", "live-migration")) /* aborts so far were of a later one */
+        if (has_text(action, "action", "live-migration")) /* aborts so far were of a later one */
             aborted = false;
-        aborted |= member_is(action, "action", "live_migration_cancel");
+        aborted |= has_text(action, "action", "live_migration_cancel");
     }
     if (aborted)
         *progress = was_aborted(record);
@@ -245,8 +246,8 @@ void nova_migration_explain(const json_t *action, const json_t *record, msec now
     size_t i;
     json_array_foreach(json_object_get(action, "events"), i, event) /* newest first */
     {
-        open |= member_is(event, "finish_time", "");
-        if (member_is(event, "result", "Error") &&
+        open |= has_text(event, "finish_time", "");
+        if (has_text(event, "result", "Error") &&
             (first == NULL || time_in(event, "finish_time") < time_in(first, "finish_time")))
             first = event;
     }
@@ -255,12 +256,12 @@ void nova_migration_explain(const json_t *action, const json_t *record, msec now
         return;
     }
     /* Details are said from 2.84 on; a fault of the server's has said the same. */
-    const char *details = strchr(progress->text, ':') == NULL ? member_text(first, "details") : "";
+    const char *details = strchr(progress->text, ':') == NULL ? text_by_key(first, "details") : "";
     size_t len = MIN(strcspn(details, "\n"), (size_t)130);
     while (len > 0 && details[len - 1] == ' ')
         len--;
     *progress = said(SKEIN__CARRY_PHASE__CARRY_FAILED, "%.170s%s%.*s (%.50s%s%.40s in Nova's logs)",
                      progress->text, details[0] != '\0' ? ": " : "", (int)len, details,
-                     member_text(first, "event"), first != NULL ? ", " : "",
-                     member_text(action, "request_id"));
+                     text_by_key(first, "event"), first != NULL ? ", " : "",
+                     text_by_key(action, "request_id"));
 }

@@ -3,8 +3,10 @@
  * the servers that keep to it where they are. So no server is ever moved for such a rule's sake. */
 #include "agent/io/managers/facts.h"
 #include "agent/io/managers/nova/books.h"
-#include "agent/io/managers/nova/member.h"
 #include "agent/io/managers/nova/server.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define SPEC_SCOPE "aggregate_instance_extra_specs:"
 #define TENANTS "filter_tenant_id" /* so begin the keys that keep an aggregate for projects */
@@ -35,9 +37,9 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
     json_t *server, *count;
     json_object_foreach((json_t *)members, id, server)
     {
-        host = member_text(server, SERVER_HOST);
+        host = text_by_key(server, SERVER_HOST);
         if (most > 1 || !nova_server_runs(server))
-            json_object_set_new(counts, host, json_integer(member_number(counts, host) + 1));
+            json_count_up(counts, host);
     }
     json_object_foreach(counts, host, count)
     {
@@ -47,7 +49,7 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
         Skein__ManagerRule *rule = NULL;
         json_object_foreach((json_t *)members, id, server)
         {
-            if (member_is(server, SERVER_HOST, host))
+            if (has_text(server, SERVER_HOST, host))
                 continue;
             if (rule == NULL) {
                 rule = facts_add_rule(facts, name, "not-on", true);
@@ -90,25 +92,25 @@ static json_t *members_of(const json_t *group, const json_t *servers)
 static const char *policy_of(const json_t *group)
 {
     const char *old = json_string_value(json_array_get(json_object_get(group, "policies"), 0));
-    return old != NULL ? old : member_text(group, "policy");
+    return old != NULL ? old : text_by_key(group, "policy");
 }
 
 static void add_group(const json_t *group, const json_t *servers, Skein__ManagerFacts *facts)
 {
     _cleanup_json_ json_t *members = members_of(group, servers);
-    _cleanup_(freep) char *name = xasprintf("server group %.60s (%.8s)", member_text(group, "name"),
-                                            member_text(group, "id"));
+    _cleanup_(freep) char *name = xasprintf("server group %.60s (%.8s)", text_by_key(group, "name"),
+                                            text_by_key(group, "id"));
     const char *policy = policy_of(group), *id;
     bool must = strncmp(policy, "soft-", 5) != 0;
     const char *type = must ? policy : policy + 5;
     bool apart = strcmp(type, "anti-affinity") == 0;
-    int64_t most = MAX(member_number(json_object_get(group, "rules"), "max_server_per_host"), 1);
+    int64_t most = MAX(integer_of(json_object_get(group, "rules"), "max_server_per_host"), 1);
     if (!apart && strcmp(type, "affinity") != 0)
         return;
     if (must && apart)
         add_full_hosts(members, name, most, facts);
     else if (must)
-        tie(members, member_text(group, "id"), facts);
+        tie(members, text_by_key(group, "id"), facts);
     if (most > 1 || json_object_size(members) < 2)
         return;
     Skein__ManagerRule *rule = facts_add_rule(facts, name, type, must);
@@ -221,12 +223,13 @@ static int64_t make_run_on(struct places *p, const char *name, const struct dema
 /* Takes name, which says all of the demand: servers with the same share a rule. */
 static void keep_to(struct places *p, const json_t *server, char *name, struct demand d)
 {
-    const json_t *home = json_object_get(p->hosts, member_text(server, SERVER_HOST));
+    const json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST));
     if (home != NULL && meets(home, &d)) {
         if (json_object_get(p->made, name) == NULL)
             json_object_set_new_nocheck(p->made, name, json_integer(make_run_on(p, name, &d)));
-        if (member_number(p->made, name) >= 0)
-            add_vm(p->facts->rules[member_number(p->made, name)], member_text(server, "id"));
+        json_int_t rule = json_integer_value(json_object_get(p->made, name));
+        if (rule >= 0)
+            add_vm(p->facts->rules[rule], text_by_key(server, "id"));
     }
     free(name);
 }
@@ -234,13 +237,13 @@ static void keep_to(struct places *p, const json_t *server, char *name, struct d
 static void place(struct places *p, const json_t *server)
 {
     /* Up to 2.95 Nova does not say whether the server was asked for in its zone. */
-    json_t *home = json_object_get(p->hosts, member_text(server, SERVER_HOST)), *spec;
+    json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST)), *spec;
     const char *zone = json_object_iter_key(json_object_iter(json_object_get(home, ZONE))), *key;
     if (zone != NULL)
         keep_to(p, server, facts_text("availability zone %s", zone),
                 (struct demand){ZONE, zone, has_value});
 
-    const char *tenant = member_text(server, "tenant_id");
+    const char *tenant = text_by_key(server, "tenant_id");
     keep_to(p, server,
             has_value(json_object_get(p->any, TENANTS), tenant)
                 ? facts_text("hosts that are open to project %s", tenant)
@@ -269,14 +272,14 @@ void nova_books_rules(const struct nova_books *books, Skein__ManagerFacts *facts
     json_array_foreach(books->groups, i, each)
     {
         /* Pages by offset overlap when a group is made meanwhile. */
-        if (json_object_get(made, member_text(each, "id")) == NULL)
+        if (json_object_get(made, text_by_key(each, "id")) == NULL)
             add_group(each, books->servers, facts);
-        json_object_set_new(made, member_text(each, "id"), json_integer(-1));
+        json_object_set_new(made, text_by_key(each, "id"), json_integer(-1));
     }
     json_array_foreach(books->services, i, each)
     {
-        object_in(hosts, member_text(each, "host"));
-        note_values(&p, member_text(each, "host"), ZONE, member_text(each, "zone"));
+        object_in(hosts, text_by_key(each, "host"));
+        note_values(&p, text_by_key(each, "host"), ZONE, text_by_key(each, "zone"));
     }
     json_array_foreach(books->aggregates, i, each)
     {

@@ -1,7 +1,8 @@
 #include "agent/io/managers/nova/server.h"
 
-#include "agent/io/managers/nova/member.h"
 #include "proto/base/shell.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define SERVER_STATE "OS-EXT-STS:vm_state"
 
@@ -23,34 +24,34 @@ const json_t *nova_server_specs(const json_t *server)
 
 bool nova_server_is_unknown(const json_t *server)
 {
-    return member_is(server, "status", "UNKNOWN") && member_is(server, SERVER_STATE, "");
+    return has_text(server, "status", "UNKNOWN") && has_text(server, SERVER_STATE, "");
 }
 
 bool nova_server_runs(const json_t *server)
 {
-    return member_is(server, SERVER_STATE, "active") || member_is(server, SERVER_STATE, "paused");
+    return has_text(server, SERVER_STATE, "active") || has_text(server, SERVER_STATE, "paused");
 }
 
 const char *nova_server_busy(const json_t *server)
 {
-    const char *task = member_text(server, SERVER_TASK);
+    const char *task = text_by_key(server, SERVER_TASK);
     if (strncmp(task, "rebuild", 7) == 0) /* Nova has one word for both */
         return "rebuilding or evacuating";
     if (strncmp(task, "resize", 6) == 0)
         return "resizing or cold-migrating";
     if (task[0] != '\0')
         return task;
-    if (member_is(server, SERVER_STATE, "resized"))
+    if (has_text(server, SERVER_STATE, "resized"))
         return "waiting for a resize to be confirmed";
-    return member_is(server, SERVER_STATE, "building") ? "building" : NULL;
+    return has_text(server, SERVER_STATE, "building") ? "building" : NULL;
 }
 
 char *nova_server_refusal(const json_t *server)
 {
-    const char *id = member_text(server, "id");
+    const char *id = text_by_key(server, "id");
     /* Nova lets an admin pass a lock, and the credential is an admin's. */
     if (json_is_true(json_object_get(server, "locked"))) {
-        const char *why = member_text(server, "locked_reason");
+        const char *why = text_by_key(server, "locked_reason");
         int len = (int)MIN(strcspn(why, ";"), (size_t)80); /* a semicolon would begin the remedy */
         return xasprintf("the server is locked in Nova%s%.*s%s; %s", len > 0 ? " (" : "", len, why,
                          len > 0 ? ")" : "", SHELL("openstack server unlock %s", id));
@@ -59,7 +60,7 @@ char *nova_server_refusal(const json_t *server)
         return NULL;
     return xasprintf("the server's status in Nova is %.20s, but only active and paused servers can "
                      "be live-migrated; %s",
-                     member_text(server, "status"),
+                     text_by_key(server, "status"),
                      SHELL("openstack server %s %s",
-                           member_is(server, SERVER_STATE, "stopped") ? "migrate" : "show", id));
+                           has_text(server, SERVER_STATE, "stopped") ? "migrate" : "show", id));
 }

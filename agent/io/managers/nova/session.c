@@ -5,8 +5,9 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "agent/io/managers/nova/member.h"
 #include "proto/base/log.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define ASK_MS 30000L /* a page of servers takes a busy cloud some seconds */

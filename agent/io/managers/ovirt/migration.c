@@ -18,7 +18,7 @@ void ovirt_migration_read_own(struct ovirt_migration *m, const struct manager_mo
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
         uint64_t code = ovirt_number(event, "code");
-        if (!ovirt_is(event, "correlation_id", move->key))
+        if (!has_text(event, "correlation_id", move->key))
             continue;
         if (code == VM_MIGRATION_START)
             m->start_index = ovirt_number(event, "id");
@@ -37,7 +37,7 @@ void ovirt_migration_read_later(struct ovirt_migration *m, const struct manager_
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
         uint64_t code = ovirt_number(event, "code"), index = ovirt_number(event, "id");
-        if (index <= m->start_index || !ovirt_is(event, "vm.id", move->uuid))
+        if (index <= m->start_index || !has_text(event, "vm.id", move->uuid))
             continue;
         if (code == VM_MIGRATION_START || code == VM_MIGRATION_START_SYSTEM_INITIATED)
             next_start = MIN(next_start, index);
@@ -69,13 +69,13 @@ struct manager_progress ovirt_migration_progress(const struct ovirt_migration *m
         return in_phase(SKEIN__CARRY_PHASE__CARRY_FAILED, m->failure);
     if (vm == NULL)
         return in_phase(SKEIN__CARRY_PHASE__CARRY_FAILED, "the VM was deleted");
-    if (!m->superseded && ovirt_is(vm, "status", "migrating"))
+    if (!m->superseded && has_text(vm, "status", "migrating"))
         return m->start_index != 0
                    ? in_phase(SKEIN__CARRY_PHASE__CARRY_RUNS, "migrating")
                    : in_phase(SKEIN__CARRY_PHASE__CARRY_WAITS, "waiting for the engine's event");
-    if (!m->superseded && ovirt_is(vm, "status", "unknown"))
+    if (!m->superseded && has_text(vm, "status", "unknown"))
         return in_phase(SKEIN__CARRY_PHASE__CARRY_WAITS, "the engine cannot reach the VM's host");
-    if (ovirt_is(vm, "host.id", move->mark))
+    if (has_text(vm, "host.id", move->mark))
         return in_phase(SKEIN__CARRY_PHASE__CARRY_DONE, "");
     if (m->start_index == 0)
         return in_phase(SKEIN__CARRY_PHASE__CARRY_NONE, "");

@@ -8,14 +8,9 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-static inline bool ovirt_is(const json_t *object, const char *path, const char *text)
-{
-    return strcmp(text_of(object, path), text) == 0;
-}
-
 static inline bool ovirt_flag(const json_t *object, const char *path)
 {
-    return json_is_true(json_at(object, path)) || ovirt_is(object, path, "true");
+    return json_is_true(json_at(object, path)) || has_text(object, path, "true");
 }
 
 /* Rounds down. Negative and absurdly large values read as 0. */

@@ -152,7 +152,7 @@ static int find_vm(const struct ovirt_operation *op, const char *uuid, json_t **
 {
     _cleanup_(freep) char *path = xasprintf("/vms/%s", uuid);
     int rc = ovirt_get(op, path, ret, err);
-    if (rc == 0 && !ovirt_is(*ret, "id", uuid))
+    if (rc == 0 && !has_text(*ret, "id", uuid))
         return err_set(err, ERR_UNAVAILABLE, "the oVirt engine did not return VM %s", uuid);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
@@ -183,14 +183,14 @@ static int prepare(struct manager_driver *m, const struct manager_move *move,
     const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
     if (refusal != NULL)
         return err_set(err, ERR_INCOMPATIBLE, "%s", refusal);
-    if (!ovirt_is(to, "cluster.id", text_of(from, "cluster.id")))
+    if (!has_text(to, "cluster.id", text_of(from, "cluster.id")))
         return err_set(err, ERR_INCOMPATIBLE, "hosts %s and %s are in different oVirt clusters",
                        move->from, move->to);
     if (busy != NULL)
         return err_set(err, ERR_CONFLICT, "the VM's status in oVirt is %s", busy);
-    if (!ovirt_is(vm, "host.id", text_of(from, "id")))
+    if (!has_text(vm, "host.id", text_of(from, "id")))
         return err_set(err, ERR_CONFLICT, "oVirt does not list the VM on host %s", move->from);
-    if (!ovirt_is(to, "status", "up"))
+    if (!has_text(to, "status", "up"))
         return err_set(err, ERR_CONFLICT, "the status of host %s in oVirt is %s", move->to,
                        text_of(to, "status"));
     snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", text_of(to, "id"));
@@ -302,7 +302,7 @@ static int close_host(struct manager_driver *m, const char *name, const char *re
     if (reason[0] == '\0')
         return ovirt_host_is_ours(host) ? host_action(&op, host, "activate", json_object(), err)
                                         : 0;
-    if (!ovirt_is(host, "status", "up"))
+    if (!has_text(host, "status", "up"))
         return 0;
     if (json_at(host, "summary.total") == NULL || ovirt_number(host, "summary.total") > 0)
         return MANAGER_CLOSE_DEFERRED;

@@ -1,0 +1,30 @@
+/* json_write.h - values and members for the JSON documents that Skein writes. Pure. */
+#ifndef SKEIN_PROTO_JSON_WRITE_H
+#define SKEIN_PROTO_JSON_WRITE_H
+
+#include <jansson.h>
+
+#include "proto/base/texts.h"
+#include "proto/base/units.h"
+
+/* A new reference to the integer, or to null for QUANTITY_UNKNOWN. */
+static inline json_t *json_quantity(int64_t value)
+{
+    return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
+}
+
+/* Leaves the member out if the text is NULL or empty. */
+static inline void json_put_text(json_t *object, const char *key, const char *text)
+{
+    if (is_nonempty(text))
+        json_object_set_new(object, key, json_string(text));
+}
+
+/* Adds 1 to the member, which begins at 0. */
+static inline void json_count_up(json_t *counts, const char *key)
+{
+    json_int_t n = json_integer_value(json_object_get(counts, key));
+    json_object_set_new(counts, key, json_integer(n + 1));
+}
+
+#endif
