@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 uint8_t *frame_pack(const ProtobufCMessage *message, size_t *ret_len)
@@ -69,18 +70,11 @@ int frame_send(int fd, const ProtobufCMessage *message, struct err *err)
     return 0;
 }
 
-static msec mono_now(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (msec)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 static int wait_readable(int fd, msec end, struct err *err)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
     for (;;) {
-        msec left = end < 0 ? -1 : MAX(end - mono_now(), 0);
+        msec left = end < 0 ? -1 : MAX(end - clock_mono(), 0);
         int n = poll(&p, 1, (int)MIN(left, (msec)INT32_MAX));
         if (n > 0)
             return 0;
@@ -111,7 +105,7 @@ int frame_receive(int fd, msec timeout, uint8_t **ret, size_t *ret_len, struct e
 {
     uint8_t header[FRAME_HEADER];
     size_t len = 0;
-    msec end = timeout < 0 ? -1 : mono_now() + timeout;
+    msec end = timeout < 0 ? -1 : clock_mono() + timeout;
     int rc = receive(fd, header, sizeof header, end, err);
     if (rc == 0)
         rc = frame_peek(header, sizeof header, FRAME_REPLY_MAX, &len, err);

@@ -5,7 +5,6 @@
 #include "agent/core/orders/settings.h"
 #include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/renewer.h"
@@ -14,6 +13,7 @@
 #include "agent/io/host/unapplied_edits.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 
 #define REPORT_MS 3000 /* as often as the host is observed */

@@ -3,7 +3,6 @@
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_start_gate.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/effects/evaluate.h"
 #include "agent/io/effects/jobs.h"
@@ -11,6 +10,7 @@
 #include "agent/io/effects/recorder.h"
 #include "agent/io/http/http.h"
 #include "agent/io/mesh.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 

@@ -2,12 +2,12 @@
 #include "agent/core/api/api.h"
 #include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/certificates/issuer.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/effects/performer.h"
 #include "agent/io/http/http.h"
 #include "agent/io/http/json.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 /* An own call, as if it had come in by a door. */

@@ -4,10 +4,10 @@
 
 #include "agent/core/api/api.h"
 #include "agent/io/agent_priv.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/http/json.h"
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 
 #define JOB (UINT64_C(1) << 61) /* no other job of this agent has this ID */

@@ -5,10 +5,10 @@
 
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/background.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/effects/roll_program.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/mesh.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 

@@ -4,8 +4,8 @@
 
 #include "agent/core/base/pace.h"
 #include "agent/core/state/state.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/certificates/revoker.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 

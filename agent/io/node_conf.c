@@ -11,20 +11,16 @@
 #include "agent/io/host/boot.h"
 #include "agent/io/managers/drivers.h"
 #include "proto/base/log.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "tls/transport/transport.h"
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 static const char **sorted_voters(const struct config *config)
 {
     const char **voters = xcalloc(config->n_raft_voters, sizeof *voters);
     for (size_t i = 0; i < config->n_raft_voters; i++)
         voters[i] = config->raft_voters[i];
-    qsort(voters, config->n_raft_voters, sizeof *voters, by_name);
+    qsort(voters, config->n_raft_voters, sizeof *voters, compare_texts);
     return voters;
 }
 

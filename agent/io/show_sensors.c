@@ -2,21 +2,17 @@
 
 #include <unistd.h>
 
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
-
-static const char *named(const char *pattern)
-{
-    return pattern[0] != '\0' ? pattern : NULL;
-}
 
 struct sensors_conf sensors_conf_of(const struct config *c)
 {
     return (struct sensors_conf){.source = c->sensors_source,
-                                 .inlet = named(c->sensors_inlet),
-                                 .outlet = named(c->sensors_outlet),
-                                 .cpu = named(c->sensors_cpu),
-                                 .watts = named(c->sensors_watts),
+                                 .inlet = null_if_empty(c->sensors_inlet),
+                                 .outlet = null_if_empty(c->sensors_outlet),
+                                 .cpu = null_if_empty(c->sensors_cpu),
+                                 .watts = null_if_empty(c->sensors_watts),
                                  .bmc = {.bmc = c->sensors_bmc,
                                          .user = c->sensors_bmc_user,
                                          .password_file = c->sensors_bmc_password_file}};

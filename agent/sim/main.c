@@ -7,6 +7,7 @@
 #include "agent/sim/ctl.h"
 #include "agent/sim/server.h"
 #include "agent/sim/trace.h"
+#include "proto/base/clock.h"
 #include "proto/base/file_read.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
@@ -148,13 +149,6 @@ static int parse(int argc, char **argv, struct options *o, struct err *err)
     return 0;
 }
 
-static msec wall_now(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_REALTIME, &ts);
-    return (msec)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 static int from_snapshot(const struct options *o, struct world_conf *conf, struct world **ret,
                          struct err *err)
 {
@@ -177,7 +171,7 @@ static int from_snapshot(const struct options *o, struct world_conf *conf, struc
 static int make_world_as_asked(const struct options *o, struct world **ret, struct err *err)
 {
     struct world_conf conf = {.seed = (uint64_t)o->seed,
-                              .begins = wall_now(),
+                              .begins = clock_wall(),
                               .room_celsius = o->room,
                               .heat_seconds = o->heat_seconds,
                               .daily = o->daily};

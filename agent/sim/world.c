@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/sorted.h"
 
 /* ---- events ---- */
 
@@ -184,20 +185,11 @@ enum world_answers world_answers(const struct world *w, size_t host)
 
 int world_find_host(const struct world *w, const char *name, size_t *ret, struct err *err)
 {
-    size_t lo = 0, hi = w->n_hosts;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        int order = strcmp(w->hosts[mid]->name, name);
-        if (order == 0) {
-            *ret = mid;
-            return 0;
-        }
-        if (order < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return err_set(err, ERR_NOT_FOUND, "the simulator has no host \"%s\"", name);
+    size_t at = LOWER_BOUND(i, w->n_hosts, strcmp(w->hosts[i]->name, name) < 0);
+    if (at == w->n_hosts || strcmp(w->hosts[at]->name, name) != 0)
+        return err_set(err, ERR_NOT_FOUND, "the simulator has no host \"%s\"", name);
+    *ret = at;
+    return 0;
 }
 
 size_t world_hosts(const struct world *w)

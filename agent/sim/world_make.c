@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 
@@ -161,11 +162,6 @@ static void copy_strings(const struct model_strings *from, char ***list, size_t 
         strings_set(list, n, from->items, (size_t)from->n);
 }
 
-static char *copy_text(const char *text)
-{
-    return text != NULL ? xstrdup(text) : NULL;
-}
-
 static Skein__Tag **copy_tags(const struct model_tags *tags, size_t *n)
 {
     Skein__Tag **list = xcalloc((size_t)tags->n, sizeof *list);
@@ -214,12 +210,12 @@ static void copy_hugepages(const struct model_host *from, Skein__HostCapability 
 
 static void copy_capability(const struct model_host *from, Skein__HostCapability *to)
 {
-    to->failure_domain = copy_text(from->failure_domain);
+    to->failure_domain = copy_or_null(from->failure_domain);
     to->tags = copy_tags(&from->tags, &to->n_tags);
-    to->cpu_model = copy_text(from->cpu_model);
-    to->arch = copy_text(from->arch);
-    to->qemu = copy_text(from->qemu);
-    to->libvirt = copy_text(from->libvirt);
+    to->cpu_model = copy_or_null(from->cpu_model);
+    to->arch = copy_or_null(from->arch);
+    to->qemu = copy_or_null(from->qemu);
+    to->libvirt = copy_or_null(from->libvirt);
     copy_strings(&from->cpu_features, &to->cpu_features, &to->n_cpu_features);
     copy_strings(&from->usable_models, &to->usable_models, &to->n_usable_models);
     copy_strings(&from->networks, &to->networks, &to->n_networks);
@@ -314,8 +310,8 @@ static Skein__VmState vm_state(const struct model_vm *from, const struct host *h
 
 static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
 {
-    to->owner = copy_text(from->owner);
-    to->manager = copy_text(from->manager);
+    to->owner = copy_or_null(from->owner);
+    to->manager = copy_or_null(from->manager);
     to->has_priority = 1;
     to->priority = (uint32_t)MAX(MIN(from->priority, (int64_t)UINT32_MAX), 0);
     to->tags = copy_tags(&from->tags, &to->n_tags);
@@ -328,8 +324,8 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     copy_strings(&from->networks, &to->networks, &to->n_networks);
     copy_strings(&from->cpu_features, &to->cpu_features, &to->n_cpu_features);
     copy_strings(&from->blockers, &to->blockers, &to->n_blockers);
-    to->machine = copy_text(from->machine);
-    to->cpu_model = copy_text(from->cpu_model);
+    to->machine = copy_or_null(from->machine);
+    to->cpu_model = copy_or_null(from->cpu_model);
     to->has_local_disk_mib = known(from->local_disk_mib);
     to->local_disk_mib = to->has_local_disk_mib ? (uint64_t)from->local_disk_mib : 0;
     to->has_hugepages_kib = known(from->hugepages_kib);
@@ -344,7 +340,7 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     for (int i = 0; i < from->n_devices; i++) {
         Skein__Device *d = to->devices[to->n_devices++] = xmalloc(sizeof *d);
         skein__device__init(d);
-        d->type = copy_text(from->devices[i].type);
+        d->type = copy_or_null(from->devices[i].type);
         d->has_migratable = 1;
         d->migratable = from->devices[i].migratable;
     }

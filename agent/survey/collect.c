@@ -8,9 +8,10 @@
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
-#include "agent/io/base/clock.h"
 #include "agent/survey/look.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 
 #define AT_ONCE 48  /* each takes some MiB and, for a moment, a processor */
 #define AT_LEAST 12 /* at once, however busy this machine is */
@@ -46,12 +47,6 @@ static const struct view_host *same_machine(const struct view *view, const char 
     return NULL;
 }
 
-static void name_it(char **field, const char *name)
-{
-    free(*field);
-    *field = xstrdup(name);
-}
-
 static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct err *err)
 {
     Skein__HostSummary *s = detail->summary;
@@ -59,7 +54,7 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
     if (s == NULL || detail->capability == NULL || (name == NULL && s->host == NULL))
         return err_set(err, ERR_INVALID, "the host did not report its name");
     if (name != NULL)
-        name_it(&s->host, name);
+        replace_copy(&s->host, name);
     const struct view_host *same = same_machine(f->view, detail->capability->hypervisor_uuid);
     if (same != NULL)
         return err_set(
@@ -70,7 +65,7 @@ static int add_host(struct fleet *f, size_t i, Skein__HostDetail *detail, struct
             same->name);
     if (view_find(f->view, s->host) != NULL)
         return err_set(err, ERR_EXISTS, "another host is also named %s", s->host);
-    name_it(&detail->capability->host, s->host);
+    replace_copy(&detail->capability->host, s->host);
     s->has_state = s->has_incarnation = s->has_sequence = s->has_cpu_overcommit_milli = 1;
     s->state = SKEIN__HOST_STATE__HOST_UP;
     s->incarnation = s->sequence = 1;
@@ -169,7 +164,7 @@ int collect_fleet(const struct collect *how, json_t **ret_snapshot, json_t **ret
     for (size_t i = 0; i < how->n && rc == 0; i++) {
         rc = target_read(how->hosts[i], &f.targets[i], err);
         if (rc == 0 && how->names != NULL && how->names[i] != NULL)
-            name_it(&f.targets[i].name, how->names[i]);
+            replace_copy(&f.targets[i].name, how->names[i]);
     }
     f.view = view_new();
     f.silent = json_array();

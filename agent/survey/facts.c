@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/io/host/probe.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -66,11 +67,6 @@ static void add_pressure(const char *answer, const char *path, protobuf_c_boolea
 
 /* ---- networks ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void add_network(Skein__HostCapability *c, const char *name, size_t len)
 {
     _cleanup_(freep) char *text = xasprintf("%.*s", (int)len, name);
@@ -97,7 +93,7 @@ static void add_networks(const char *answer, Skein__HostDetail *detail)
             add_network(c, vm->networks[k], strlen(vm->networks[k]));
     }
     if (c->n_networks > 1)
-        qsort(c->networks, c->n_networks, sizeof *c->networks, compare_names);
+        qsort(c->networks, c->n_networks, sizeof *c->networks, compare_texts);
 }
 
 /* ---- processors ---- */

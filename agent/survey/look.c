@@ -7,11 +7,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/base/command_run.h"
 #include "agent/io/base/module.h"
 #include "agent/io/hypervisor/hypervisor.h"
 #include "agent/survey/facts.h"
+#include "proto/base/clock.h"
 #include "proto/base/process.h"
 #include "proto/codec.h"
 

@@ -4,11 +4,7 @@
 
 #include "proto/base/util.h"
 #include "proto/canon.h"
-
-static json_t *whole(int64_t value)
-{
-    return value == QUANTITY_UNKNOWN ? json_null() : json_integer(value);
-}
+#include "proto/json_write.h"
 
 static json_t *decimal(milli value)
 {
@@ -30,9 +26,10 @@ static json_t *figures_of(const struct model *m, int host)
                      h->name, "state", host_state_name(h->state), "vms", (json_int_t)running,
                      "local_vms", (json_int_t)local, "cores", decimal(h->cores), "used_cores",
                      decimal(h->used_cores), "memory_mib", (json_int_t)memory, "used_mib",
-                     whole(h->used_mib), "total_mib", whole(h->total_mib), "cpu_celsius",
-                     decimal(h->cpu_celsius), "cpu_max_celsius", decimal(h->cpu_max_celsius),
-                     "inlet_celsius", decimal(h->inlet_celsius), "watts", decimal(h->watts));
+                     json_quantity(h->used_mib), "total_mib", json_quantity(h->total_mib),
+                     "cpu_celsius", decimal(h->cpu_celsius), "cpu_max_celsius",
+                     decimal(h->cpu_max_celsius), "inlet_celsius", decimal(h->inlet_celsius),
+                     "watts", decimal(h->watts));
 }
 
 /* ---- differences: what some hosts have, and others not ---- */

@@ -12,6 +12,7 @@
 
 #include "planner/worker/fork_server.h"
 #include "planner/worker/request.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 
 /* The worker's own clock ticks no faster: to look at it more often shows nothing. */
@@ -34,13 +35,6 @@ struct worker {
     bool told;        /* that is in its own words, which name the place */
     char name[64];    /* of the policy's file */
 };
-
-static msec now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 void worker_limits_default(struct worker_limits *l)
 {
@@ -207,7 +201,7 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     theirs = pair[1];
     if (fcntl(w->fd, F_SETFL, O_NONBLOCK) < 0)
         return err_set(err, ERR_IO, "socket pair: %s", strerror(errno));
-    w->run_until = now_ms() + w->limits.run_ms;
+    w->run_until = clock_mono() + w->limits.run_ms;
     w->stem = req->stem != NULL ? req->stem : (w->own_stem = fork_server_new());
     rc = fork_server_begin(w->stem, (const int[FORK_SERVER_FILES]){theirs, request, clock}, err);
     if (rc < 0)
@@ -273,7 +267,7 @@ static msec lua_left(const struct worker *w)
  * over. */
 msec worker_deadline(const struct worker *w)
 {
-    return MIN(w->run_until, sat_add(now_ms(), MAX(lua_left(w), (msec)LOOK_MS)));
+    return MIN(w->run_until, sat_add(clock_mono(), MAX(lua_left(w), (msec)LOOK_MS)));
 }
 
 /* No hook could end what runs: the worker says where that is, if it can. */
@@ -349,11 +343,11 @@ int worker_run(const struct worker_request *req, struct worker_result *ret, stru
     enum worker_progress p = WORKER_RUNS;
     while (p == WORKER_RUNS) {
         struct pollfd pfd = {.fd = worker_fd(w), .events = POLLIN};
-        msec wait = worker_deadline(w) - now_ms();
+        msec wait = worker_deadline(w) - clock_mono();
         if (poll(&pfd, 1, (int)MIN(MAX(wait, (msec)1), (msec)LOOK_MAX_MS)) > 0)
             p = worker_read(w);
         if (p == WORKER_RUNS)
-            p = worker_tick(w, now_ms());
+            p = worker_tick(w, clock_mono());
     }
     return worker_finish(w, ret, err);
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
 
@@ -127,18 +128,11 @@ void process_kill_group(pid_t pid)
     process_wait(pid);
 }
 
-static msec monotonic_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 bool process_wait_within(pid_t pid, msec timeout, int *ret_status)
 {
-    msec until = monotonic_ms() + timeout;
+    msec until = clock_mono() + timeout;
     while (!process_ended(pid, ret_status)) {
-        if (monotonic_ms() >= until) {
+        if (clock_mono() >= until) {
             process_kill_group(pid);
             return false;
         }

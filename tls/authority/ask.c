@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/handles.h"
@@ -42,13 +43,6 @@ static void caller_done(struct caller *c)
 
 /* ---- the connection ---- */
 
-static msec now_mono(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 /* After code, of a call of GnuTLS that did not do all: should it be called again? E_AGAIN may come
  * with bytes that were there, and says nothing of time. False: it is over, and *err says why. */
 static bool once_more(const struct caller *c, int code, struct err *err)
@@ -62,7 +56,7 @@ static bool once_more(const struct caller *c, int code, struct err *err)
     }
     if (gnutls_record_get_direction(c->session) != 0)
         p.events = POLLOUT;
-    msec left = c->deadline - now_mono();
+    msec left = c->deadline - clock_mono();
     int rc = left > 0 ? poll(&p, 1, (int)left) : 0;
     if (rc > 0 || (rc < 0 && errno == EINTR))
         return true;
@@ -138,7 +132,7 @@ static int begin_tls(struct caller *c, struct err *err)
         (rc = gnutls_credentials_set(c->session, GNUTLS_CRD_CERTIFICATE, c->own)) < 0)
         return tls_error(err, rc, "TLS");
     gnutls_transport_set_int(c->session, c->fd);
-    c->deadline = now_mono() + (c->ask->patience > 0 ? c->ask->patience : EXCHANGE_MS);
+    c->deadline = clock_mono() + (c->ask->patience > 0 ? c->ask->patience : EXCHANGE_MS);
     while ((rc = gnutls_handshake(c->session)) < 0)
         if (!once_more(c, rc, err))
             return -(int)err->code;
@@ -225,7 +219,7 @@ static int receive_all(struct caller *c, size_t max, struct buf *to, struct err 
             return -(int)err->code;
         if (n < 0)
             continue;
-        if (now_mono() > c->deadline)
+        if (clock_mono() > c->deadline)
             return err_set(err, ERR_TIMEOUT, "timed out waiting for %s", c->ask->address);
         if (to->len + (size_t)n > max)
             return err_set(err, ERR_LIMIT, "the response from %s is larger than %zu KiB",

@@ -6,6 +6,7 @@
 #include <zmq.h>
 
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "tls/transport/transport_parts.h"
 
 #define SWEEP_MS 60000 /* old tombstones */
@@ -80,11 +81,6 @@ static int check_conf(const struct transport_conf *c, struct err *err)
         (c->advertise != NULL && (rc = address_check(c->advertise, err)) < 0))
         return rc;
     return 0;
-}
-
-static char *copy_or_null(const char *s)
-{
-    return s != NULL ? xstrdup(s) : NULL;
 }
 
 static struct transport *copy_conf(const struct transport_conf *conf)

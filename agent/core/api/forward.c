@@ -3,6 +3,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/orders/leftover_release.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -10,11 +11,6 @@
 #define SPEAKS_FORWARDED 13 /* the first version whose shell answers forwarded requests */
 
 /* ---- to the host that a request names ---- */
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 static bool is_per_host(const char *method, const char *path)
 {

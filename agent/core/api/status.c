@@ -17,6 +17,7 @@
 #include "planner/core/model/blocker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 #include "proto/local_hold.h"
 
 #define NAMED_VMS 10   /* with a finding of their own, if many have the same problem */
@@ -266,12 +267,6 @@ static void check_managers(const struct api_context *c, json_t *health)
     add_health(health, CHECK_MANAGER_SILENT, m->manager, "%s%s: %s", first->name, more, m->problem);
 }
 
-static void count_up(json_t *counts, const char *key)
-{
-    json_int_t n = json_integer_value(json_object_get(counts, key));
-    json_object_set_new(counts, key, json_integer(n + 1));
-}
-
 static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
 {
     json_t *hosts = json_object();
@@ -280,7 +275,7 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
         const struct view_host *host = view_at(c->view, i);
         json_t *snapshot = snapshot_host(host, c->state, c->step);
         const char *state = json_string_value(json_object_get(snapshot, "state"));
-        count_up(hosts, state != NULL ? state : "unknown");
+        json_count_up(hosts, state != NULL ? state : "unknown");
         json_decref(snapshot);
         int64_t recorded =
             remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
@@ -387,7 +382,7 @@ static void put_plans(const struct api_context *c, json_t *o, json_t *health)
     json_t *counts = json_object(), *waiting = json_array(), *running = json_array();
     for (size_t i = 0; i < n; i++) {
         const struct plan *p = plans[i];
-        count_up(counts, plan_state_name(p->state));
+        json_count_up(counts, plan_state_name(p->state));
         check_plan(p, health);
         if (plan_state_waits(p->state))
             json_array_append_new(waiting, plan_summary(p));

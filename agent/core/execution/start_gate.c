@@ -4,6 +4,7 @@
 
 #include "agent/core/execution/boot_starts.h"
 #include "agent/core/execution/obsolete.h"
+#include "proto/base/texts.h"
 
 #define PROTECTED_TIMEOUT 10000 /* outlasts an election */
 #define OTHER_TIMEOUT 2000 /* for unprotected VMs, and until the agent has reached the voters */
@@ -129,11 +130,6 @@ static char *complete_list(const struct start_gate *g, const char *own)
     return buf_take(&list);
 }
 
-static bool same_list(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
-
 static void keep_list_stored(struct start_gate *g, struct step *s)
 {
     if (g->job != 0 || s->now.mono < g->list_mono || !reporter_is_synced(g->reporter))
@@ -145,7 +141,7 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
         list = complete_list(g, own);
         g->list_mono = s->now.mono + LIST_EVERY;
     }
-    if (same_list(own, g->own) && same_list(list, g->stored) && s->now.mono < g->store_mono)
+    if (texts_equal(own, g->own) && texts_equal(list, g->stored) && s->now.mono < g->store_mono)
         return;
     struct hv_job job = {.kind = HV_GATE, .definition = list != NULL ? xstrdup(list) : NULL};
     g->job = effect_job(s, OWNER_GATE, &job);

@@ -2,6 +2,7 @@
  * the results to the leader. A device that reports "off" for a running host belongs to another
  * machine, so its drill is revoked. */
 #include "agent/core/fence/fence_priv.h"
+#include "proto/base/sorted.h"
 
 #define LIST_EVERY_MS 3000
 #define LIST_PER_DEVICE_MS 20
@@ -57,14 +58,8 @@ void fence_checks_list_soon(struct fence_checks *k)
 size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
                             Skein__FenceDevice *const **ret)
 {
-    size_t low = 0, n = report != NULL ? report->n_devices : 0, high = n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(report->devices[middle]->host, host) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t n = report != NULL ? report->n_devices : 0;
+    size_t low = LOWER_BOUND(i, n, strcmp(report->devices[i]->host, host) < 0), high = low;
     while (high < n && strcmp(report->devices[high]->host, host) == 0)
         high++;
     *ret = high > low ? report->devices + low : NULL;

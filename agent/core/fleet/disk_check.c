@@ -5,6 +5,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -13,14 +14,9 @@
 #define ACCEPT_FILES "skein migrate --accept-loss destination-files"
 
 /* Messages come from other hosts, so every string in them can be absent. */
-static const char *text(const char *s)
-{
-    return s != NULL ? s : "";
-}
-
 static bool equal(const char *a, const char *b)
 {
-    return strcmp(text(a), text(b)) == 0;
+    return strcmp(or_empty(a), or_empty(b)) == 0;
 }
 
 static bool is_named(const char *list, const char *target)
@@ -37,7 +33,8 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
     if (how->mode == MIGRATE_STORAGE)
         return equal(how->disks, disk->target);
     return how->storage != MIGRATE_STORAGE_NONE && !disk->shared && !disk->read_only &&
-           !disk->shareable && (how->disks[0] == '\0' || is_named(how->disks, text(disk->target)));
+           !disk->shareable &&
+           (how->disks[0] == '\0' || is_named(how->disks, or_empty(disk->target)));
 }
 
 /* The backing files of a disk that is copied are merged into it, or stay as they are. */
@@ -45,7 +42,7 @@ bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer
                      const struct migration_choice *how)
 {
     return how->storage != MIGRATE_STORAGE_NONE && (disk->shared || disk->read_only) &&
-           !layer->shared && text(layer->path)[0] == '/' && layer->size_bytes > 0 &&
+           !layer->shared && or_empty(layer->path)[0] == '/' && layer->size_bytes > 0 &&
            layer->size_bytes <= DISK_SENT_FILE_MAX;
 }
 
@@ -83,7 +80,7 @@ Skein__DiskImage disk_describe_copy(const struct disk_move *move, const Skein__D
                                     const Skein__HostCapability *to)
 {
     Skein__DiskImage copy = *disk;
-    const char *path = disk->logical_volume != NULL ? disk->logical_volume : text(disk->path);
+    const char *path = disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
     const char *directory = disk->pool != NULL ? volume_directory(move, disk->pool, to) : NULL;
     if (directory != NULL && path[0] == '/')
         copy.path = xasprintf("%s%s", directory, strrchr(path, '/'));
@@ -110,7 +107,7 @@ bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
 
 bool disk_is_copy(const char *path, const char *copy)
 {
-    const char *name = strrchr(text(path), '/');
+    const char *name = strrchr(or_empty(path), '/');
     return name != NULL && strcmp(copy[0] == '/' ? path : name + 1, copy) == 0;
 }
 
@@ -168,8 +165,8 @@ __attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fi
     va_end(ap);
     const char *name = fit_code_name(code);
     return err_set_cause(err, code == FIT_CHECKSUM_PENDING ? ERR_UNAVAILABLE : ERR_INCOMPATIBLE,
-                         name, "%s: cannot copy disk %s of VM %s: %s", name, text(disk->target),
-                         text(move->vm->name), why);
+                         name, "%s: cannot copy disk %s of VM %s: %s", name, or_empty(disk->target),
+                         or_empty(move->vm->name), why);
 }
 
 static bool accepts(const struct disk_move *move, enum inventory_item item)
@@ -210,7 +207,7 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
                              "SECRET: secret %s (%s of VM %s) is private, so Skein cannot compare "
                              "its values, and with another value %s; make sure that both hosts "
                              "have the same value, then use --accept-loss secrets",
-                             name + 1, of, text(move->vm->name),
+                             name + 1, of, or_empty(move->vm->name),
                              move->how->mode == MIGRATE_OFFLINE
                                  ? "the VM would not start"
                                  : "the copy would get another passphrase");
@@ -296,8 +293,8 @@ static int check_mapped_path(const struct disk_move *move, const Skein__DiskImag
                       disk->path, path);
     for (size_t i = 0; i < move->vm->n_disks && strcmp(path, disk->path) != 0; i++) {
         const Skein__DiskImage *other = move->vm->disks[i];
-        _cleanup_(freep) char *there =
-            site_map_path(disk_is_copied(other, move->how) ? move->map : NULL, text(other->path));
+        _cleanup_(freep) char *there = site_map_path(
+            disk_is_copied(other, move->how) ? move->map : NULL, or_empty(other->path));
         is_taken = is_taken || (other != disk && strcmp(there, path) == 0);
         for (size_t k = 0; k < other->n_reads; k++)
             is_taken = is_taken || equal(other->reads[k]->path, path);
@@ -337,7 +334,7 @@ static int check_mapped_pools(const struct disk_move *move, struct err *err)
                              "DISK_UNSUPPORTED: disk %s of VM %s%s is in pool %s, which is mapped "
                              "to %s, but the disk is not copied; eject or detach the disk, or move "
                              "it to shared storage",
-                             target, text(move->vm->name),
+                             target, or_empty(move->vm->name),
                              at_next_start ? " (persistent definition)" : "", pool + 1, mapped);
     }
     return 0;
@@ -378,12 +375,12 @@ bool disk_must_be_saved(const struct disk_move *move, const Skein__DiskFile *fil
 int disk_check_saving(const struct disk_move *move, const Skein__HostCapability *to,
                       struct err *err)
 {
-    _cleanup_(freep) char *offer = xasprintf(DISK_SAVING_OFFER, text(move->vm->uuid));
+    _cleanup_(freep) char *offer = xasprintf(DISK_SAVING_OFFER, or_empty(move->vm->uuid));
     if (to == NULL || !hv_has(to->offers, to->n_offers, offer))
         return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "VM %s waits until %s has saved the VM's kept disk under another name",
-                   text(move->vm->name), move->to);
+                   or_empty(move->vm->name), move->to);
 }
 
 /* An incremental copy leaves the other clusters of its target as they are, so it needs a blank
@@ -418,7 +415,7 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
     return refuse(err, FIT_DISK_EXISTS, move, disk,
                   "%s already exists on %s, but is not a blank %s%s image of %" PRIu64
                   " bytes%s; delete that file, or create it again",
-                  disk->path, move->to, disk->encrypted ? "encrypted " : "", text(disk->format),
+                  disk->path, move->to, disk->encrypted ? "encrypted " : "", or_empty(disk->format),
                   disk->capacity_bytes, full ? "" : " with the same backing file");
 }
 
@@ -474,7 +471,7 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
                : refuse(err, FIT_DISK_NO_POOL, move, disk,
                         "%s has no active storage pool in the directory of %s; create a pool there "
                         "(virsh pool-create-as), or create a blank %s image of %" PRIu64 " bytes",
-                        move->to, disk->path, text(disk->format), disk->capacity_bytes);
+                        move->to, disk->path, or_empty(disk->format), disk->capacity_bytes);
 }
 
 static const char *offered_digest(const Skein__HostCapability *host, const char *path)
@@ -584,7 +581,7 @@ static struct disk_target reported_target(const struct disk_move *move, const ch
     struct disk_target target = {0};
     for (size_t i = 0; i < n_vms && target.used_by == NULL; i++)
         if (!equal(vms[i]->uuid, move->vm->uuid) && disk_uses_path(vms[i], path))
-            target.used_by = *ret_user = xasprintf("another VM, %s", text(vms[i]->name));
+            target.used_by = *ret_user = xasprintf("another VM, %s", or_empty(vms[i]->name));
     for (size_t i = 0; i < to->n_disk_files; i++)
         if (equal(to->disk_files[i]->path, path))
             target.file = to->disk_files[i];
@@ -640,7 +637,7 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
             disk = move->vm->disks[i];
     if (disk == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s; try: virsh domblklist",
-                       text(move->vm->name), move->how->disks);
+                       or_empty(move->vm->name), move->how->disks);
     for (size_t i = 0; i < host->n_storage; i++) {
         const Skein__Pool *pool = host->storage[i];
         if (!equal(pool->name, move->how->pool))
@@ -700,20 +697,20 @@ int disk_check_choice(const struct disk_move *move, const Skein__HostCapability 
         bool chosen = disk_is_copied(disk, how);
         copied += chosen;
         if (how->mode == MIGRATE_STORAGE && chosen && to != NULL &&
-            is_in_pool(text(disk->path), to, how->pool))
+            is_in_pool(or_empty(disk->path), to, how->pool))
             return err_set(err, ERR_CONFLICT, "disk %s of VM %s is already in pool %s", how->disks,
-                           text(move->vm->name), how->pool);
+                           or_empty(move->vm->name), how->pool);
         if (how->mode != MIGRATE_STORAGE && named > 0 && !chosen && disk_is_copied(disk, &all))
             return err_set_cause(err, ERR_INCOMPATIBLE, "LOCAL_DISK",
                                  "LOCAL_DISK: disk %s of VM %s is also on local storage; add it to "
                                  "--disks, or omit --disks to copy all local disks",
-                                 text(disk->target), text(move->vm->name));
+                                 or_empty(disk->target), or_empty(move->vm->name));
     }
     if (how->mode != MIGRATE_STORAGE && move->vm->n_disks > 0 && copied < named)
         return err_set(
             err, ERR_CONFLICT,
             "--disks %s must name only local, writable disks of VM %s; try: virsh domblklist",
-            how->disks, text(move->vm->name));
+            how->disks, or_empty(move->vm->name));
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/model/metrics.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -138,17 +139,9 @@ static json_t *series_json(struct series *s, int64_t size, int64_t until)
 
 static struct track *track_get(struct table *t, const char *key, int64_t minute)
 {
-    size_t lo = 0, hi = t->n;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        int order = strcmp(t->tracks[mid].key, key);
-        if (order == 0)
-            return &t->tracks[mid];
-        if (order < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
+    size_t lo = LOWER_BOUND(i, t->n, strcmp(t->tracks[i].key, key) < 0);
+    if (lo < t->n && strcmp(t->tracks[lo].key, key) == 0)
+        return &t->tracks[lo];
     ARRAY_RESERVE(t->tracks, t->cap, t->n + 1);
     memmove(&t->tracks[lo + 1], &t->tracks[lo], (t->n++ - lo) * sizeof *t->tracks);
     struct track *track = &t->tracks[lo];

@@ -5,6 +5,8 @@
 #include "agent/core/ha/protection.h"
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/metrics.h"
+#include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 /* A longer signature contains a renewed certificate, so the dictionary is out of date. */
 #define SHARED_SIGNATURE_MAX 256
@@ -268,11 +270,6 @@ static bool wants_protection(const struct reporter *r, const struct local_vm *vm
     return r->consent != NULL && is_read(vm) && find_obstacle(r, vm) == NULL;
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 char *reporter_gate_list(const struct reporter *r)
 {
     if (r->synced == NULL || (r->synced->consent != NULL && (!r->has_foreign || r->observed == 0)))
@@ -286,7 +283,7 @@ char *reporter_gate_list(const struct reporter *r)
     for (size_t i = 0; i < r->synced->n_vms; i++)
         if (r->synced->vms[i]->protect)
             uuids[n++] = r->synced->vms[i]->uuid;
-    qsort(uuids, n, sizeof *uuids, compare_strings);
+    qsort(uuids, n, sizeof *uuids, compare_texts);
     for (size_t i = 0; i < n; i++)
         if (i == 0 || strcmp(uuids[i], uuids[i - 1]) != 0)
             buf_addf(&list, "%s\n", uuids[i]);
@@ -295,11 +292,6 @@ char *reporter_gate_list(const struct reporter *r)
 }
 
 /* ---- reports ---- */
-
-static bool same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
 
 /* Fills in protect and obstacle. False while the VM waits for the start gate. */
 static bool decide_protection(const struct reporter *r, const struct step *s, struct local_vm *vm,
@@ -333,10 +325,10 @@ static bool describe(const struct reporter *r, const struct step *s, struct loca
     /* A VM that is shut off keeps the detail that it had while it ran. */
     uint64_t compared = vm->presence == HA_PRESENCE(RUNS) ? UINT64_MAX : FINGERPRINT_XML;
     bool same = record != NULL && ((record->fingerprint ^ vm->fingerprint) & compared) == 0;
-    if (same && next.protect && same_text(record->obstacle, HA_OBSTACLE_NO_SPACE) &&
+    if (same && next.protect && texts_equal(record->obstacle, HA_OBSTACLE_NO_SPACE) &&
         s->now.mono - vm->offered_at < OFFER_AGAIN_MS)
         return false;
-    if (same && record->protect == next.protect && same_text(record->obstacle, next.obstacle))
+    if (same && record->protect == next.protect && texts_equal(record->obstacle, next.obstacle))
         return false;
     bool stored = same && (record->definition != NULL || !next.protect);
     next.has_fingerprint = 1;

@@ -9,6 +9,7 @@
 #include "proto/base/failure_domain.h"
 #include "proto/base/names.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -25,14 +26,9 @@ struct site_key {
     const char *field;
 };
 
-static bool has_prefix(const char *key, const char *prefix)
-{
-    return strncmp(key, prefix, strlen(prefix)) == 0;
-}
-
 bool sites_is_setting(const char *key)
 {
-    return has_prefix(key, SITES_PREFIX) || has_prefix(key, LINKS_PREFIX);
+    return starts_with(key, SITES_PREFIX) || starts_with(key, LINKS_PREFIX);
 }
 
 static bool take_name(const char **at, char ret[SITE_NAME_MAX + 1])
@@ -67,7 +63,7 @@ static bool parse_key(const char *key, struct site_key *ret)
     *ret = (struct site_key){.field = key + strlen(SITES_PREFIX)};
     if (!take_name(&ret->field, ret->site))
         return false;
-    if (has_prefix(key, SITES_PREFIX))
+    if (starts_with(key, SITES_PREFIX))
         return strcmp(ret->field, "hosts") == 0 || strcmp(ret->field, "domains") == 0 ||
                strcmp(ret->field, "failover") == 0;
     return take_name(&ret->field, ret->other) && strcmp(ret->site, ret->other) != 0 &&
@@ -126,7 +122,7 @@ int sites_check_voters(json_t *changes, const struct view *view, const struct no
     {
         struct site_key k;
         struct site_windows windows;
-        if (!has_prefix(key, LINKS_PREFIX) || !parse_key(key, &k) ||
+        if (!starts_with(key, LINKS_PREFIX) || !parse_key(key, &k) ||
             strcmp(k.field, "windows") != 0 ||
             site_windows_parse(json_string_value(value), &windows, err) < 0)
             continue;
@@ -148,7 +144,7 @@ json_t *sites_read(const struct settings *settings)
     {
         struct site_key k;
         struct err err;
-        if (!has_prefix(key, SITES_PREFIX) ||
+        if (!starts_with(key, SITES_PREFIX) ||
             read_setting(key, json_string_value(value), &k, &err) < 0)
             continue;
         if (json_object_get(sites, k.site) == NULL)
@@ -253,7 +249,7 @@ json_t *sites_links(const struct settings *settings)
     {
         struct site_key k;
         struct err err;
-        if (!has_prefix(key, LINKS_PREFIX) ||
+        if (!starts_with(key, LINKS_PREFIX) ||
             read_setting(key, json_string_value(value), &k, &err) < 0)
             continue;
         json_t *link = sites_find_link(links, k.site, k.other);

@@ -2,6 +2,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/disk_check.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
@@ -132,15 +133,7 @@ static size_t index_find(struct snapshot_files *f, const char *key)
     if (!f->is_indexed && f->n > 1)
         qsort(f->items, f->n, sizeof *f->items, by_key);
     f->is_indexed = true;
-    size_t low = 0, high = f->n;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (strcmp(f->items[middle].key, key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, f->n, strcmp(f->items[i].key, key) < 0);
 }
 
 void snapshot_files_done(struct snapshot_files *files)

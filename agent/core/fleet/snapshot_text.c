@@ -7,6 +7,7 @@
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
+#include "proto/base/sorted.h"
 
 /* The JSON objects of this many VMs fit into the CPU's cache. */
 #define BATCH_VMS 256
@@ -74,13 +75,6 @@ json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct stat
     return w.notable;
 }
 
-/* No JSON object's text is the beginning of another's, so this is the order of canon_dump_sets().
- */
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static bool is_list_of_texts(const json_t *list)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
@@ -95,7 +89,9 @@ static void add_texts(const json_t *list, struct buf *out)
     _cleanup_(freep) const char **texts = xcalloc(n, sizeof *texts);
     for (size_t i = 0; i < n; i++)
         texts[i] = json_string_value(json_array_get(list, i));
-    qsort(texts, n, sizeof *texts, by_text);
+    /* No JSON object's text is the beginning of another's, so this is the order of
+     * canon_dump_sets(). */
+    qsort(texts, n, sizeof *texts, compare_texts);
     for (size_t i = 0; i < n; i++) {
         buf_adds(out, i > 0 ? "," : "[");
         buf_adds(out, texts[i]);

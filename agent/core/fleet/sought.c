@@ -1,6 +1,7 @@
 #include "agent/core/fleet/sought.h"
 
 #include "agent/core/base/hv_needs.h"
+#include "proto/base/sorted.h"
 
 /* Of "present@kernel:/opt/vmlinuz" or "sought@sda:/data/a.iso"; NULL: it is another need.
  * "inspect@" asks for a checksum or for the state of a copy's target. It is optional, because the
@@ -28,11 +29,6 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
     }
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 Skein__Sought *sought_gather(const struct view *view)
 {
     Skein__Sought *sought = xmalloc(sizeof *sought);
@@ -44,7 +40,7 @@ Skein__Sought *sought_gather(const struct view *view)
             for (size_t v = 0; v < host->n_vms; v++)
                 take(sought, host->vms[v], pass == 1);
         }
-    qsort(sought->paths, sought->n_paths, sizeof *sought->paths, by_text);
+    qsort(sought->paths, sought->n_paths, sizeof *sought->paths, compare_texts);
     return sought;
 }
 

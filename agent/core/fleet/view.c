@@ -5,6 +5,8 @@
 #include "agent/core/fleet/history.h"
 #include "agent/core/fleet/snapshot_text.h"
 #include "planner/core/model/profile.h"
+#include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 /* Temperatures of machines that work, in thousandths of a degree: a sensor that says 0, -3, 150 or
@@ -135,21 +137,9 @@ void view_free(struct view *view)
 /* Where name is, or where it would stand. */
 static size_t entry_place(const struct view *view, const char *name, bool *ret_found)
 {
-    size_t lo = 0, hi = view->n;
-    *ret_found = false;
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        int order = strcmp(view->entries[mid]->name, name);
-        if (order == 0) {
-            *ret_found = true;
-            return mid;
-        }
-        if (order < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+    size_t at = LOWER_BOUND(i, view->n, strcmp(view->entries[i]->name, name) < 0);
+    *ret_found = at < view->n && strcmp(view->entries[at]->name, name) == 0;
+    return at;
 }
 
 static struct entry *entry_get(struct view *view, const char *name)
@@ -165,11 +155,6 @@ static struct entry *entry_get(struct view *view, const char *name)
     e->name = xstrdup(name);
     e->host.name = e->name;
     return e;
-}
-
-static bool name_is_usable(const char *name)
-{
-    return name != NULL && name[0] != '\0';
 }
 
 /* Is a message of this stamp newer than what is there? */
@@ -370,13 +355,13 @@ void view_summary(struct view *view, const Skein__HostSummary *summary, struct m
 {
     struct moment then = {
         .mono = MAX(now.mono - age, (msec)1), .wall = now.wall - age, .clock = now.clock};
-    if (name_is_usable(summary->host))
+    if (is_nonempty(summary->host))
         summary_take(view, entry_get(view, summary->host), summary, then, false);
 }
 
 void view_capability(struct view *view, const Skein__HostCapability *capability, struct moment now)
 {
-    if (name_is_usable(capability->host))
+    if (is_nonempty(capability->host))
         capability_take(entry_get(view, capability->host), capability, now);
 }
 
@@ -415,7 +400,7 @@ static void take_vms(struct entry *e, const Skein__HostDetail *detail)
 void view_detail(struct view *view, const Skein__HostDetail *detail, struct moment now, bool own)
 {
     const Skein__HostSummary *summary = detail->summary;
-    if (summary == NULL || !name_is_usable(summary->host))
+    if (summary == NULL || !is_nonempty(summary->host))
         return;
     struct entry *e = entry_get(view, summary->host);
     summary_take(view, e, summary, now, own);
@@ -530,7 +515,7 @@ void view_recall(struct view *view, const json_t *hosts)
     view->recalled = json_array();
     json_array_foreach(json_object_get(hosts, "hosts"), i, o)
     {
-        if (name_is_usable(json_string_value(json_object_get(o, "name"))))
+        if (is_nonempty(json_string_value(json_object_get(o, "name"))))
             json_array_append(view->recalled, o);
     }
 }

@@ -1,5 +1,6 @@
 #include "agent/core/gossip/wire.h"
 
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 #include "proto/gossip.pb-c.h"
 
@@ -187,14 +188,9 @@ static int get_verdict(const Skein__GossipVerdict *v, enum gossip_kind kind,
     return 0;
 }
 
-static bool text_given(const char *text)
-{
-    return text != NULL && text[0] != '\0';
-}
-
 static int get_member(const Skein__GossipMember *m, struct gossip_item **ret, struct err *err)
 {
-    if (!text_given(m->host) || !text_given(m->address) || !m->has_incarnation)
+    if (!is_nonempty(m->host) || !is_nonempty(m->address) || !m->has_incarnation)
         return err_set(err, ERR_INVALID,
                        "a gossip member entry lacks its name, address or incarnation");
     if (m->epoch > GOSSIP_EPOCH_MAX)
@@ -215,7 +211,7 @@ static int get_member(const Skein__GossipMember *m, struct gossip_item **ret, st
 static int get_summary(Skein__GossipItem *w, struct gossip_item **ret, struct err *err)
 {
     Skein__HostSummary *s = w->summary;
-    if (!text_given(s->host) || !s->has_incarnation || !s->has_sequence)
+    if (!is_nonempty(s->host) || !s->has_incarnation || !s->has_sequence)
         return err_set(err, ERR_INVALID,
                        "a host summary lacks its host name, incarnation or sequence number");
     gossip_id id = gossip_id_of(s->host);

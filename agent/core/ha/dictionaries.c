@@ -1,5 +1,7 @@
 #include "agent/core/ha/dictionaries.h"
 
+#include "proto/base/sorted.h"
+
 static ProtobufCBinaryData *dictionary_of(const Skein__VmRecord *vm)
 {
     Skein__HostSigned *definition = vm->definition;
@@ -15,15 +17,7 @@ static int compare(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 
 static size_t position(const struct dictionaries *all, const ProtobufCBinaryData *bytes)
 {
-    size_t low = 0, high = all->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare(&all->items[middle].bytes, bytes) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, all->n, compare(&all->items[i].bytes, bytes) < 0);
 }
 
 void dictionaries_share(struct dictionaries *all, Skein__VmRecord *vm)

@@ -1,18 +1,12 @@
 /* table.c - how records are stored, indexed and queried. */
 #include "agent/core/ha/ha_priv.h"
+#include "proto/base/sorted.h"
 
 /* ---- sets of VMs ---- */
 
 static size_t set_position(const struct vm_set *set, const char *uuid, bool *ret_found)
 {
-    size_t low = 0, high = set->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(set->items[middle]->uuid, uuid) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = LOWER_BOUND(i, set->n, strcmp(set->items[i]->uuid, uuid) < 0);
     *ret_found = low < set->n && strcmp(set->items[low]->uuid, uuid) == 0;
     return low;
 }
@@ -34,15 +28,7 @@ static void set_include(struct vm_set *set, Skein__VmRecord *vm, bool included)
 
 static size_t host_position(const struct ha *ha, const char *name)
 {
-    size_t low = 0, high = ha->n_hosts;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(ha->hosts[middle]->host, name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, ha->n_hosts, strcmp(ha->hosts[i]->host, name) < 0);
 }
 
 struct ha_host *ha_find_host(const struct ha *ha, const char *name)

@@ -4,12 +4,8 @@
 #include <strings.h>
 
 #include "planner/core/model/manager.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
-
-static bool same(const char *a, const char *b)
-{
-    return a != NULL && b != NULL && strcmp(a, b) == 0;
-}
 
 /* ---- cutting it out ---- */
 
@@ -38,7 +34,7 @@ const Skein__ManagerHost *part_host(const struct node_manager *conf, const Skein
     size_t n_near = 0;
     for (size_t i = 0; i < all->n_hosts; i++) {
         const Skein__ManagerHost *h = all->hosts[i];
-        if (same(h->name, named != NULL ? named : host))
+        if (text_is(h->name, named != NULL ? named : host))
             return h;
         if (named == NULL && h->name != NULL && alike(h->name, host)) {
             near = h;
@@ -61,7 +57,7 @@ static int is_uuid(const void *uuid, const void *item)
 
 static void rename_host(char **name, const char *theirs, const char *ours)
 {
-    if (!same(*name, theirs))
+    if (!text_is(*name, theirs))
         return;
     free(*name);
     *name = xstrdup(ours);
@@ -74,7 +70,7 @@ static Skein__ManagerVm *cut_vm(const Skein__ManagerVm *whole, const char *their
     here.places = places;
     here.n_places = 0;
     for (size_t i = 0; i < whole->n_places; i++)
-        if (same(whole->places[i]->key, theirs))
+        if (text_is(whole->places[i]->key, theirs))
             places[here.n_places++] = whole->places[i];
     Skein__ManagerVm *vm = (Skein__ManagerVm *)codec_copy(&here.base);
     rename_host(&vm->host, theirs, ours);
@@ -95,7 +91,7 @@ static Skein__ManagerRule *cut_rule(const Skein__ManagerRule *whole,
         if (bsearch(whole->vms[i], part->vms, part->n_vms, sizeof *part->vms, is_uuid) != NULL)
             vms[here.n_vms++] = whole->vms[i];
     for (size_t i = 0; i < whole->n_hosts; i++)
-        here.n_hosts |= same(whole->hosts[i], theirs);
+        here.n_hosts |= text_is(whole->hosts[i], theirs);
     return here.n_vms + here.n_hosts > 0 ? (Skein__ManagerRule *)codec_copy(&here.base) : NULL;
 }
 
@@ -113,7 +109,7 @@ Skein__ManagerFacts *part_cut(const struct node_manager *conf, const Skein__Mana
     part->vms = xcalloc(all->n_vms, sizeof *part->vms);
     for (size_t i = 0; i < all->n_vms; i++) {
         const Skein__ManagerVm *vm = all->vms[i];
-        if ((same(vm->host, theirs->name) || same(vm->to, theirs->name)) && vm->vm != NULL &&
+        if ((text_is(vm->host, theirs->name) || text_is(vm->to, theirs->name)) && vm->vm != NULL &&
             vm->vm->uuid != NULL)
             part->vms[part->n_vms++] = cut_vm(vm, theirs->name, host);
     }
@@ -132,7 +128,7 @@ Skein__ManagerFacts *part_cut(const struct node_manager *conf, const Skein__Mana
 static const Skein__ManagerVm *find_vm(const Skein__ManagerFacts *facts, const char *uuid)
 {
     for (size_t i = 0; facts != NULL && i < facts->n_vms; i++)
-        if (facts->vms[i]->vm != NULL && same(facts->vms[i]->vm->uuid, uuid))
+        if (facts->vms[i]->vm != NULL && text_is(facts->vms[i]->vm->uuid, uuid))
             return facts->vms[i];
     return NULL;
 }
@@ -202,7 +198,7 @@ static char *why_wait(const struct node_conf *conf, const struct part *part,
             xasprintf(MANAGER_BUSY_BLOCKER
                       "%s is running an operation on the VM (%s); wait for the operation to finish",
                       manager, known->busy));
-    if (known == NULL || !same(known->host, conf->host))
+    if (known == NULL || !text_is(known->host, conf->host))
         return xasprintf(
             MANAGER_BUSY_BLOCKER
             "%s does not list the VM on this host; wait, or correct the manager's records",
@@ -240,7 +236,7 @@ bool part_lay_over(const struct node_conf *conf, const struct part *part, Skein_
     for (size_t i = 0; i < detail->n_vms; i++) {
         Skein__VmDetail *seen = detail->vms[i];
         const Skein__ManagerVm *known = find_vm(part->facts, seen->uuid);
-        if (known == NULL && !same(seen->manager, conf->manager.name))
+        if (known == NULL && !text_is(seen->manager, conf->manager.name))
             continue;
         has_vms = true;
         if (stranger) /* they stay refused */

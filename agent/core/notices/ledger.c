@@ -1,6 +1,7 @@
 #include "agent/core/notices/ledger.h"
 
 #include "agent/core/notices/wanted.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -13,11 +14,6 @@ struct ledger {
     json_t *since;     /* key to mono: wanted but not told since then, or the reverse */
 };
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* keys: an object's. */
 static Skein__Told *told_new(const char *receiver, uint64_t number, json_t *keys)
 {
@@ -29,7 +25,7 @@ static Skein__Told *told_new(const char *receiver, uint64_t number, json_t *keys
     t->keys = xcalloc(json_object_size(keys), sizeof *t->keys);
     for (void *at = json_object_iter(keys); at != NULL; at = json_object_iter_next(keys, at))
         t->keys[t->n_keys++] = xstrdup(json_object_iter_key(at));
-    qsort(t->keys, t->n_keys, sizeof *t->keys, by_text);
+    qsort(t->keys, t->n_keys, sizeof *t->keys, compare_texts);
     return t;
 }
 

@@ -1,5 +1,6 @@
 #include "agent/core/orders/settings.h"
 
+#include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 struct settings {
@@ -133,15 +134,7 @@ static uint64_t digest_prefix(const char *digest)
 /* The position of the prefix in the sorted list, or the one that it would have. */
 static size_t revoked_position(const Skein__Settings *m, uint64_t prefix)
 {
-    size_t low = 0, high = m->n_revoked;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (m->revoked[middle] < prefix)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, m->n_revoked, m->revoked[i] < prefix);
 }
 
 static void add_revoked(Skein__Settings *m, uint64_t prefix)

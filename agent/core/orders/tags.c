@@ -1,5 +1,6 @@
 #include "agent/core/orders/tags.h"
 
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -81,19 +82,14 @@ struct tagged {
     size_t n_local;
 };
 
-static bool is_equal(const char *text, const char *wanted)
-{
-    return text != NULL && strcmp(text, wanted) == 0;
-}
-
 static bool has_all(const struct settings *settings, const struct tagged *t,
                     const struct gate_tag *wanted, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        bool found = is_equal(tags_get(settings, t->kind, t->id, wanted[i].key), wanted[i].value);
+        bool found = text_is(tags_get(settings, t->kind, t->id, wanted[i].key), wanted[i].value);
         for (size_t k = 0; !found && k < t->n_local; k++)
-            found = is_equal(t->local[k]->key, wanted[i].key) &&
-                    is_equal(t->local[k]->value, wanted[i].value);
+            found = text_is(t->local[k]->key, wanted[i].key) &&
+                    text_is(t->local[k]->value, wanted[i].value);
         if (!found)
             return false;
     }

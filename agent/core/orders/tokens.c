@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 struct tokens {
@@ -191,11 +192,6 @@ static int judge(const Skein__Token *token, msec wall, struct err *err)
     return 0;
 }
 
-static bool is_text(const char *text, const char *wanted)
-{
-    return text != NULL && strcmp(text, wanted) == 0;
-}
-
 int tokens_judge(const struct tokens *t, const Skein__TokenUse *use, msec wall,
                  const Skein__Token **ret, struct err *err)
 {
@@ -207,9 +203,9 @@ int tokens_judge(const struct tokens *t, const Skein__TokenUse *use, msec wall,
     int rc = judge(token, wall, err);
     if (rc < 0)
         return rc;
-    if (!is_text(use->host, token->host))
+    if (!text_is(use->host, token->host))
         return err_set(err, ERR_DENIED, "the token was issued for another host");
-    if (!is_text(use->role, token->role))
+    if (!text_is(use->role, token->role))
         return err_set(err, ERR_DENIED, "the token is for the role %s", token->role);
     *ret = token;
     return 0;

@@ -1,11 +1,8 @@
 #include "agent/core/plan/origin.h"
 
-#define VM_NAMES_MAX 5
+#include "proto/base/texts.h"
 
-static const char *or_empty(const char *text)
-{
-    return text != NULL ? text : "";
-}
+#define VM_NAMES_MAX 5
 
 const Skein__PlanOrigin *plan_origin(const struct plan *p, const struct plan_move *m)
 {

@@ -1,6 +1,8 @@
 #include "agent/core/state/fence.h"
 
 #include "agent/core/state/state_priv.h"
+#include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 #define HOUR_MS 3600000
 
@@ -59,14 +61,8 @@ static void drop(Skein__FenceChange **list, size_t *n, size_t at)
 /* Returns the position of the host's first device. */
 static size_t range_of(const Skein__FenceState *f, const char *host, size_t *ret_n)
 {
-    size_t low = 0, high = f->n_verified;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(f->verified[middle]->about->host, host) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = LOWER_BOUND(i, f->n_verified, strcmp(f->verified[i]->about->host, host) < 0);
+    size_t high = low;
     while (high < f->n_verified && strcmp(f->verified[high]->about->host, host) == 0)
         high++;
     *ret_n = high - low;
@@ -285,12 +281,6 @@ int state_begin_fence_drill(struct state *st, const struct ha_command *c,
     return 0;
 }
 
-static void replace(char **field, const char *text)
-{
-    free(*field);
-    *field = text != NULL ? xstrdup(text) : NULL;
-}
-
 static int apply_to_drill(struct state *st, const Skein__FenceChange *change, const char *fencer,
                           struct err *err)
 {
@@ -300,7 +290,7 @@ static int apply_to_drill(struct state *st, const Skein__FenceChange *change, co
         return err_set(err, ERR_STALE, "the drill has ended");
     if (change->verb == FENCE_VERB(END)) {
         drill->has_ended = drill->ended = 1;
-        replace(&drill->message, change->message);
+        replace_copy(&drill->message, change->message);
         return 0;
     }
     if (change->device == NULL || (drill->fencer != NULL && strcmp(drill->fencer, fencer) != 0))
@@ -308,12 +298,12 @@ static int apply_to_drill(struct state *st, const Skein__FenceChange *change, co
     bool current = drill->device != NULL && strcmp(drill->device, change->device) == 0;
     if (change->verb == FENCE_VERB(GRANT) && drill->device == NULL) {
         revoke_device(st, drill->about->host, change->device);
-        replace(&drill->fencer, fencer);
-        replace(&drill->device, change->device);
+        replace_copy(&drill->fencer, fencer);
+        replace_copy(&drill->device, change->device);
         drill->at_ms = (uint64_t)st->last.at;
     } else if (change->verb == FENCE_VERB(VERIFY) && current) {
         verify_device(st, change, fencer);
-        replace(&drill->device, NULL);
+        replace_copy(&drill->device, NULL);
     } else {
         return err_set(err, ERR_STALE, "the drill is at another step");
     }

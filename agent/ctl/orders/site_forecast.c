@@ -4,16 +4,12 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/site_waves.h"
 #include "proto/canon.h"
-
-static json_t *number_or_null(int64_t value)
-{
-    return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
-}
+#include "proto/json_write.h"
 
 static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
 {
-    return json_pack("{s:o, s:o, s:o}", "mib", number_or_null(mib), "ms", number_or_null(ms),
-                     "downtime_ms", number_or_null(downtime_ms));
+    return json_pack("{s:o, s:o, s:o}", "mib", json_quantity(mib), "ms", json_quantity(ms),
+                     "downtime_ms", json_quantity(downtime_ms));
 }
 
 /* The sums of the VMs that move, or have moved. key: "predicted" or "measured". */

@@ -8,6 +8,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
@@ -130,14 +131,6 @@ enum coverage {
     OTHER_ACTIONS,    /* for example, a shutdown that another user's drain has ordered */
 };
 
-static bool is_listed(const char *const *hosts, size_t n, const char *host)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(hosts[i], host) == 0)
-            return true;
-    return false;
-}
-
 static enum coverage coverage_of(const json_t *doc, const char *side, const char *const *hosts,
                                  size_t n_hosts)
 {
@@ -150,7 +143,7 @@ static enum coverage coverage_of(const json_t *doc, const char *side, const char
         const json_t *actions = json_object_get(json_array_get(steps, i), "actions");
         for (size_t k = 0; k < json_array_size(actions); k++) {
             const json_t *action = json_array_get(actions, k);
-            if (is_listed(hosts, n_hosts, text_or(action, side, text_or(action, "host", ""))))
+            if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_or(action, "host", ""))))
                 continue;
             if (!text_is_move(action) && strcmp(text_or(action, "type", ""), "wake") != 0)
                 return OTHER_ACTIONS;

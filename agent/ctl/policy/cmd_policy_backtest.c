@@ -7,6 +7,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "proto/base/sorted.h"
 #include "tls/pki/file.h"
 
 #define SAMPLES_MAX ((size_t)64 << 10) /* of a PlanetLab file; the real ones have about 1 KiB */
@@ -30,11 +31,6 @@ static void names_done(struct names *names)
     free(names->items);
 }
 
-static int by_bytes(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Files of the folder, those that end so, in the byte order of their names. */
 static int list_files(const char *dir, const char *ending, struct names *ret, struct err *err)
 {
@@ -52,7 +48,7 @@ static int list_files(const char *dir, const char *ending, struct names *ret, st
     closedir(d);
     if (ret->n == 0)
         return err_set(err, ERR_NOT_FOUND, "%s contains no file named NAME%s", dir, ending);
-    qsort(ret->items, ret->n, sizeof *ret->items, by_bytes);
+    qsort(ret->items, ret->n, sizeof *ret->items, compare_texts);
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "agent/ctl/report/bundle_logs.h"
 #include "agent/ctl/report/report_html.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 
 #define RECORDS 1000 /* of the audit, the newest: the store gives no more at once */
@@ -140,11 +141,6 @@ static void add_moment(struct moments *m, const json_t *o, const char *key, cons
     m->items[m->n++] = xasprintf("%s: %s", text_at(o, key), what);
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Times are written alike, so that their order is that of the lines. */
 static void form_moments(FILE *f, const json_t *report)
 {
@@ -166,7 +162,7 @@ static void form_moments(FILE *f, const json_t *report)
         add_moment(&m, o, "ended_at", "%s: %s", vm, text_or(o, "state", "?"));
     }
     if (m.n > 0)
-        qsort(m.items, m.n, sizeof *m.items, by_text);
+        qsort(m.items, m.n, sizeof *m.items, compare_texts);
     add_moment(&m, report, "ended_at", "the plan ended: %s", text_or(report, "state", "?"));
     for (i = 0; i < m.n; i++) {
         fprintf(f, "- %s\n", m.items[i]);

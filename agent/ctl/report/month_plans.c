@@ -5,15 +5,11 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 /* ---- counting ---- */
-
-static void count(json_t *counts, const char *key)
-{
-    json_int_t n = json_integer_value(json_object_get(counts, key));
-    json_object_set_new(counts, key, json_integer(n + 1));
-}
 
 struct figures {
     int64_t *items;
@@ -28,17 +24,11 @@ static void add(struct figures *f, int64_t value)
     f->items[f->n++] = value;
 }
 
-static int by_value(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static json_t *median(struct figures *f)
 {
     if (f->n == 0)
         return json_null();
-    qsort(f->items, f->n, sizeof *f->items, by_value);
+    qsort(f->items, f->n, sizeof *f->items, compare_int64);
     return json_integer(f->items[(f->n - 1) / 2]);
 }
 
@@ -81,9 +71,9 @@ static void add_move(struct totals *m, const json_t *move)
     m->moves++;
     m->ended += has_ended(move);
     m->succeeded += succeeded;
-    count(m->outcomes, state);
+    json_count_up(m->outcomes, state);
     if (text_at(move, "failure.kind") != NULL)
-        count(m->failures, text_at(move, "failure.kind"));
+        json_count_up(m->failures, text_at(move, "failure.kind"));
     if (number_at(move, "transferred_mib") != QUANTITY_UNKNOWN)
         m->mib = sat_add(m->mib, number_at(move, "transferred_mib"));
     if (!succeeded)
@@ -185,9 +175,9 @@ static json_t *reasons_of(const json_t *actions)
         json_t *like = json_pack("{s:s, s:s?, s:i}", "class", text_or(a, "class", "?"), "policy",
                                  text_at(a, "policy"), "succeeded", 0);
         json_t *reason = entry_like(list, like, "class", "policy");
-        count(reason, "moves");
+        json_count_up(reason, "moves");
         if (has_state(a, "SUCCEEDED"))
-            count(reason, "succeeded");
+            json_count_up(reason, "succeeded");
     }
     sort(list, most_first);
     return list;
@@ -202,7 +192,7 @@ static json_t *causes_of(const json_t *actions)
         if (text_at(a, "failure.kind") == NULL)
             continue;
         json_t *cause = entry_like(list, json_copy(json_object_get(a, "failure")), "kind", "cause");
-        count(cause, "moves");
+        json_count_up(cause, "moves");
         json_object_set(cause, "last", a);
     }
     sort(list, most_first);
@@ -255,8 +245,8 @@ json_t *month_plans(const char *month, const json_t *reports)
     const json_t *report, *move;
     json_array_foreach(reports, i, report)
     {
-        count(m.states, text_or(report, "state", "?"));
-        count(m.classes, text_or(report, "class", "?"));
+        json_count_up(m.states, text_or(report, "state", "?"));
+        json_count_up(m.classes, text_or(report, "class", "?"));
         json_array_foreach(json_object_get(report, "moves"), k, move)
         {
             add_move(&m, move);

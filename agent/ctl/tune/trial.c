@@ -8,6 +8,7 @@
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define LOOK_MS 250                 /* hosts tell progress every second: none of it is missed */
 #define SEEN_WITHIN_MS 20000        /* for the planner's list of VMs to follow a move */
@@ -35,11 +36,6 @@ static void trip_done(struct trip *trip)
     json_decref(trip->doc);
 }
 
-static bool is(const json_t *doc, const char *path, const char *text)
-{
-    return strcmp(text_or(doc, path, ""), text) == 0;
-}
-
 static void say(const char *what, const char *text)
 {
     _cleanup_(freep) char *tidy = xstrdup(text);
@@ -65,11 +61,12 @@ int trial_check_plan(const json_t *doc, const char *id, const char *uuid, const 
     const json_t *actions = json_at(json_array_get(steps, 0), "actions");
     const json_t *action = json_array_get(actions, 0);
     if (!json_is_object(body) || plan_body_digest(body, digest, err) < 0 ||
-        !is(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
+        !has_text(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
         return err_set(err, ERR_CONFLICT, "the content of plan %s does not match its stated digest",
                        id);
     if (json_array_size(steps) != 1 || json_array_size(actions) != 1 ||
-        !is(action, "type", "migrate") || !is(action, "uuid", uuid) || !is(action, "to", to))
+        !has_text(action, "type", "migrate") || !has_text(action, "uuid", uuid) ||
+        !has_text(action, "to", to))
         return err_set(err, ERR_CONFLICT,
                        "plan %s contains actions other than the requested migration", id);
     if (asked != NULL && (migration_read(json_at(action, "parameters"), "plan", &how, err) < 0 ||
@@ -188,7 +185,7 @@ static void steer(struct trip *trip)
     bool unwanted = trip->outward && (tuning_over(trip->t) != NULL || trip->refusal.code != ERR_OK);
     if (unwanted && !trip->cancelled) {
         cancel(trip);
-    } else if (!unwanted && is(trip->doc, "state", "PENDING_APPROVAL")) {
+    } else if (!unwanted && has_text(trip->doc, "state", "PENDING_APPROVAL")) {
         get_approval(trip);
     } else if (!unwanted && !trip->told && text_at(trip->doc, "gate.message") != NULL) {
         trip->told = true; /* a freeze, a window */
@@ -272,7 +269,8 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
         *err = trip.refusal;
         return err_wrap(err, "cannot approve the plan");
     }
-    if (is(trial, "state", "SUCCEEDED") || is(trial, "state", "FAILED") || trip.cancelled)
+    if (has_text(trial, "state", "SUCCEEDED") || has_text(trial, "state", "FAILED") ||
+        trip.cancelled)
         return 0;
     _cleanup_(freep) char *state = text_state_of(trip.doc);
     return err_set(err, ERR_CANCELLED, "plan %s ended as %s", trip.id, state);
@@ -293,10 +291,11 @@ static char *find_vm(const struct tuning *t, const char *expected, struct err *e
             rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
         if (rc == 0)
             rc = vm_find(json_object_get(list, "vms"), t->uuid, &vm, err);
-        if (rc == 0 && !is(vm, "state", "running"))
+        if (rc == 0 && !has_text(vm, "state", "running"))
             rc = err_set(err, ERR_CONFLICT, "the VM is %s on %s", text_or(vm, "state", "?"),
                          text_or(vm, "host", "?"));
-        if (rc == 0 && (expected == NULL || is(vm, "host", expected) || waited > SEEN_WITHIN_MS))
+        if (rc == 0 &&
+            (expected == NULL || has_text(vm, "host", expected) || waited > SEEN_WITHIN_MS))
             return xstrdup(text_or(vm, "host", "?"));
         if (rc < 0 && waited > (follow_may_pass(err) ? AGENT_AWAY_MS : SEEN_WITHIN_MS))
             return NULL;
@@ -311,10 +310,11 @@ static int try_home(const struct tuning *t, const json_t *rolled_back,
     int rc = rolled_back != NULL ? ask_rollback(&trip, rolled_back, err) : ask_move(&trip, err);
     if (rc < 0 || (rc = follow(&trip, err)) < 0)
         return rc;
-    if (is(trip.doc, "state", "SUCCEEDED"))
+    if (has_text(trip.doc, "state", "SUCCEEDED"))
         return 1;
     _cleanup_(freep) char *state = text_state_of(trip.doc);
-    bool by_people = is(trip.doc, "state", "REJECTED") || is(trip.doc, "state", "CANCELLED");
+    bool by_people =
+        has_text(trip.doc, "state", "REJECTED") || has_text(trip.doc, "state", "CANCELLED");
     err_set(err, by_people ? ERR_CANCELLED : ERR_CONFLICT, "plan %s ended as %s", trip.id, state);
     return by_people ? -ERR_CANCELLED : 0;
 }
@@ -322,7 +322,7 @@ static int try_home(const struct tuning *t, const json_t *rolled_back,
 int trial_go_home(const struct tuning *t, const json_t *trial, const struct migration_choice *how,
                   struct err *err)
 {
-    bool moved = is(trial, "state", "SUCCEEDED");
+    bool moved = has_text(trial, "state", "SUCCEEDED");
     struct migration_choice again = *how; /* which has worked, if the planner's choice does not */
     const char *expected = moved ? text_at(trial, "to") : t->home;
     again.deadline_s = 0;

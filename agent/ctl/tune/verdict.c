@@ -3,7 +3,9 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/way.h"
 #include "proto/base/shell.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define VIRSH "virsh metadata %s https://skein.dev/domain/1 --key skein --live --config"
 
@@ -22,11 +24,6 @@ const struct goal *goal_find(const char *word)
     return NULL;
 }
 
-static bool is(const json_t *o, const char *key, const char *text)
-{
-    return strcmp(text_or(o, key, ""), text) == 0;
-}
-
 static int64_t figure_of(const json_t *trial, const char *key)
 {
     int64_t throttled = number_at(trial, "throttled_ms"), took = number_at(trial, "duration_ms"),
@@ -39,12 +36,6 @@ static int64_t figure_of(const json_t *trial, const char *key)
     return number_at(trial, key);
 }
 
-static int by_value(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static json_t *median(const json_t *trials, const char *key)
 {
     _cleanup_(freep) int64_t *values = xcalloc(json_array_size(trials) + 1, sizeof *values);
@@ -52,10 +43,10 @@ static json_t *median(const json_t *trials, const char *key)
     size_t i, n = 0;
     json_array_foreach(trials, i, trial)
     {
-        if (is(trial, "state", "SUCCEEDED") && figure_of(trial, key) >= 0)
+        if (has_text(trial, "state", "SUCCEEDED") && figure_of(trial, key) >= 0)
             values[n++] = figure_of(trial, key);
     }
-    qsort(values, n, sizeof *values, by_value);
+    qsort(values, n, sizeof *values, compare_int64);
     return n == 0 ? json_null() : json_integer(sat_add(values[(n - 1) / 2], values[n / 2]) / 2);
 }
 
@@ -69,7 +60,7 @@ static json_t *way_json(const char *way, const json_t *trials)
     int succeeded = 0;
     json_array_foreach(trials, i, trial)
     {
-        if (is(trial, "state", "SUCCEEDED"))
+        if (has_text(trial, "state", "SUCCEEDED"))
             succeeded++;
         else
             message = text_or(trial, "message", text_at(trial, "state"));
@@ -90,7 +81,7 @@ static json_t *ways_of(const json_t *trials)
     json_array_foreach(trials, i, item)
     {
         way = text_or(item, "way", "?");
-        if (is(item, "state", "CANCELLED"))
+        if (has_text(item, "state", "CANCELLED"))
             continue;
         if (json_object_get(by_way, way) == NULL)
             json_object_set_new(by_way, way, json_array());
@@ -111,7 +102,7 @@ static const char *best_of(const json_t *ways, const char *key)
     {
         if (number_at(way, "succeeded") < number_at(way, "moves") || number_at(way, key) < 0)
             continue;
-        if (is(way, "way", VERDICT_ORDINARY))
+        if (has_text(way, "way", VERDICT_ORDINARY))
             ordinary = way;
         if (best == NULL || number_at(way, key) < number_at(best, key))
             best = way;

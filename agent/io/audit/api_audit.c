@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "agent/io/base/background.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/signed/checkpoint.h"

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/process.h"
 #include "proto/base/util.h"
 

@@ -14,6 +14,8 @@
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/base/names.h"
+#include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -76,11 +78,6 @@ static void *own(struct effective *e, void *memory)
 static void *field_at(struct effective *e, size_t offset)
 {
     return (char *)&e->config + offset;
-}
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 static const struct shared *shared_of(const char *key)
@@ -229,11 +226,6 @@ static void show(struct effective *e, const char *key, json_t *value, const char
                                               "source", source, "secret", secret));
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static char *sorted_list(struct effective *e, const struct key *k)
 {
     size_t n = *(size_t *)field_at(e, k->count_offset);
@@ -241,7 +233,7 @@ static char *sorted_list(struct effective *e, const struct key *k)
     struct buf text = {0};
     for (size_t i = 0; i < n; i++)
         items[i] = (*(char ***)field_at(e, k->offset))[i];
-    qsort(items, n, sizeof *items, by_text);
+    qsort(items, n, sizeof *items, compare_texts);
     for (size_t i = 0; i < n; i++)
         buf_addf(&text, "%s%s", i > 0 ? "," : "", items[i]);
     return buf_take(&text);

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <strings.h>
 
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define DIGITS "0123456789"
@@ -20,17 +21,12 @@ struct scanner {
     int depth, keys;
 };
 
-static bool begins(const char *p, const char *prefix)
-{
-    return strncmp(p, prefix, strlen(prefix)) == 0;
-}
-
 /* The length of the blank or comment at p, or 0. */
 static size_t gap_length(const char *p)
 {
-    if (*p == '#' || begins(p, "//"))
+    if (*p == '#' || starts_with(p, "//"))
         return strcspn(p, "\n");
-    if (!begins(p, "/*"))
+    if (!starts_with(p, "/*"))
         return isspace((unsigned char)*p) ? 1 : 0;
     const char *end = strstr(p + 2, "*/");
     return end != NULL ? (size_t)(end + 2 - p) : strlen(p);
@@ -61,8 +57,8 @@ static void add_number(struct buf *out, const char *p, size_t len)
 /* Is the token at p followed by "=" or ":"? */
 static bool is_key(const char *p, size_t len)
 {
-    for (p += len; gap_length(p) > 0 || begins(p, NO_BREAK_SPACE);)
-        p += begins(p, NO_BREAK_SPACE) ? strlen(NO_BREAK_SPACE) : gap_length(p);
+    for (p += len; gap_length(p) > 0 || starts_with(p, NO_BREAK_SPACE);)
+        p += starts_with(p, NO_BREAK_SPACE) ? strlen(NO_BREAK_SPACE) : gap_length(p);
     return *p == '=' || *p == ':';
 }
 
@@ -75,13 +71,14 @@ static bool is_boolean(const char *p, size_t len)
 /* NULL if the token at p is not a known mistake. */
 static const char *mistake_at(const struct scanner *s, const char *p, size_t len)
 {
-    if (begins(p, "\xe2\x80\x9c") || begins(p, "\xe2\x80\x9d") || begins(p, "\xe2\x80\x9e") ||
-        *p == '\'')
+    if (starts_with(p, "\xe2\x80\x9c") || starts_with(p, "\xe2\x80\x9d") ||
+        starts_with(p, "\xe2\x80\x9e") || *p == '\'')
         return "strings need straight double quotes (\")";
     if (isdigit((unsigned char)*p) && s->previous == '=' && p[len] == ',' &&
         isdigit((unsigned char)p[len + 1]))
         return "write decimals with a point, and no separators";
-    if (*p == '"' && s->previous == '"' && begins(s->key, "voters")) /* libconfig would join them */
+    if (*p == '"' && s->previous == '"' &&
+        starts_with(s->key, "voters")) /* libconfig would join them */
         return "a comma is missing between two voters";
     bool is_word = isalpha((unsigned char)*p),
          starts_value = s->previous != '\0' && strchr("=:[(", s->previous) != NULL;
@@ -116,7 +113,7 @@ int config_prepare_text(const char *text, const char *path, char **ret, struct e
     struct scanner s = {.key = ""};
     size_t len;
     for (const char *p = text; *p != '\0'; p += len) {
-        if (begins(p, NO_BREAK_SPACE)) {
+        if (starts_with(p, NO_BREAK_SPACE)) {
             len = strlen(NO_BREAK_SPACE);
             buf_adds(&s.out, " ");
             continue;

@@ -4,6 +4,7 @@
 
 #include "agent/io/consensus/consensus_impl.h"
 #include "agent/io/consensus/raft_wire.h"
+#include "proto/base/sorted.h"
 
 #define ELECTION_TIMEOUT_MS 1000
 
@@ -19,11 +20,6 @@
 #define LOG_BYTES_MIN ((size_t)64 << 10)
 #define LOG_SHARE_OF_STATE 4 /* the log may grow to a quarter of the state's size */
 #define LARGE_TRAILING_MIN 4
-
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
 
 static int check_voter(const char *name, struct err *err)
 {
@@ -44,7 +40,7 @@ static int copy_voters(struct consensus *c, const struct consensus_conf *conf, s
             return rv;
         c->voters[i] = xstrdup(conf->voters[i]);
     }
-    qsort(c->voters, conf->n_voters, sizeof c->voters[0], compare_names);
+    qsort(c->voters, conf->n_voters, sizeof c->voters[0], compare_texts);
     c->self = conf->n_voters;
     for (size_t i = 0; i < conf->n_voters; i++) {
         if (i > 0 && strcmp(c->voters[i], c->voters[i - 1]) == 0)

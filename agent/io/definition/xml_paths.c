@@ -4,6 +4,7 @@
 
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/texts.h"
 
 static void add_file(struct vm_needs *n, const char *kind, const char *of, char *path,
                      const char *below)
@@ -15,11 +16,6 @@ static void add_file(struct vm_needs *n, const char *kind, const char *of, char 
     n->files = xrealloc(n->files, n->n_files + 1, sizeof *n->files);
     n->files[n->n_files++] =
         (struct need_file){xstrdup(kind), xstrdup(of), path, below != NULL ? xstrdup(below) : NULL};
-}
-
-static bool begins(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
 }
 
 /* Every host has it, or libvirt makes it for each life of a VM (".../domain-7-web1/"). */
@@ -38,7 +34,7 @@ static bool is_everywhere(const char *path)
         if (strcmp(path, usual[i]) == 0)
             return true;
     return (own != NULL && isdigit((unsigned char)own[strlen("/domain-")])) ||
-           begins(path, "/run/libvirt/") || begins(path, "/var/run/libvirt/");
+           starts_with(path, "/run/libvirt/") || starts_with(path, "/var/run/libvirt/");
 }
 
 /* A folder, a socket, a device or a program. Takes path. */
@@ -172,7 +168,7 @@ static void read_variables(struct vm_needs *n, node_t os)
     _cleanup_(freep) char *loader = xml_clean_content(xml_child(os, "loader"));
     char *template = xml_clean_attr(nvram, "template");
     char *path = source != NULL ? xml_clean_attr(source, "file") : xml_clean_content(nvram);
-    if (template != NULL || loader == NULL || begins(loader, "/usr/share/"))
+    if (template != NULL || loader == NULL || starts_with(loader, "/usr/share/"))
         add_folder_of(n, "nvram", path);
     else
         add_place(n, "nvram", path);
@@ -199,11 +195,12 @@ static void read_option(struct vm_needs *n, char *value)
 {
     for (const char *part; (part = strsep(&value, ",")) != NULL;) {
         const char *path = strchr(part, '/');
-        if (begins(part, "file=/") || begins(part, "romfile=/"))
+        if (starts_with(part, "file=/") || starts_with(part, "romfile=/"))
             add_file(n, "file", "option", xstrdup(path), NULL);
-        else if (begins(part, "evdev=/") || begins(part, "script=/"))
+        else if (starts_with(part, "evdev=/") || starts_with(part, "script=/"))
             add_place(n, "option", xstrdup(path));
-        else if (begins(part, "path=/") || begins(part, "logfile=/") || begins(part, "unix:/"))
+        else if (starts_with(part, "path=/") || starts_with(part, "logfile=/") ||
+                 starts_with(part, "unix:/"))
             add_folder_of(n, "option", xstrdup(path));
     }
 }

@@ -7,6 +7,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/hash.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 static void set_child(xmlNode *root, const char *name, const char *text)
 {
@@ -81,12 +82,6 @@ static int complete(const char *text, const char *uuid, char **ret, struct err *
     return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "domain: the XML cannot be written");
 }
 
-static void put_text(json_t *o, const char *key, const char *text)
-{
-    if (text != NULL && text[0] != '\0')
-        json_object_set_new(o, key, json_string(text));
-}
-
 static void append(json_t *o, const char *key, const char *text)
 {
     if (json_object_get(o, key) == NULL)
@@ -111,12 +106,13 @@ static json_t *request_of(const struct domain_xml *d, const struct vm_needs *nee
     json_t *tags = json_object();
     json_t *o = json_pack("{s:I, s:I, s:o}", "vcpus", (json_int_t)vm->vcpus, "memory_mib",
                           (json_int_t)vm->memory_mib, "tags", tags);
-    put_text(o, "name", vm->name);
-    put_text(o, "uuid", vm->uuid);
-    put_text(o, "owner", vm->owner);
-    put_text(o, "arch", caps_run("x86_64", vm->arch) ? "x86_64" : vm->arch); /* also runs i686 */
-    put_text(o, "machine", vm->machine);
-    put_text(o, "cpu_model", vm->cpu_model);
+    json_put_text(o, "name", vm->name);
+    json_put_text(o, "uuid", vm->uuid);
+    json_put_text(o, "owner", vm->owner);
+    json_put_text(o, "arch",
+                  caps_run("x86_64", vm->arch) ? "x86_64" : vm->arch); /* also runs i686 */
+    json_put_text(o, "machine", vm->machine);
+    json_put_text(o, "cpu_model", vm->cpu_model);
     if (vm->has_hugepages_kib)
         json_object_set_new(o, "hugepages_kib", json_integer(vm->hugepages_kib));
     for (size_t i = 0; i < vm->n_tags; i++)
@@ -144,7 +140,7 @@ int xml_placement_read(const char *text, const char *uuid, json_t **ret, struct 
     *ret = json_pack("{s:o, s:s}", "request", request_of(&d, &needs), "definition", definition);
     if (*ret == NULL)
         return err_set(err, ERR_INVALID, "domain: the XML is not valid UTF-8");
-    put_text(*ret, "warning", d.warning);
+    json_put_text(*ret, "warning", d.warning);
     for (size_t i = 0; i < d.vm->n_devices; i++)
         if (strncmp(d.vm->devices[i]->type, "hostdev", strlen("hostdev")) == 0)
             append(*ret, "host_devices", d.vm->devices[i]->type);

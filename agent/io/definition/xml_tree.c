@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 
@@ -213,15 +214,10 @@ void strings_add(char ***items, size_t *n, const char *text)
     (*items)[(*n)++] = xstrdup(text);
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 void strings_sort(char **items, size_t n)
 {
     if (n > 1)
-        qsort(items, n, sizeof *items, compare_strings);
+        qsort(items, n, sizeof *items, compare_texts);
 }
 
 void xml_add_attr(char ***items, size_t *n, node_t node, const char *name)

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/installed.h"
 #include "proto/base/log.h"
 #include "proto/base/process.h"

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "proto/base/hash.h"
+#include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -38,11 +40,6 @@ __attribute__((format(printf, 3, 4))) static void read_line(char *ret, size_t si
     while (n > 0 && isspace((unsigned char)ret[n - 1]))
         ret[--n] = '\0';
     memmove(ret, ret + MIN(blank, n), n - MIN(blank, n) + 1);
-}
-
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
 }
 
 /* ---- a disk ---- */
@@ -162,11 +159,6 @@ struct slaves {
 };
 
 static void identify(const char *sysfs, const char *name, int depth, struct device *ret);
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 static void slaves_done(struct slaves *s)
 {

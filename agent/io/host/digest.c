@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/clock.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
 

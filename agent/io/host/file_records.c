@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/host/device.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"

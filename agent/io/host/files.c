@@ -17,6 +17,7 @@
 #include "agent/io/host/image.h"
 #include "agent/io/host/probe.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -125,11 +126,6 @@ static void look_in(struct search *s, const char *const *folders, size_t n)
             look(s, folders[i], st.st_dev, 0);
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static const char *const of_packages[] = {"/usr/share/OVMF",
                                           "/usr/share/AAVMF",
                                           "/usr/share/ovmf",
@@ -180,7 +176,7 @@ char **files_list(const char *mounts, char *const *more, size_t n_more, size_t *
     s.most = MIN(s.n + OTHERS_MAX, (size_t)FILES_MAX);
     look_in(&s, of_people, ARRAY_SIZE(of_people));
     look_in(&s, (const char *const *)more, n_more);
-    qsort(s.found, s.n, sizeof *s.found, by_text);
+    qsort(s.found, s.n, sizeof *s.found, compare_texts);
     *ret_n = s.n;
     return s.found;
 }

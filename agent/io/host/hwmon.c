@@ -7,7 +7,7 @@
 #include <sensors/sensors.h>
 #include <stdio.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 

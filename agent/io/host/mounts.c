@@ -6,8 +6,8 @@
 #include <sys/statfs.h>
 #include <time.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/host/probe.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 

@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 struct reading {

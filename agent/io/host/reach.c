@@ -10,7 +10,7 @@
 
 #include <linux/errqueue.h> /* wants time.h */
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/util.h"
 

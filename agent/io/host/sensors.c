@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "agent/core/sensors/steady.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/host/patient.h"
 #include "agent/io/host/rapl.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 #define POWERCAP "/sys/class/powercap"

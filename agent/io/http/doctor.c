@@ -11,7 +11,6 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
@@ -20,6 +19,7 @@
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/pki.h"

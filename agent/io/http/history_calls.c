@@ -5,6 +5,7 @@
 #include "agent/io/base/background.h"
 #include "agent/io/http/api_history.h"
 #include "agent/io/http/query.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 
 #define PATH "/v1/history"
@@ -75,11 +76,6 @@ static json_t *refusal(const struct err *err)
     return json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err->code), "message", err->msg);
 }
 
-static int by_time(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static json_t *oldest_first(json_t *points)
 {
     _cleanup_(freep) const char **times = xcalloc(json_object_size(points) + 1, sizeof *times);
@@ -87,7 +83,7 @@ static json_t *oldest_first(json_t *points)
     const char *at;
     size_t n = 0;
     json_object_foreach(points, at, point) times[n++] = at;
-    qsort(times, n, sizeof *times, by_time);
+    qsort(times, n, sizeof *times, compare_texts);
     for (size_t i = 0; i < n; i++)
         json_array_append(list, json_object_get(points, times[i]));
     return list;

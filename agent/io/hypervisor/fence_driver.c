@@ -8,6 +8,7 @@
 #include "agent/io/base/command_run.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/installed.h"
+#include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/fence.pb-c.h"
@@ -67,11 +68,6 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
     }
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static Skein__FenceReport *list(const char *directory)
 {
     Skein__FenceReport *report = xmalloc(sizeof *report);
@@ -94,7 +90,7 @@ static Skein__FenceReport *list(const char *directory)
     }
     closedir(dir);
     if (n > 0)
-        qsort(hosts, n, sizeof *hosts, compare_names);
+        qsort(hosts, n, sizeof *hosts, compare_texts);
     for (size_t i = 0; i < n; i++) {
         list_host(directory, hosts[i], report, &cap);
         free(hosts[i]);

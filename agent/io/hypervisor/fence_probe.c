@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/host/reach.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "tls/transport/knock.h"
 

@@ -3,8 +3,8 @@
 #include <arpa/inet.h>
 #include <pthread.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/base/command_run.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 

@@ -1,7 +1,7 @@
 /* none.c - the hypervisor of a witness: a host that votes and fences, but runs no VMs. */
 #include "agent/io/hypervisor/none.h"
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 static int none_open(const struct hypervisor_conf *conf, const char *rest _unused_,

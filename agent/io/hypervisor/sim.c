@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 #include "proto/frame.h"

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "agent/core/notices/forms.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/webhook.h"
+#include "proto/base/clock.h"
 #include "proto/base/file_read.h"
 
 #define PASSWORD_MAX 1024

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "agent/io/base/background.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/base/command_run.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/integrations/webhook.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"

@@ -9,6 +9,7 @@
 #include "agent/io/integrations/rest.h"
 #include "agent/io/integrations/webhook.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define QUERIES_MAX 32 /* each can occupy a thread */
@@ -20,11 +21,6 @@
 #define ANSWER_MAX (8U << 20) /* bytes; enough for one series for each of 20,000 VMs */
 
 /* ---- settings ---- */
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 bool prometheus_is_setting(const char *key)
 {

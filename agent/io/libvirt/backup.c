@@ -1,12 +1,12 @@
 #include "agent/io/libvirt/backup.h"
 
 #include "agent/core/base/hv_needs.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_backup.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/readers.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/fit.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 

@@ -6,15 +6,11 @@
 #include "agent/io/host/reach.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/site_move.h"
+#include "proto/base/sorted.h"
 
 /* ms for its guest to accept a connection: a second try of TCP's is within it, and the other host
  * waits for our answer for twice as long */
 #define ANSWER_PATIENCE 1500
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 static void add_address(struct baseline *b, const virDomainInterface *card)
 {

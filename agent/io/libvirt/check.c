@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
@@ -14,6 +13,7 @@
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/storage_rule.h"
+#include "proto/base/clock.h"
 #include "proto/codec.h"
 #include "tls/pki/pki.h"
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/disk_check.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/host/image.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
@@ -11,6 +10,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/clock.h"
 
 /* ---- pools ---- */
 

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
@@ -14,6 +13,7 @@
 #include "agent/io/libvirt/kept_disks.h"
 #include "planner/core/constraints/needs.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 
 #define CREATION_ATTEMPTS 40 /* each failure takes some milliseconds */

@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/host/unapplied_edits.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/state.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "tls/pki/file.h"
 

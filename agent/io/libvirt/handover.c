@@ -1,8 +1,8 @@
 #include "agent/io/libvirt/handover.h"
 
 #include "agent/core/base/handover.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/libvirt/rbd.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 
 static int connect_peer(struct libvirt *lv, const struct hv_move *move, enum libvirt_peer_use use,

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 

@@ -8,7 +8,6 @@
 
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/orders/leftover_release.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/image.h"
@@ -16,6 +15,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/kept_disks.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"

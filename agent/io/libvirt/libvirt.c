@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/definition.h"
 #include "agent/io/libvirt/handover.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 
 #define KEEPALIVE_INTERVAL 2 /* seconds; of a silent libvirtd we know after 2 * (3 + 1) */

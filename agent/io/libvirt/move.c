@@ -10,7 +10,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/handover.h"
 #include "agent/io/libvirt/host.h"
@@ -18,6 +17,7 @@
 #include "agent/io/libvirt/site_link.h"
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 

@@ -9,7 +9,6 @@
 #include <time.h>
 
 #include "agent/core/base/hv_needs.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/cpu_rate.h"
 #include "agent/io/host/host_load.h"
@@ -24,8 +23,10 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
 #include "agent/io/libvirt/vm_load.h"
+#include "proto/base/clock.h"
 #include "proto/base/hash.h"
 #include "proto/base/log.h"
+#include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 
@@ -177,17 +178,9 @@ void libvirt_forget(struct libvirt *lv, const char *uuid, bool leaves)
 
 static struct known *known_find(struct observer *o, const char *uuid, bool add)
 {
-    size_t low = 0, high = o->n_vms;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        int order = strcmp(o->vms[mid].uuid, uuid);
-        if (order == 0)
-            return &o->vms[mid];
-        if (order < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
+    size_t low = LOWER_BOUND(i, o->n_vms, strcmp(o->vms[i].uuid, uuid) < 0);
+    if (low < o->n_vms && strcmp(o->vms[low].uuid, uuid) == 0)
+        return &o->vms[low];
     if (!add)
         return NULL;
     ARRAY_RESERVE(o->vms, o->cap_vms, o->n_vms + 1);

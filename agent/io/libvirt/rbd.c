@@ -4,10 +4,10 @@
 #include <netdb.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/base/command_run.h"
 #include "agent/io/definition/xml_rbd.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"

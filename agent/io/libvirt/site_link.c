@@ -1,10 +1,10 @@
 #include "agent/io/libvirt/site_link.h"
 
 #include "agent/core/fleet/disk_check.h"
-#include "agent/io/base/clock.h"
 #include "agent/io/host/shaper.h"
 #include "agent/io/libvirt/host.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 
 #define RESTORE_INTERVAL_MS 2000

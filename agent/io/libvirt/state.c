@@ -12,15 +12,11 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 #define NEXT_START_REMEDY "change the definition (virsh edit {vm}), or use --accept-loss next-start"
-
-static bool begins(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 static void add_item(Skein__VmDetail *vm, enum inventory_item item)
 {
@@ -78,7 +74,8 @@ static void require_nvram_directory(Skein__VmDetail *vm)
 {
     size_t kept = 0;
     for (size_t i = 0; i < vm->n_needs; i++)
-        if (begins(vm->needs[i], "present@nvram:") || begins(vm->needs[i], "present@+nvram:"))
+        if (starts_with(vm->needs[i], "present@nvram:") ||
+            starts_with(vm->needs[i], "present@+nvram:"))
             free(vm->needs[i]);
         else
             vm->needs[kept++] = vm->needs[i];
@@ -111,7 +108,7 @@ static bool snapshot_path_is_shared(const struct host_pools *pools, const char *
 {
     char storage[CODEC_NAME_MAX + 1];
     bool shared;
-    if (begins(path, "/dev/"))
+    if (starts_with(path, "/dev/"))
         return !pools->far && host_shares_device(path);
     if (path[0] == '/')
         return require_if_shared(pools, path, vm);
@@ -196,7 +193,7 @@ static Skein__VmDetail *read_start_needs(const char *text, const Skein__HostCapa
 static bool has_need(const Skein__VmDetail *vm, const char *need)
 {
     size_t kind = strcspn(need, "@:");
-    if (begins(need, "pool@"))
+    if (starts_with(need, "pool@"))
         return hv_has(vm->needs, vm->n_needs, need);
     for (size_t i = 0; i < vm->n_needs; i++)
         if (strcspn(vm->needs[i], "@:") == kind && strncmp(vm->needs[i], need, kind) == 0 &&
@@ -227,9 +224,9 @@ static bool matters_at_next_start(const char *need, const struct host_pools *poo
     static const char *const ignored[] = {"vacant", "mtu", "processors", "nodes"};
     const char *value = strchrnul(need, ':'), *size = strrchr(need, ' ');
     for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
-        if (begins(need, ignored[i]))
+        if (starts_with(need, ignored[i]))
             return false;
-    if (begins(need, "present@"))
+    if (starts_with(need, "present@"))
         return pools->far || access(value + 1, F_OK) == 0;
     return size == NULL || strcmp(size, " -") != 0;
 }
@@ -290,7 +287,7 @@ static void describe_next_hardware(const Skein__VmDetail *next, const Skein__Hos
         add_next_value(vm, "model", "", next->cpu_model);
     for (size_t i = 0; i < next->n_devices; i++) {
         const char *type = next->devices[i]->type;
-        if (begins(type, "hostdev") && count_devices(next, type) > count_devices(vm, type))
+        if (starts_with(type, "hostdev") && count_devices(next, type) > count_devices(vm, type))
             xml_add_blocker(vm, "NEXT_START", NEXT_START_REMEDY,
                             "at its next start, the VM needs a device of its current host (%s)",
                             type);
@@ -359,11 +356,12 @@ static void describe_next_start(virDomainPtr dom, const Skein__HostCapability *h
 static void require_start_file(const char *need, Skein__VmDetail *vm)
 {
     const char *size = strrchr(need, ' ');
-    if (begins(need, "file/firmware@") && size != NULL) {
+    if (starts_with(need, "file/firmware@") && size != NULL) {
         const char *of = strchr(need, '@');
         _cleanup_(freep) char *present = xasprintf("present%.*s", (int)(size - of), of);
         add_next_need(vm, present);
-    } else if (begins(need, "file") || begins(need, "present@") || begins(need, "sought@")) {
+    } else if (starts_with(need, "file") || starts_with(need, "present@") ||
+               starts_with(need, "sought@")) {
         add_next_need(vm, need);
     }
 }
@@ -385,7 +383,7 @@ static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__H
     Skein__VmDetail *start = read_start_needs(text, home, pools);
     for (size_t i = 0; i < start->n_needs; i++) {
         const char *need = start->needs[i];
-        if (saved || begins(need, "secret@") || begins(need, "filter:"))
+        if (saved || starts_with(need, "secret@") || starts_with(need, "filter:"))
             strings_add(&vm->needs, &vm->n_needs, need);
         else if (matters_at_next_start(need, pools))
             require_start_file(need, vm);

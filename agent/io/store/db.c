@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 
@@ -99,13 +100,6 @@ void store_db_reset(sqlite3_stmt **statement)
 }
 
 /* ---- another process ---- */
-
-static msec clock_mono(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (msec)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 /* A backup, or a person's sqlite3, holds the database: without it nothing is written, and so
  * nothing begins. Returns whether to wait on. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/survive_parts.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
 /* Hosts that are tried for one margin. A host without a margin is packed, which is only slower. */
@@ -58,15 +59,7 @@ static bool takes_each(const struct survive *x, int lost, int host)
  * time, because each host is tested again. */
 static int hosts_with(const struct survive *x, int64_t memory)
 {
-    int low = 0, high = x->s->in->n_hosts;
-    while (low < high) {
-        int middle = low + (high - low) / 2;
-        if (memory_left(x, x->order[middle]) >= memory)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, x->s->in->n_hosts, memory_left(x, x->order[i]) >= memory);
 }
 
 /* Keeps filling the host x->order[*at]. Each lost host starts elsewhere in the order. */

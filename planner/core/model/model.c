@@ -4,6 +4,7 @@
 
 #include "planner/core/model/arena.h"
 #include "planner/core/model/prefetch.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
 void model_free(struct model *m)
@@ -16,18 +17,8 @@ void model_free(struct model *m)
 
 int model_find_host(const struct model *m, const char *name)
 {
-    int lo = 0, hi = m->n_hosts;
-    while (lo < hi) {
-        int mid = lo + (hi - lo) / 2;
-        int c = strcmp(m->hosts[mid].name, name);
-        if (c == 0)
-            return mid;
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return MODEL_NONE;
+    int at = LOWER_BOUND(i, m->n_hosts, strcmp(m->hosts[i].name, name) < 0);
+    return at < m->n_hosts && strcmp(m->hosts[at].name, name) == 0 ? at : MODEL_NONE;
 }
 
 int model_find_vm(const struct model *m, const char *name_or_uuid)

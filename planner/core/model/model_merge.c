@@ -3,6 +3,7 @@
  * their array is edited in place. */
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/prefetch.h"
+#include "proto/base/sorted.h"
 
 void model_keep_hosts(struct parser *p)
 {
@@ -38,15 +39,7 @@ static int *renumber_hosts(const struct parser *p, const struct model *old)
 /* The first VM whose ID does not sort before `id`. */
 static int lower_bound(const struct model *m, const char *id)
 {
-    int low = 0, high = m->n_vms;
-    while (low < high) {
-        int middle = low + (high - low) / 2;
-        if (strcmp(m->vms[middle].id, id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, id) < 0);
 }
 
 /* Clears everything that model_resolve() derives from other parts of the document. */

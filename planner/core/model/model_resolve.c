@@ -6,6 +6,8 @@
 #include "planner/core/model/rule_groups.h"
 #include <strings.h>
 
+#include "proto/base/sorted.h"
+
 static int hosts_by_name(const void *a, const void *b)
 {
     return strcmp(((const struct raw_host *)a)->host.name, ((const struct raw_host *)b)->host.name);
@@ -65,11 +67,6 @@ static int sort_and_copy(struct parser *p)
     return 0;
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static bool same_processor(const struct model_host *a, const struct model_host *b)
 {
     return a->cpu_model == b->cpu_model && a->cpu_features.n == b->cpu_features.n &&
@@ -101,7 +98,7 @@ static void find_processors(struct parser *p)
             repeats ? h[-1].cpu_sorted : arena_array(p->c.arena, features, sizeof *h->cpu_sorted);
         if (features > 0 && !repeats) {
             memcpy(h->cpu_sorted, h->cpu_features.items, features * sizeof *h->cpu_sorted);
-            qsort(h->cpu_sorted, features, sizeof *h->cpu_sorted, by_text);
+            qsort(h->cpu_sorted, features, sizeof *h->cpu_sorted, compare_texts);
         }
         if (h->cpu_model == NULL || !h->cpu_features.known)
             continue;
@@ -198,18 +195,8 @@ static void index_names(struct parser *p, struct name_index *ret)
 
 static int find_vm_by_id(const struct model *m, const char *id)
 {
-    int lo = 0, hi = m->n_vms;
-    while (lo < hi) {
-        int mid = lo + (hi - lo) / 2;
-        int c = strcmp(m->vms[mid].id, id);
-        if (c == 0)
-            return mid;
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return MODEL_NONE;
+    int at = LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, id) < 0);
+    return at < m->n_vms && strcmp(m->vms[at].id, id) == 0 ? at : MODEL_NONE;
 }
 
 #define VM_AMBIGUOUS (-2)

@@ -6,8 +6,10 @@
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/plan/rule_changes.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 static const char *const type_names[] = {"migrate",      "start",   "shutdown", "suspend", "resume",
                                          "copy-storage", "standby", "wake",     NULL};
@@ -18,11 +20,6 @@ const char *plan_action_type_name(enum plan_action_type t)
 }
 
 /* ---- writing ---- */
-
-static json_t *quantity(int64_t q)
-{
-    return q == QUANTITY_UNKNOWN ? json_null() : json_integer(q);
-}
 
 static json_t *milli_quantity(milli q)
 {
@@ -279,7 +276,7 @@ static json_t *hosts_json(const struct model *m, const struct planner_result *r)
         put(o, "host", json_string(m->hosts[h].name));
         put(o, "before", forecast_json(b));
         put(o, "after", forecast_json(a));
-        put(o, "load_change", quantity(a->load - b->load));
+        put(o, "load_change", json_quantity(a->load - b->load));
         append(list, o);
     }
     return list;
@@ -531,11 +528,6 @@ static int read_step(struct plan_doc *d, const json_t *step, int number, size_t 
     return 0;
 }
 
-static int by_id(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static int check_ids(const struct plan_doc *d, struct err *err)
 {
     size_t n = (size_t)d->n_actions;
@@ -543,7 +535,7 @@ static int check_ids(const struct plan_doc *d, struct err *err)
     for (size_t i = 0; i < n; i++)
         ids[i] = d->actions[i].id;
     if (n > 0)
-        qsort(ids, n, sizeof *ids, by_id);
+        qsort(ids, n, sizeof *ids, compare_texts);
     for (size_t i = 1; i < n; i++)
         if (strcmp(ids[i - 1], ids[i]) == 0)
             return err_set(err, ERR_INVALID, "plan: the action ID \"%s\" is used twice", ids[i]);

@@ -11,6 +11,7 @@
 
 #include <lauxlib.h>
 
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define SAMPLES_MAX 100000
@@ -89,14 +90,6 @@ static json_t *history_of(struct api *a)
     return a->history;
 }
 
-static bool is_series(const char *const *names, const char *key)
-{
-    for (; *names != NULL; names++)
-        if (strcmp(*names, key) == 0)
-            return true;
-    return false;
-}
-
 /* Unknown samples are false: a hole in a list of Lua would end it. */
 static void l_fill_samples(lua_State *L, const json_t *samples)
 {
@@ -126,7 +119,7 @@ int l_history(lua_State *L)
     bool host = o.kind == KIND_HOST;
     const char *key = luaL_checkstring(L, 2);
     const char *const *names = host ? api_host_series : api_vm_series;
-    if (!is_series(names, key)) {
+    if (!texts_contain(names, key)) {
         const char *near = nearest_word(key, names);
         return luaL_error(L, "no history of '%s' is kept for a %s%s%s%s", key, host ? "host" : "VM",
                           near != NULL ? "; did you mean '" : "", near != NULL ? near : "",

@@ -4,6 +4,8 @@
 
 #include <lauxlib.h>
 
+#include "proto/base/texts.h"
+
 /* ---- lists */
 
 void l_make_list(struct api *a)
@@ -377,14 +379,6 @@ static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_
                                                   api_context_fields};
 static const char *const class_names[] = {"", "host", "vm", "context"};
 
-static bool is_listed(const char *const *names, const char *key)
-{
-    for (; *names != NULL; names++)
-        if (strcmp(*names, key) == 0)
-            return true;
-    return false;
-}
-
 /* (values, key), where values has no such key yet: a part to make, an unknown quantity, a mistake.
  */
 int l_missing_field(lua_State *L)
@@ -406,7 +400,7 @@ int l_missing_field(lua_State *L)
         lua_rawset(L, 1);
         return 1;
     }
-    if (is_listed(class_fields[o.kind], key)) {
+    if (texts_contain(class_fields[o.kind], key)) {
         lua_pushnil(L);
         return 1;
     }

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "planner/core/constraints/fit.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define HOUR ((msec)3600000)
 
@@ -13,19 +15,13 @@ struct tally {
     int64_t most, n;
 };
 
-static int by_time(const void *a, const void *b)
-{
-    msec x = *(const msec *)a, y = *(const msec *)b;
-    return (x > y) - (x < y);
-}
-
 /* The bound is left for another move once the oldest ones that are too many are an hour old. */
 static struct allowance allowance_by(struct tally *t, bool own)
 {
     struct allowance a = {
         .left = MAX(t->most - t->n, (int64_t)0), .most = t->most, .made = t->n, .own = own};
     if (a.left == 0 && t->most > 0) {
-        qsort(t->at, (size_t)t->n, sizeof *t->at, by_time);
+        qsort(t->at, (size_t)t->n, sizeof *t->at, compare_int64);
         a.again = sat_add(t->at[t->n - t->most], HOUR);
     }
     return a;
@@ -37,12 +33,6 @@ static int64_t usual(const struct model *m)
     for (int v = 0; v < m->n_vms; v++)
         running += m->vms[v].state == VM_RUNNING;
     return MAX(running, (int64_t)MODEL_MOVES_LEAST);
-}
-
-static bool is(const json_t *move, const char *key, const char *text)
-{
-    const char *s = json_string_value(json_object_get(move, key));
-    return s != NULL && strcmp(s, text) == 0;
 }
 
 /* Of the last hour; *ret_at: when. */
@@ -74,9 +64,9 @@ struct allowance allowance_of(const struct policy *p, const struct model *m, mse
         msec at;
         if (!is_recent(move, now, &at))
             continue;
-        if (optimises || is(move, "class", p->class))
+        if (optimises || has_text(move, "class", p->class))
             all.at[all.n++] = at;
-        if (is(move, "policy", p->name))
+        if (has_text(move, "policy", p->name))
             own.at[own.n++] = at;
     }
     struct allowance a = allowance_by(&all, false), b = allowance_by(&own, true);

@@ -5,25 +5,16 @@
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* The leader verifies a wave and plans the next one within this time. */
 #define BETWEEN_WAVES_MS 1500
 
-static const char *order_text(const json_t *order, const char *key)
-{
-    const char *text = json_string_value(json_object_get(order, key));
-    return text != NULL ? text : "";
-}
-
-static json_t *number_or_null(int64_t value)
-{
-    return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
-}
-
 static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
 {
-    return json_pack("{s:o, s:o, s:o}", "mib", number_or_null(mib), "ms", number_or_null(ms),
-                     "downtime_ms", number_or_null(downtime_ms));
+    return json_pack("{s:o, s:o, s:o}", "mib", json_quantity(mib), "ms", json_quantity(ms),
+                     "downtime_ms", json_quantity(downtime_ms));
 }
 
 /* Advances *now to the end of the wave. */
@@ -49,9 +40,10 @@ static char *remedy_of(const struct fit_refusal *why, const json_t *order)
     if (why->code != FIT_NETWORK && why->code != FIT_STORAGE)
         return remedy;
     const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
-    char *longer = xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
-                             SHELL("skein config set links.%s.%s.%ss OLD=NEW",
-                                   order_text(order, "site"), order_text(order, "to_site"), kind));
+    char *longer =
+        xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
+                  SHELL("skein config set links.%s.%s.%ss OLD=NEW", text_by_key(order, "site"),
+                        text_by_key(order, "to_site"), kind));
     free(remedy);
     return longer;
 }
@@ -81,7 +73,7 @@ static json_t *blocked_json(const struct model *m, const struct site_waves *wave
 static const char *find_site(const struct model *m, const json_t *order, const char *key)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->site != NULL && strcmp(h->site, order_text(order, key)) == 0)
+        if (h->site != NULL && strcmp(h->site, text_by_key(order, key)) == 0)
             return h->site;
     return NULL;
 }
@@ -89,7 +81,7 @@ static const char *find_site(const struct model *m, const json_t *order, const c
 static json_t *link_json(const struct model_link *link)
 {
     return link == NULL ? json_null()
-                        : json_pack("{s:o, s:s?}", "mbps", number_or_null(link->mbps), "windows",
+                        : json_pack("{s:o, s:s?}", "mbps", json_quantity(link->mbps), "windows",
                                     link->windows);
 }
 
@@ -162,7 +154,7 @@ static json_t *mappings_json(const struct model *m, const struct model_link *lin
             json_array_append_new(
                 list,
                 json_pack("{s:s, s:s, s:s, s:o}", "kind", settings[i].name, "from", from, "to", to,
-                          "vms", number_or_null(count_users(m, site, settings[i].kind, from))));
+                          "vms", json_quantity(count_users(m, site, settings[i].kind, from))));
     return list;
 }
 
@@ -195,7 +187,7 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
     msec start = planning_now(p), end = start;
     if (site == NULL || to_site == NULL)
         return err_set(err, ERR_NOT_FOUND, "no host is in site \"%.64s\"; try: skein status",
-                       order_text(order, site == NULL ? "site" : "to_site"));
+                       text_by_key(order, site == NULL ? "site" : "to_site"));
     for (msec now = start; now != QUANTITY_UNKNOWN;) {
         _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
         msec retry_at;

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/integrations/rest.h"
+#include "proto/base/clock.h"
 #include "tls/pki/file.h"
 
 #define TOKEN_MAX 16384

@@ -5,11 +5,11 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/managers/kubevirt/api.h"
 #include "agent/io/managers/kubevirt/cluster.h"
 #include "agent/io/managers/kubevirt/kubevirt.h"
 #include "agent/io/managers/kubevirt/vmim.h"
+#include "proto/base/clock.h"
 
 #define NODES "/api/v1/nodes"
 #define GROUP "/apis/kubevirt.io/v1"

@@ -2,9 +2,9 @@
  * needs no token. Nothing here waits for another process, so one lock guards it all. */
 #include <pthread.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/managers/kubevirt/kubevirt.h"
 #include "agent/io/managers/kubevirt/residents.h"
+#include "proto/base/clock.h"
 #include "proto/codec.h"
 
 struct local {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/manager.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
@@ -20,17 +21,12 @@ void residents_done(struct residents *r)
     *r = (struct residents){0};
 }
 
-static bool same(const char *a, const char *b)
-{
-    return a != NULL && b != NULL && strcmp(a, b) == 0;
-}
-
 static const Skein__ManagerVm *owner_of(const Skein__ManagerFacts *facts, const char *pod)
 {
     for (size_t i = 0; i < facts->n_vms; i++) {
         const Skein__ManagerVm *vm = facts->vms[i];
         for (size_t k = 0; k < vm->n_places; k++)
-            if (same(vm->places[k]->value, pod) && vm->vm != NULL && vm->vm->uuid != NULL)
+            if (text_is(vm->places[k]->value, pod) && vm->vm != NULL && vm->vm->uuid != NULL)
                 return vm;
     }
     return NULL;
@@ -39,9 +35,9 @@ static const Skein__ManagerVm *owner_of(const Skein__ManagerFacts *facts, const 
 /* One that the API no longer has here is what it was, for as long as its QEMU runs. */
 static void name(struct resident *resident, const Skein__ManagerVm *told, const char *host)
 {
-    bool home = told != NULL && same(told->host, host);
+    bool home = told != NULL && text_is(told->host, host);
     resident->busy = home && told->busy != NULL;
-    if (home || (told != NULL && same(told->to, host))) {
+    if (home || (told != NULL && text_is(told->to, host))) {
         forget_vm(resident);
         resident->vm = (Skein__VmDetail *)codec_copy(&told->vm->base);
         if (!home)
@@ -49,7 +45,7 @@ static void name(struct resident *resident, const Skein__ManagerVm *told, const 
     }
     if (resident->vm != NULL)
         resident->vm->has_leaving = resident->vm->leaving =
-            home && told->to != NULL && !same(told->to, host);
+            home && told->to != NULL && !text_is(told->to, host);
 }
 
 void residents_update(struct residents *r, const struct cgroup_node *node,
@@ -60,7 +56,7 @@ void residents_update(struct residents *r, const struct cgroup_node *node,
         struct resident *resident = &fresh.items[i];
         resident->pod = node->pods[i];
         for (size_t k = 0; k < r->n; k++)
-            if (same(r->items[k].pod.uid, resident->pod.uid)) {
+            if (text_is(r->items[k].pod.uid, resident->pod.uid)) {
                 resident->vm = TAKE_PTR(r->items[k].vm);
                 resident->rate = r->items[k].rate;
                 break;
@@ -75,7 +71,7 @@ void residents_update(struct residents *r, const struct cgroup_node *node,
 static const struct resident *find(const struct residents *r, const char *uuid)
 {
     for (size_t i = 0; i < r->n; i++)
-        if (r->items[i].vm != NULL && same(r->items[i].vm->uuid, uuid))
+        if (r->items[i].vm != NULL && text_is(r->items[i].vm->uuid, uuid))
             return &r->items[i];
     return NULL;
 }

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/managers/facts.h"
 #include "agent/io/managers/nova/look.h"
 #include "agent/io/managers/nova/migration.h"
 #include "agent/io/managers/nova/server.h"
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/managers/facts.h"
 #include "agent/io/managers/ovirt/inventory.h"
 #include "agent/io/managers/ovirt/migration.h"
+#include "proto/base/clock.h"
 
 #define PAGE 250             /* VMs of about 10 kB each */
 #define VMS_MAX 100000       /* ends the listing if an engine ignores the page number */

@@ -4,8 +4,8 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/effects/jobs.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 #define UUID(n) "00000000-0000-4000-8000-00000000000" n

@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/io/base/clock.h"
 #include "agent/io/host/reach.h"
+#include "proto/base/clock.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/util.h"
 

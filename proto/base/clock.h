@@ -1,0 +1,36 @@
+/* clock.h - the time in milliseconds. Cores must not use it, because they are given the time. */
+#ifndef SKEIN_PROTO_BASE_CLOCK_H
+#define SKEIN_PROTO_BASE_CLOCK_H
+
+#include <time.h>
+
+#include "proto/base/units.h"
+
+/* The functions are inline, so that tests/lint/purity.sh finds clock_gettime() in their callers. */
+static inline msec clock_read(clockid_t id)
+{
+    struct timespec now;
+    clock_gettime(id, &now);
+    return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* For the waits of this process and its children. Like timers, this clock stops while the machine
+ * is suspended. */
+static inline msec clock_mono(void)
+{
+    return clock_read(CLOCK_MONOTONIC);
+}
+
+/* For times that other hosts observe too. This clock runs while the machine is suspended. */
+static inline msec clock_since_power(void)
+{
+    return clock_read(CLOCK_BOOTTIME);
+}
+
+/* Since 1970. Only this clock can go back. */
+static inline msec clock_wall(void)
+{
+    return clock_read(CLOCK_REALTIME);
+}
+
+#endif
