@@ -135,8 +135,8 @@ static bool explain_conflict(struct solve *x, int vm, int least)
     r->n_rules = MIN(n, PLANNER_CONFLICT_MAX);
     memcpy(r->rules, rules, (size_t)r->n_rules * sizeof *rules);
     r->passes = members_may_move(x, vm, rules, n);
-    fit_relax(&r->why, FIT_RULES_CONFLICT, "rule", QUANTITY_UNKNOWN, x->l->m->rules[rules[0]].name,
-              n == 1 ? "relax %s" : "relax one of %s", names);
+    _cleanup_(freep) char *any = xasprintf("%s%s", n == 1 ? "" : "one of ", names);
+    fit_relax_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
     return true;
 }
 

@@ -73,8 +73,19 @@ void api_check_automation(const struct api_context *c, json_t *health)
     check_admin_certificate(c, health);
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
+    const struct library *library = state_library(c->state);
+    const Skein__Vote *pause = library_pause(library);
+    if (pause != NULL && api_leads(c))
+        json_array_append_new(
+            health,
+            health_finding(CHECK_POLICIES_PAUSED, "",
+                           json_sprintf("all policies were paused by %s%s%s", pause->person,
+                                        pause->reason[0] != '\0' ? ": " : "", pause->reason)));
     size_t n = api_leads(c) ? list_orders(c, &list) : 0;
     for (size_t i = 0; i < n; i++) {
+        const Skein__PolicyRecord *r = library_find(library, list[i].policy);
+        if (r != NULL && r->switched_to != NULL)
+            continue; /* the order is not meant to cover anything now */
         if (list[i].state == AUTOMATION_OK || automation_is_superseded(list, n, i))
             continue;
         _cleanup_(freep) char *key = xasprintf("%d %s", (int)list[i].state, list[i].policy);
@@ -117,6 +128,16 @@ static json_t *level_json(const struct automation *a)
                      problem_json(a));
 }
 
+/* The policy's one visible state: off, shadow, manual or auto. */
+static const char *mode_of(const Skein__PolicyRecord *r, const struct automation *a)
+{
+    if (r->switched_to != NULL)
+        return r->switched_to;
+    if (r->active == NULL && strcmp(r->name, ADMIN_DRAIN_POLICY) != 0)
+        return r->shadow != NULL ? "shadow" : "off";
+    return a != NULL && a->state >= AUTOMATION_EXPIRING ? "auto" : "manual";
+}
+
 void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy)
 {
     _cleanup_(freep) struct automation *list = NULL;
@@ -125,6 +146,7 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
         r->active != NULL &&
         shipped_differs(r->name, (const char *)r->active->source.data, r->active->source.len);
     json_object_set_new(policy, "automation", level_json(automation_of(list, n, r->name)));
+    json_object_set_new(policy, "mode", json_string(mode_of(r, automation_of(list, n, r->name))));
     json_object_set_new(policy, "shipped_differs", json_boolean(differs));
     const json_t *configured = c->step->conf->policy_params;
     for (size_t i = 0; i < json_array_size(configured); i++) {

@@ -13,6 +13,7 @@
 #include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 static const char *known(const char *name)
 {
@@ -257,7 +258,8 @@ static int check_order(const struct api_context *c, const struct admin_command *
                            order->hosts[i]);
     if (check_fallbacks(c, order, err) < 0)
         return -(int)err->code;
-    if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_EXCEPT) &&
+    if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
+         order->verb == ADMIN_EXCEPT) &&
         view_vm(c->view, order->uuid, &host) == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
                        order->vm[0] != '\0' ? order->vm : "?", order->uuid);
@@ -288,15 +290,21 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
             return err_set(err, ERR_UNAVAILABLE,
                            "not all voters support a rule with \"%s\" yet: upgrade their agents",
                            later[i].field);
+    /* A rule can still be changed after one of its hosts or VMs has gone. */
+    const Skein__Rule *old = rulebook_find(state_rulebook(c->state), rule->name);
+    _cleanup_json_ json_t *before =
+        old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
     json_array_foreach(json_object_get(doc, "hosts"), i, item)
     {
-        if (view_find(c->view, json_string_value(item)) == NULL)
+        if (view_find(c->view, json_string_value(item)) == NULL &&
+            !json_lists(json_at(before, "hosts"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            json_string_value(item));
     }
     json_array_foreach(json_object_get(doc, "vms"), i, item)
     {
-        if (view_vm(c->view, json_string_value(item), &at) == NULL)
+        if (view_vm(c->view, json_string_value(item), &at) == NULL &&
+            !json_lists(json_at(before, "vms"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
                            json_string_value(item));
     }
@@ -372,6 +380,10 @@ static int admit_policy(const struct api_context *c _unused_, const struct trust
     _cleanup_(library_command_done) struct library_command policy = {0};
     if (library_read(t, &policy, err) < 0)
         return -(int)err->code;
+    if (policy.verb == LIBRARY_SWITCH && strcmp(policy.policy, ADMIN_DRAIN_POLICY) == 0)
+        return err_set(err, ERR_CONFLICT,
+                       "%s runs only while a user drains a host, so it is always manual or auto",
+                       policy.policy);
     call->answer = receipt(t, "policy", policy.policy);
     json_object_set_new(call->answer, "digest", json_string(policy.digest));
     return 0;

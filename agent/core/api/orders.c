@@ -3,6 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 static json_t *order_json(const Skein__Vote *v, uint64_t since)
 {
@@ -252,7 +253,7 @@ int api_show_holds(const struct api_context *c, const struct api_request *r _unu
 {
     Skein__Hold *const *holds;
     size_t n = admin_holds(state_admin(c->state), &holds);
-    *ret = json_pack("{s:o}", "holds", holds_json(c, holds, n));
+    *ret = json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_all_holds(c));
     return 0;
 }
 
@@ -328,6 +329,21 @@ static json_t *names_of(const struct api_context *c, const json_t *uuids)
     return list;
 }
 
+static void put_rule_state(const struct api_context *c, const Skein__Rule *r, json_t *o)
+{
+    const char *suspension = rulebook_suspension(r, c->step->now.wall), *word = "unknown";
+    const char *mode = suspension != NULL ? suspension : text_or(o, "rule.enforcement", "must");
+    const json_t *state = leader_rule_state(c->duty, r->name);
+    if (strcmp(mode, "off") == 0)
+        word = "off";
+    else if (state != NULL)
+        word = flag_at(state, "violated") ? "violated" : "holds";
+    json_object_update_new(o, json_pack("{s:s, s:o, s:s, s:s?}", "mode", mode, "until",
+                                        canon_time(suspension != NULL ? r->suspended_until_ms : 0),
+                                        "state", word, "message",
+                                        text_or(state, "message", text_at(state, "no_spare"))));
+}
+
 int api_show_rules(const struct api_context *c, const struct api_request *r, json_t **ret,
                    struct err *err)
 {
@@ -341,6 +357,7 @@ int api_show_rules(const struct api_context *c, const struct api_request *r, jso
         json_object_set_new(o, "vms", names_of(c, json_object_get(rule, "vms")));
         json_object_set_new(o, "name", json_string(rules[i]->name));
         json_object_set_new(o, "rule", rule);
+        put_rule_state(c, rules[i], o);
         json_array_append_new(list, o);
     }
     *ret = json_pack("{s:o}", "rules", list);

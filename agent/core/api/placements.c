@@ -81,7 +81,7 @@ static uint64_t fingerprint(const struct api_context *c)
     Skein__HostAdmin *const *hosts;
     struct plan *const *plans;
     for (size_t i = rulebook_rules(state_rulebook(c->state), &rules); i-- > 0;)
-        placement_hash(&hash, rules[i]->rule.data, rules[i]->rule.len);
+        placement_hash_rule(&hash, rules[i], c->step->now.wall);
     for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;) {
         placement_hash(&hash, hosts[i]->host, strlen(hosts[i]->host));
         placement_hash(&hash, &hosts[i]->state, sizeof hosts[i]->state);

@@ -29,6 +29,8 @@ static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
 /* In one word, for people who look for what needs them. */
 static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
 {
+    if (r->switched_to != NULL)
+        return library_is_switched(r, "off") ? "off" : "shadow only";
     if (r->active == NULL)
         return r->shadow != NULL ? "shadow only" : "retired";
     if (run == NULL)
@@ -41,14 +43,24 @@ static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
     return json_integer_value(json_object_get(health, "errors")) > 0 ? "errors" : "ok";
 }
 
+static json_t *signer_json(const Skein__Vote *v)
+{
+    if (v == NULL)
+        return json_null();
+    return json_pack("{s:s, s:s, s:o}", "person", v->person, "reason", v->reason, "since",
+                     canon_time(v->at_ms));
+}
+
 static json_t *record_json(const Skein__PolicyRecord *r, const json_t *duty, bool with_source)
 {
     const json_t *run = json_find(json_at(duty, "policies"), "name", r->name);
     const json_t *shadow = json_find(json_at(duty, "shadows"), "name", r->name);
-    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?}", "name", r->name, "state",
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?, s:o, s:o}", "name", r->name, "state",
                      health_word(r, run), "active", version_json(r->active, with_source),
                      "previous", version_json(r->previous, with_source), "shadow",
-                     version_json(r->shadow, with_source), "run", run, "shadow_run", shadow);
+                     version_json(r->shadow, with_source), "run", run, "shadow_run", shadow,
+                     "retired", version_json(r->retired, with_source), "switched",
+                     signer_json(r->switched));
 }
 
 int api_show_policies(const struct api_context *c, const struct api_request *r, json_t **ret,
@@ -63,7 +75,8 @@ int api_show_policies(const struct api_context *c, const struct api_request *r, 
         json_array_append_new(list, record_json(records[i], duty, false));
         api_mark_policy(c, records[i], json_array_get(list, i));
     }
-    *ret = json_pack("{s:o}", "policies", list);
+    *ret = json_pack("{s:o, s:o}", "policies", list, "paused",
+                     signer_json(library_pause(state_library(c->state))));
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/snapshot.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define METADATA_FINDINGS_MAX 20
 
@@ -36,6 +37,28 @@ static void check_metadata(const struct api_context *c, json_t *health)
     }
 }
 
+static void check_rule(const struct api_context *c, const Skein__Rule *r, bool complete,
+                       json_t *health)
+{
+    _cleanup_json_ json_t *rule = rulebook_in_force(r, c->step->now.wall);
+    const json_t *state = leader_rule_state(c->duty, r->name);
+    struct err err;
+    if (rule == NULL)
+        return;
+    if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
+        json_array_append_new(
+            health, health_finding(CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg)));
+    if (flag_at(state, "violated") && strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
+        json_array_append_new(
+            health, health_finding(CHECK_RULE_VIOLATED, r->name,
+                                   json_sprintf("must rule %s (%s) is violated: %s", r->name,
+                                                text_of(rule, "type"), text_of(state, "message"))));
+    if (text_at(state, "no_spare") != NULL)
+        json_array_append_new(health, health_finding(CHECK_RULE_BLOCKS_DRAINS, r->name,
+                                                     json_sprintf("must rule %s: %s", r->name,
+                                                                  text_of(state, "no_spare"))));
+}
+
 void api_check_guards(const struct api_context *c, json_t *health)
 {
     /* This host's own copy of the roster is the first to have newly published rules. */
@@ -48,12 +71,7 @@ void api_check_guards(const struct api_context *c, json_t *health)
             json_array_append_new(health, health_finding(CHECK_APPROVAL_RULE_UNMATCHED,
                                                          gates->rules[i].name, api_text(err.msg)));
     size_t n = api_leads(c) ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
-    for (size_t i = 0; i < n; i++) {
-        _cleanup_json_ json_t *rule =
-            json_loadb((const char *)rules[i]->rule.data, rules[i]->rule.len, 0, NULL);
-        if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
-            json_array_append_new(health, health_finding(CHECK_PLACEMENT_RULE_UNMATCHED,
-                                                         rules[i]->name, api_text(err.msg)));
-    }
+    for (size_t i = 0; i < n; i++)
+        check_rule(c, rules[i], complete, health);
     check_metadata(c, health);
 }

@@ -105,6 +105,12 @@
     X(PLACEMENT_RULE_UNMATCHED, "warning",                                                         \
       "a placement rule names hosts, VMs or tags that do not exist",                               \
       "correct the tags, or replace the rule: skein rule remove @")                                \
+    X(RULE_VIOLATED, "warning", "a must rule is violated",                                         \
+      "approve the plan that repairs the rule, or find out why there is none: skein why rule/@")   \
+    X(RULE_BLOCKS_DRAINS, "info", "a must rule leaves no spare host",                              \
+      "add a host, or before a drain, run: skein rule set @ --should --for 2h")                    \
+    X(POLICIES_PAUSED, "warning", "all policies are paused",                                       \
+      "as the user who paused the policies or as an admin, run: skein policy resume")              \
     X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \
       "on the VM's host, correct the metadata: virsh metadata @ https://skein.dev/domain/1 "       \
       "--edit --key skein --live --config")                                                        \

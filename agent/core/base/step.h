@@ -280,6 +280,7 @@ struct evaluated {
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;
     msec hold;
+    msec cooldown; /* of the policy, between two migrations of a VM */
 };
 
 struct event {

@@ -436,7 +436,8 @@ static json_t *guards_list(const struct state *state)
     size_t n = state != NULL ? library_records(state_library(state), &records) : 0;
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyVersion *v = records[i]->active;
-        if (v == NULL || memmem(v->source.data, v->source.len, "guards", 6) == NULL)
+        if (v == NULL || records[i]->switched_to != NULL ||
+            memmem(v->source.data, v->source.len, "guards", 6) == NULL)
             continue;
         json_t *source = json_stringn((const char *)v->source.data, v->source.len);
         if (source != NULL)
@@ -457,12 +458,12 @@ static json_t *limits_part(const struct node_conf *conf)
 }
 
 /* What people gave. Each was read as JSON before it came in. */
-static void add_rules(json_t *list, const struct state *state)
+static void add_rules(json_t *list, const struct state *state, msec wall)
 {
     Skein__Rule *const *rules;
     size_t n = state != NULL ? rulebook_rules(state_rulebook(state), &rules) : 0;
     for (size_t i = 0; i < n; i++) {
-        json_t *rule = json_loadb((const char *)rules[i]->rule.data, rules[i]->rule.len, 0, NULL);
+        json_t *rule = rulebook_in_force(rules[i], wall);
         if (rule != NULL)
             json_array_append_new(list, rule);
     }
@@ -472,7 +473,7 @@ static void add_rules(json_t *list, const struct state *state)
 static json_t *rules_list(const struct state *state, msec now)
 {
     json_t *list = json_array();
-    add_rules(list, state);
+    add_rules(list, state, now);
     struct backoff *items = NULL;
     size_t n = state != NULL ? setbacks(state, now, &items) : 0;
     for (size_t i = 0; i < n; i++) {
@@ -542,6 +543,14 @@ json_t *snapshot_begin_for_text(const struct view *view, const struct state *sta
                                 const struct step *s, uint64_t seed)
 {
     return begin(view, state, s, seed, true);
+}
+
+json_t *snapshot_for_rules(const struct view *view, const struct state *state, const struct step *s)
+{
+    json_t *rules = json_array();
+    add_rules(rules, state, s->now.wall);
+    return json_pack("{s:o, s:o, s:o}", "hosts", hosts_list(view, state, s), "vms",
+                     snapshot_vms(view, state, &s->now, NULL), "rules", rules);
 }
 
 json_t *snapshot_make(const struct view *view, const struct state *state, const struct step *s,

@@ -25,6 +25,10 @@ struct state;
 json_t *snapshot_make(const struct view *view, const struct state *state, const struct step *s,
                       uint64_t seed);
 
+/* Only the hosts, the VMs and the users' rules that are in force; a new reference. */
+json_t *snapshot_for_rules(const struct view *view, const struct state *state,
+                           const struct step *s);
+
 /* Does this action count among the hour's moves: has it moved a VM in the last one, or is it to? */
 bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
                           const struct moment *now);

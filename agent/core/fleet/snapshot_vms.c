@@ -8,6 +8,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
+#include "proto/json_read.h"
 
 #define DAY_MS ((msec)24 * 3600 * 1000)
 
@@ -103,7 +104,8 @@ struct moved {
     const struct plan_move *move; /* the newest ... */
     msec ended;                   /* ... and its end: wall, of hosts */
     uint64_t last_ms;
-    uint64_t human_ms; /* ... that a person asked for by name; 0: none */
+    uint64_t human_ms;    /* ... that a person asked for by name; 0: none */
+    const char *human_to; /* the destination of that migration */
     unsigned within_day;
 };
 
@@ -133,6 +135,7 @@ static void history_add(struct history *h, const struct plan *plan, const struct
                                           .ended = (msec)report->ended_at_ms,
                                           .last_ms = ended,
                                           .human_ms = human ? ended : 0,
+                                          .human_to = plan->items[i].move->to,
                                           .within_day = recent};
     }
 }
@@ -158,7 +161,10 @@ static void history_make(struct history *h, const struct state *state, const str
             at->ended = h->items[i].ended;
         }
         at->last_ms = MAX(at->last_ms, h->items[i].last_ms);
-        at->human_ms = MAX(at->human_ms, h->items[i].human_ms);
+        if (h->items[i].human_ms > at->human_ms) {
+            at->human_ms = h->items[i].human_ms;
+            at->human_to = h->items[i].human_to;
+        }
         at->within_day += h->items[i].within_day;
     }
     h->n = kept + 1;
@@ -171,18 +177,19 @@ static const struct moved *history_find(const struct history *h, const char *uui
 }
 
 /* Until when it is left alone: by its own metadata, by somebody's order, or because somebody has
- * just moved it where it is. */
-static void put_hold(json_t *o, const Skein__VmDetail *vm, const struct moved *moved,
-                     const struct state *state, const struct moment *now)
+ * just moved it where it is. A VM that a drain has taken from the host that a user chose is free to
+ * return. released: the world time of the VM's last release, or 0. */
+static void put_hold(json_t *o, const char *host, uint64_t released, const Skein__VmDetail *vm,
+                     const struct moved *moved, const struct state *state, const struct moment *now)
 {
-    const Skein__Hold *hold = state != NULL && vm->uuid != NULL
-                                  ? admin_hold(state_admin(state), vm->uuid, now->wall)
-                                  : NULL;
-    uint64_t until = vm->has_hold_until_ms ? vm->hold_until_ms : 0;
-    uint64_t own = vm->has_own_hold_until_ms ? vm->own_hold_until_ms : until;
+    const struct admin *admin = state != NULL ? state_admin(state) : NULL;
+    const Skein__Hold *hold =
+        admin != NULL && vm->uuid != NULL ? admin_hold(admin, vm->uuid, now->wall) : NULL;
+    struct reported_holds reported = admin_reported_holds(admin, vm, now->wall);
+    uint64_t own = reported.metadata_ms, until = MAX(own, reported.moved_ms);
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
-    if (moved != NULL && moved->human_ms != 0)
+    if (moved != NULL && moved->human_ms > released && strcmp(moved->human_to, host) == 0)
         until = MAX(until, moved->human_ms + SNAPSHOT_HUMAN_MS);
     put_time(o, "hold_until", true, MIN(until, (uint64_t)TIME_MAX));
     uint64_t world = (uint64_t)moment_world(now);
@@ -237,7 +244,15 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
         put_text(o, "previous_host", moved->move->from);
     put_manual_move(o, host->name, vm, moved, state, now);
     put_number(o, "moves_24h", true, moved != NULL ? moved->within_day : 0);
-    put_hold(o, vm, moved, state, now);
+    const Skein__Hold *release =
+        admin_release(state != NULL ? state_admin(state) : NULL, vm->uuid, now->wall);
+    uint64_t released = release != NULL ? in_world(now, release->since_ms) : 0;
+    if (release != NULL &&
+        time_at(o, "last_move") <= (msec)released) { /* this ends the cooldowns */
+        json_object_del(o, "last_move");
+        json_object_del(o, "previous_host");
+    }
+    put_hold(o, host->name, released, vm, moved, state, now);
     put_fallback(o, host->name, vm, state);
     return o;
 }

@@ -422,6 +422,7 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer)
     if (answer == NULL)
         return;
     e->moves = moves_of(answer);
+    e->cooldown = answer->cooldown;
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 

@@ -385,6 +385,9 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
 static char *waits_for(const struct leader *d, const struct step *s, const struct evaluator *e,
                        const struct view *view, const struct state *state)
 {
+    const Skein__Vote *pause = library_pause(state_library(state));
+    if (pause != NULL && !leader_is_drain_policy(d, e->policy))
+        return xasprintf("paused by %s", pause->person);
     const struct plan *plan = settling(d, s, state, e->policy);
     if (plan != NULL)
         return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"

@@ -26,6 +26,7 @@ void leader_free(struct leader *d)
     leader_told_clear(d);
     leader_roll_clear(d);
     json_decref(d->vm_hosts);
+    json_decref(d->rule_states);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
     json_decref(d->recovery.vetoes);
@@ -71,6 +72,8 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
     d->explain_at = 0;
     d->yield_at = 0;
     json_decref(TAKE_PTR(d->vm_hosts));
+    json_decref(TAKE_PTR(d->rule_states));
+    d->rules_at = 0;
     d->n_absences = 0;
     /* until it has heard of all */
     d->voters_at = s->now.mono + MIN(d->conf->stale_after, d->conf->voters_patience);
@@ -292,7 +295,11 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
 static void tend(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state, const struct plan *p)
 {
-    if (plan_state_waits(p->state))
+    struct err stopped;
+    if (!plan_state_running(p->state) &&
+        library_check_plan(state_library(state), p->body->policy, p->body->class, &stopped) < 0)
+        leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, stopped.msg);
+    else if (plan_state_waits(p->state))
         tend_waiting(d, s, state, p);
     else if (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED)
         tend_approved(d, s, view, state, p);
@@ -376,6 +383,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);
     leader_manual_moves(d, s, view, state);
+    leader_watch_rules(d, s, view, state);
     leader_evaluate(d, s, view, state);
     leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);

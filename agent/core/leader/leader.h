@@ -108,6 +108,9 @@ int leader_request_evaluation(const struct leader *d, struct step *s, const stru
                               const struct state *state, json_t *request, struct evaluation **ret,
                               struct err *err);
 
+/* As in planner/check/rule_states.h; borrowed. NULL: the rule is off, or not checked yet. */
+const json_t *leader_rule_state(const struct leader *d, const char *rule);
+
 /* Why nothing is happening, in one line; "" while something is. */
 const char *leader_idle_reason(const struct leader *d);
 /* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.

@@ -125,6 +125,7 @@ struct evaluator {
     char heard[HASH_HEX_SIZE]; /* the snapshot that was answered last ... */
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
+    msec cooldown;             /* as the version last declared it */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
@@ -255,6 +256,8 @@ struct leader {
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
     struct leader_recovery recovery;
+    json_t *rule_states; /* owned, or NULL; see planner/check/rule_states.h */
+    msec rules_at;       /* mono: when the rules are checked again */
 };
 
 /* What a snapshot is taken for. */
@@ -264,6 +267,12 @@ struct purpose {
     bool drains;                        /* the policy is the drain policy */
     bool asked;                         /* a user has named the VM */
 };
+
+/* ---- leader/rule_watch.c ---- */
+
+void leader_watch_rules(struct leader *d, struct step *s, const struct view *view,
+                        const struct state *state);
+void leader_rule_changed(struct leader *d, const char *rule);
 
 /* ---- leader/drain_policy.c ---- */
 

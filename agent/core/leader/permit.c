@@ -345,7 +345,9 @@ static void wait_for_hosts(const struct drive *v)
 static bool is_forbidden(const struct drive *v, struct err *err)
 {
     return admin_check_move(state_admin(v->state), v->p->body, v->i->move, v->p->made_at,
-                            v->s->now.wall, err) < 0;
+                            v->s->now.wall, err) < 0 ||
+           library_check_plan(state_library(v->state), v->p->body->policy, v->p->body->class, err) <
+               0;
 }
 
 static bool is_frozen(const struct drive *v)

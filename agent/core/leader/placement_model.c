@@ -81,7 +81,7 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
     Skein__Rule *const *rules;
     struct plan *const *plans;
     for (size_t i = rulebook_rules(state_rulebook(from->state), &rules); i-- > 0;)
-        placement_hash(&hash, rules[i]->rule.data, rules[i]->rule.len);
+        placement_hash_rule(&hash, rules[i], from->step->now.wall);
     for (size_t i = state_plans(from->state, &plans); i-- > 0;) {
         bool running = plan_state_running(plans[i]->state);
         if (!running && sat_sub(from->step->now.wall, plans[i]->changed_at) > MOVED_MS)

@@ -13,6 +13,14 @@ void placement_hash(uint64_t *hash, const void *data, size_t len)
         *hash = (*hash ^ *byte) * 1099511628211U; /* FNV-1a */
 }
 
+void placement_hash_rule(uint64_t *hash, const Skein__Rule *rule, msec wall)
+{
+    const char *suspension = rulebook_suspension(rule, wall);
+    placement_hash(hash, rule->rule.data, rule->rule.len);
+    if (suspension != NULL)
+        placement_hash(hash, suspension, strlen(suspension));
+}
+
 static uint64_t text_hash(const char *text)
 {
     uint64_t hash = PLACEMENT_HASH_START;

@@ -73,12 +73,25 @@ void leader_evaluators_free(struct leader *d)
     leader_question_done(&d->requests.q);
 }
 
+static bool proposes(const Skein__PolicyRecord *r)
+{
+    return r->active != NULL && r->switched_to == NULL;
+}
+
+/* Without a shadow version, a policy that was switched to shadow mode runs its active version. */
+static bool runs_in_shadow(const Skein__PolicyRecord *r)
+{
+    if (r->shadow != NULL)
+        return !library_is_switched(r, "off");
+    return r->active != NULL && library_is_switched(r, "shadow");
+}
+
 static bool wanted(const struct leader *d, const struct evaluator *e, const struct library *l)
 {
     const Skein__PolicyRecord *r = library_find(l, e->policy);
     if (e->in_shadow)
-        return r != NULL && r->shadow != NULL;
-    return is_drain(e->policy) || (r != NULL ? r->active != NULL : configured(d, e->policy));
+        return r != NULL && runs_in_shadow(r);
+    return is_drain(e->policy) || (r != NULL ? proposes(r) : configured(d, e->policy));
 }
 
 /* What was found broken is said of that version alone: not of the one that people put in its
@@ -104,9 +117,9 @@ static void follow(struct leader *d, const struct library *l)
     for (size_t i = 0; i < kept; i++)
         forget_broken(&d->evaluators[i], l);
     for (size_t i = 0; i < n; i++) {
-        if (records[i]->active != NULL)
+        if (proposes(records[i]))
             add(d, records[i]->name, false, is_drain(records[i]->name));
-        if (records[i]->shadow != NULL)
+        if (runs_in_shadow(records[i]))
             add(d, records[i]->name, true, false);
     }
 }
@@ -285,6 +298,7 @@ static json_t *version_state(const struct evaluator *e)
     if (e->broken[0] != '\0')
         json_object_set_new(o, "broken",
                             json_pack("{s:s, s:s}", "digest", e->broken, "reason", e->broken_why));
+    json_object_set_new(o, "cooldown_ms", json_integer(e->cooldown));
     if (e->blocked)
         json_object_set_new(o, "blocked", json_true());
     return o;

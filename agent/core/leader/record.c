@@ -89,7 +89,8 @@ static void audit_request(struct step *s, const struct state *state, const struc
 /* "host.drain", "vm.hold", "cluster.freeze" */
 static void audit_admin(struct step *s, const struct state_change *c)
 {
-    bool vm = c->admin == ADMIN_HOLD || c->admin == ADMIN_RELEASE || c->admin == ADMIN_EXCEPT ||
+    bool vm = c->admin == ADMIN_HOLD || c->admin == ADMIN_RELEASE ||
+              c->admin == ADMIN_RELEASE_ALL || c->admin == ADMIN_EXCEPT ||
               c->admin == ADMIN_INCLUDE;
     bool whole = c->admin == ADMIN_FREEZE || c->admin == ADMIN_UNFREEZE;
     char event[64];
@@ -102,20 +103,33 @@ static void audit_admin(struct step *s, const struct state_change *c)
                  c->reason);
 }
 
-static void audit_policy(struct step *s, const struct state_change *c)
+static void audit_policy(struct step *s, const struct state *state, const struct state_change *c)
 {
     static const char *const events[] = {
-        [LIBRARY_SHADOW] = "policy.shadowed",
-        [LIBRARY_PROMOTE] = "policy.promoted",
-        [LIBRARY_REVERT] = "policy.reverted",
+        [LIBRARY_SHADOW] = "policy.shadowed", [LIBRARY_PROMOTE] = "policy.promoted",
+        [LIBRARY_REVERT] = "policy.reverted", [LIBRARY_SWITCH] = "policy.switched",
+        [LIBRARY_PAUSE] = "policy.paused",    [LIBRARY_RESUME] = "policy.resumed",
     };
 
+    const Skein__PolicyRecord *r = library_find(state_library(state), c->about);
+    const char *to = NULL;
+    if (r != NULL && c->policy == LIBRARY_SWITCH)
+        to = r->switched_to != NULL ? r->switched_to : "on";
     if (c->command)
-        effect_audit(s, events[c->policy], "{s:s, s:s, s:s, s:s}", "policy", c->about, "digest",
-                     c->digest, "who", c->who, "reason", c->reason);
+        effect_audit(s, events[c->policy], "{s:s, s:s, s:s*, s:s, s:s}", "policy", c->about,
+                     "digest", c->digest, "to", to, "who", c->who, "reason", c->reason);
     else
         effect_audit(s, "policy.known", "{s:s, s:s, s:s}", "policy", c->about, "digest", c->digest,
                      "who", "planner");
+}
+
+static void audit_rule(struct step *s, const struct state_change *c)
+{
+    static const char *const events[] = {[RULEBOOK_ADD] = "rule.added",
+                                         [RULEBOOK_REMOVE] = "rule.removed",
+                                         [RULEBOOK_SET] = "rule.changed"};
+    effect_audit(s, events[c->rule], "{s:s, s:s, s:s}", "who", c->who, "rule", c->about, "reason",
+                 c->reason);
 }
 
 static void audit_roll(struct step *s, const struct state *state, const struct state_change *c)
@@ -179,14 +193,15 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
                      change->reason);
         break;
     case STATE_RULE:
-        effect_audit(s, change->rule == RULEBOOK_ADD ? "rule.added" : "rule.removed",
-                     "{s:s, s:s, s:s}", "who", change->who, "rule", change->about, "reason",
-                     change->reason);
+        audit_rule(s, change);
+        leader_rule_changed(d, change->about);
+        leader_evaluate_now(d);
         break;
     case STATE_SETTINGS:
         effect_audit(s, "config.changed", "{s:s, s:s, s:s}", "who", change->who, "about",
                      change->about, "reason", change->reason);
         leader_evaluate_now(d);
+        d->rules_at = 0; /* tags may have changed */
         break;
     case STATE_TOKEN:
         effect_audit(s, tokens_event(change->token), "{s:s, s:s, s:s, s:s*}", "who", change->who,
@@ -197,7 +212,9 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         effect_audit(s, "roots.agreed", "{s:s}", "roots", change->about);
         break;
     case STATE_POLICY:
-        audit_policy(s, change);
+        audit_policy(s, state, change);
+        if (change->command && change->policy == LIBRARY_RESUME)
+            leader_evaluate_now(d);
         break;
     case STATE_ROLL:
     case STATE_ROLL_STEP:

@@ -37,6 +37,8 @@ void admin_clear(struct admin *a)
         admin_drop_hold(&a->holds, a->holds.n - 1);
     while (a->exceptions.n > 0)
         admin_drop_hold(&a->exceptions, a->exceptions.n - 1);
+    while (a->releases.n > 0)
+        admin_drop_hold(&a->releases, a->releases.n - 1);
     a->n_hosts = a->n_freezes = 0;
 }
 
@@ -49,6 +51,7 @@ void admin_free(struct admin *a)
     free(a->freezes);
     free(a->holds.items);
     free(a->exceptions.items);
+    free(a->releases.items);
     free(a);
 }
 
@@ -165,6 +168,28 @@ const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
 }
 
+const Skein__Hold *admin_release(const struct admin *a, const char *uuid, msec wall)
+{
+    const Skein__Hold *h = a != NULL && uuid != NULL ? admin_find_hold(&a->releases, uuid) : NULL;
+    return h != NULL && (msec)h->until_ms > wall ? h : NULL;
+}
+
+struct reported_holds admin_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
+                                           msec wall)
+{
+    struct reported_holds holds = {.metadata_ms = vm->has_hold_until_ms ? vm->hold_until_ms : 0};
+    if (vm->has_own_hold_until_ms) {
+        holds.moved_ms = holds.metadata_ms > vm->own_hold_until_ms ? holds.metadata_ms : 0;
+        holds.metadata_ms = vm->own_hold_until_ms;
+    }
+    const Skein__Hold *release = admin_release(a, vm->uuid, wall);
+    if (release != NULL && release->metadata_until_ms == holds.metadata_ms)
+        holds.metadata_ms = 0;
+    if (release != NULL && release->since_ms >= vm->manual_move_ms)
+        holds.moved_ms = 0;
+    return holds;
+}
+
 bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without what, msec wall)
 {
     const Skein__Hold *h = admin_find_hold(&a->exceptions, uuid);
@@ -279,4 +304,5 @@ void admin_expire(struct admin *a, msec at)
     a->n_freezes = kept;
     expire_holds(&a->holds, at);
     expire_holds(&a->exceptions, at);
+    expire_holds(&a->releases, at);
 }

@@ -26,6 +26,8 @@
 #define ADMIN_HOLDS_MAX 1000
 #define ADMIN_FREEZE_MAX_S (30 * 86400)
 #define ADMIN_HOLD_MAX_S (365 * 86400)
+#define ADMIN_RELEASE_MIN_S                                                                        \
+    86400                /* a release is kept at least as long as failed migrations count */
 #define ADMIN_ID_SIZE 13 /* of a freeze */
 #define ADMIN_DRAIN_POLICY                                                                         \
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
@@ -67,6 +69,7 @@ struct admin_command {
     msec until;                    /* freeze, hold: wall */
     char id[HASH_HEX_SIZE];        /* unfreeze: a freeze's, or "" for every one */
     char vm[256], uuid[UUID_SIZE]; /* hold, release, except, include */
+    msec metadata_until;           /* release-all: the hold in the VM's metadata; 0: none */
     unsigned without;              /* except: a bit for each */
 };
 
@@ -130,6 +133,18 @@ const Skein__Vote *admin_orderer(const struct admin *a, const struct plan_body *
 /* That is in force at wall, or NULL. */
 const Skein__Freeze *admin_freeze(const struct admin *a, msec wall);
 const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall);
+/* The VM's last "release-all", or NULL. It ends every hold and cooldown that began before its
+ * since_ms, and the hold in the VM's metadata that it names. a may be NULL. */
+const Skein__Hold *admin_release(const struct admin *a, const char *uuid, msec wall);
+
+/* The holds that a VM's host reports and that no release has ended; world time, 0: none. */
+struct reported_holds {
+    uint64_t metadata_ms; /* from the VM's metadata */
+    uint64_t moved_ms;    /* after a migration outside Skein */
+};
+
+struct reported_holds admin_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
+                                           msec wall);
 size_t admin_exceptions(const struct admin *a, Skein__Hold *const **ret); /* sorted by UUID */
 /* Has an admin excepted the VM from that, and does it last? */
 bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without what, msec wall);

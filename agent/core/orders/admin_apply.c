@@ -174,6 +174,8 @@ static Skein__Hold *hold_new(const struct admin_command *c, const ProtobufCBinar
     h.has_since_ms = h.has_until_ms = 1;
     h.since_ms = (uint64_t)at;
     h.until_ms = (uint64_t)c->until;
+    h.has_metadata_until_ms = c->metadata_until > 0;
+    h.metadata_until_ms = (uint64_t)c->metadata_until;
     h.without = without;
     for (unsigned w = 0; w < ADMIN_WITHOUT_COUNT; w++)
         if ((c->without & 1u << w) != 0)
@@ -209,14 +211,29 @@ static int apply_release(struct holds *l, const struct admin_command *c, struct 
     if (h == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        c->verb == ADMIN_INCLUDE ? "VM %s has no exception"
-                                                : "VM %s has no hold from skein hold; to end a "
-                                                  "hold in the VM's metadata, edit the metadata",
+                                                : "VM %s has no hold that a user has signed; "
+                                                  "to end any other hold, use skein vm release",
                        vm);
     if (!may_take_back(c, h->vote))
         return err_set(err, ERR_DENIED,
                        "the hold on VM %s was set by %s; only that user or an admin can end it",
                        h->vm, h->vote->person);
     admin_drop_hold(l, admin_hold_place(l, c->uuid));
+    return 0;
+}
+
+static int apply_release_all(struct admin *a, const struct admin_command *c,
+                             const ProtobufCBinaryData *envelope, msec at, struct err *err)
+{
+    const Skein__Hold *old = admin_find_hold(&a->releases, c->uuid);
+    if (old == NULL && a->releases.n >= ADMIN_HOLDS_MAX)
+        return err_set(err, ERR_LIMIT, "the limit of %zu recently released VMs is reached",
+                       a->releases.n);
+    if (admin_find_hold(&a->holds, c->uuid) != NULL && apply_release(&a->holds, c, err) < 0)
+        return -(int)err->code;
+    if (old != NULL)
+        admin_drop_hold(&a->releases, admin_hold_place(&a->releases, c->uuid));
+    admin_add_hold(&a->releases, hold_new(c, envelope, at));
     return 0;
 }
 
@@ -242,6 +259,8 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
         return apply_hold(&a->holds, c, envelope, at, err);
     case ADMIN_RELEASE:
         return apply_release(&a->holds, c, err);
+    case ADMIN_RELEASE_ALL:
+        return apply_release_all(a, c, envelope, at, err);
     case ADMIN_EXCEPT:
         return apply_hold(&a->exceptions, c, envelope, at, err);
     case ADMIN_INCLUDE:

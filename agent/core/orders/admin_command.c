@@ -113,6 +113,21 @@ static int read_without(const json_t *command, struct admin_command *c, struct e
                : err_set(err, ERR_INVALID, "command: an exception requires a reason");
 }
 
+static int read_release(const json_t *command, struct admin_command *c, struct err *err)
+{
+    char until[64];
+    int64_t seconds;
+    if (read_vm(command, c, err) < 0 ||
+        command_number(command, "seconds", ADMIN_HOLD_MAX_S, &seconds, err) < 0 ||
+        command_text(command, "metadata_until", false, until, sizeof until, err) < 0)
+        return -(int)err->code;
+    if (until[0] != '\0' && time_parse(until, &c->metadata_until, NULL) < 0)
+        return err_set(err, ERR_INVALID, "command: \"metadata_until\" is not a time");
+    c->until = c->issued_at + MAX(seconds, (int64_t)ADMIN_RELEASE_MIN_S) * 1000;
+    c->until = MAX(c->until, c->metadata_until);
+    return 0;
+}
+
 static int read_rest(const json_t *command, struct admin_command *c, struct err *err)
 {
     switch (c->verb) {
@@ -137,6 +152,8 @@ static int read_rest(const json_t *command, struct admin_command *c, struct err 
         return read_vm(command, c, err) < 0 || read_without(command, c, err) < 0
                    ? -(int)err->code
                    : read_until(command, ADMIN_HOLD_MAX_S, c, err);
+    case ADMIN_RELEASE_ALL:
+        return read_release(command, c, err);
     case ADMIN_RELEASE:
     case ADMIN_INCLUDE:
         return read_vm(command, c, err);

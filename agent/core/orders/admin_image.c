@@ -18,6 +18,7 @@ void admin_image(const struct admin *a, Skein__StateImage *m)
     copy_list(a->holds.items, a->holds.n, (ProtobufCMessage ***)&m->holds, &m->n_holds);
     copy_list(a->exceptions.items, a->exceptions.n, (ProtobufCMessage ***)&m->exceptions,
               &m->n_exceptions);
+    copy_list(a->releases.items, a->releases.n, (ProtobufCMessage ***)&m->releases, &m->n_releases);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)
@@ -79,6 +80,9 @@ int admin_restore(struct admin *a, const Skein__StateImage *m, struct err *err)
     for (size_t i = 0; i < m->n_holds; i++)
         if (restore_hold(&a->holds, m->holds[i], err) < 0)
             return -(int)err->code;
+    for (size_t i = 0; i < m->n_releases; i++)
+        if (restore_hold(&a->releases, m->releases[i], err) < 0)
+            return -(int)err->code;
     for (size_t i = 0; i < m->n_exceptions; i++)
         if (restore_hold(&a->exceptions, m->exceptions[i], err) < 0)
             return -(int)err->code;
@@ -100,6 +104,7 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     copy_list(a->holds.items, a->holds.n, (ProtobufCMessage ***)&b->holds, &b->n_holds);
     copy_list(a->exceptions.items, a->exceptions.n, (ProtobufCMessage ***)&b->exceptions,
               &b->n_exceptions);
+    copy_list(a->releases.items, a->releases.n, (ProtobufCMessage ***)&b->releases, &b->n_releases);
     /* Who left is the planner's business, and may be long. */
     for (size_t i = 0; i < b->n_hosts; i++) {
         for (size_t k = 0; k < b->hosts[i]->n_departures; k++)
@@ -137,7 +142,7 @@ static bool is_signed(const Skein__Hold *h, const struct admin_command *c)
         for (unsigned w = 0; w < ADMIN_WITHOUT_COUNT; w++)
             without |= strcmp(h->without[i], admin_without_name(w)) == 0 ? 1u << w : 0;
     return h->uuid != NULL && strcmp(h->uuid, c->uuid) == 0 && (msec)h->until_ms == c->until &&
-           without == c->without;
+           without == c->without && (msec)h->metadata_until_ms == c->metadata_until;
 }
 
 /* A drain for a shutdown, or for a roll that names the host. */
@@ -180,6 +185,11 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
         if (verifies(b->holds[i]->vote, trust, cluster_uuid, wall, c) && c->verb == ADMIN_HOLD &&
             is_signed(b->holds[i], c))
             restore_hold(&a->holds, b->holds[i], &err);
+    for (size_t i = 0; i < b->n_releases; i++)
+        if (verifies(b->releases[i]->vote, trust, cluster_uuid, wall, c) &&
+            c->verb == ADMIN_RELEASE_ALL && is_signed(b->releases[i], c) &&
+            b->releases[i]->since_ms == b->releases[i]->vote->at_ms)
+            restore_hold(&a->releases, b->releases[i], &err);
     for (size_t i = 0; i < b->n_exceptions; i++)
         if (verifies(b->exceptions[i]->vote, trust, cluster_uuid, wall, c) &&
             c->verb == ADMIN_EXCEPT && is_signed(b->exceptions[i], c))

@@ -21,7 +21,7 @@ struct admin {
     size_t n_hosts, cap_hosts;
     Skein__Freeze **freezes; /* oldest first */
     size_t n_freezes, cap_freezes;
-    struct holds holds, exceptions;
+    struct holds holds, exceptions, releases;
 };
 
 void admin_clear(struct admin *a);

@@ -32,6 +32,9 @@
 #define SINCE_SITES                                                                                \
     VIEW_SPEAKS_SITES,                                                                             \
         "not all voters are known to support site drains; start or upgrade their agents"
+#define SINCE_SWITCHES                                                                             \
+    VIEW_SPEAKS_SWITCHES,                                                                          \
+        "not all voters are known to support this command; start or upgrade their agents"
 
 // clang-format off
 
@@ -73,6 +76,8 @@
     X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "freeze") \
     X(ADMIN_HOLD, "hold", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid seconds") \
     X(ADMIN_RELEASE, "release", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid") \
+    X(ADMIN_RELEASE_ALL, "release-all", "/v1/holds", BY_ANY_SIGNER, SINCE_SWITCHES, \
+      "vm uuid seconds metadata_until") \
     X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid seconds without") \
     X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid")
 
@@ -83,11 +88,16 @@
     X(LIBRARY_PROMOTE, "policy-promote", "/v1/policies", BY_ADMIN, SINCE_ALWAYS, \
       "policy digest source") \
     X(LIBRARY_REVERT, "policy-revert", "/v1/policies", BY_ANY_SIGNER, SINCE_ALWAYS, \
-      "policy digest shadow")
+      "policy digest shadow") \
+    X(LIBRARY_SWITCH, "policy-switch", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, \
+      "policy to") \
+    X(LIBRARY_PAUSE, "policy-pause", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, "") \
+    X(LIBRARY_RESUME, "policy-resume", "/v1/policies", BY_ANY_SIGNER, SINCE_SWITCHES, "")
 
 #define RULEBOOK_COMMANDS(X) \
     X(RULEBOOK_ADD, "rule-add", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule") \
-    X(RULEBOOK_REMOVE, "rule-remove", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule")
+    X(RULEBOOK_REMOVE, "rule-remove", "/v1/rules", BY_OPERATOR, SINCE_ALWAYS, "rule") \
+    X(RULEBOOK_SET, "rule-set", "/v1/rules", BY_OPERATOR, SINCE_SWITCHES, "rule suspend seconds")
 
 #define TOKENS_COMMANDS(X) \
     X(TOKENS_CREATE, "token-create", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, \

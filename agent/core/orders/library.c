@@ -9,6 +9,7 @@ struct library {
     Skein__PolicyRecord **items; /* sorted by name */
     size_t n, cap;
     unsigned generation;
+    Skein__Vote *pause; /* owned; NULL: the policies are not paused */
 };
 
 /* ---- commands ---- */
@@ -67,10 +68,38 @@ static int read_source(const json_t *command, struct library_command *c, struct 
     return 0;
 }
 
+/* Any signer may stop a policy. Switching it on can put a standing order into effect again. */
+static int read_switch(const json_t *command, struct library_command *c, struct err *err)
+{
+    if (command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
+        command_text(command, "to", true, c->to, sizeof c->to, err) < 0)
+        return -(int)err->code;
+    if (strcmp(c->to, "off") == 0 || strcmp(c->to, "shadow") == 0)
+        return 0;
+    if (strcmp(c->to, "on") != 0)
+        return err_set(err, ERR_INVALID, "command: \"to\" must be on, off or shadow");
+    if ((c->roles & BY_APPROVER) == 0)
+        return err_set(err, ERR_DENIED, "%s has no role that may switch a policy on", c->person);
+    return 0;
+}
+
+static int read_version(const json_t *command, struct library_command *c, struct err *err)
+{
+    uint8_t hash[HASH_SIZE];
+    if (command_flag(command, "shadow", &c->drop_shadow, err) < 0 ||
+        command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
+        command_text(command, "digest", true, c->digest, sizeof c->digest, err) < 0)
+        return -(int)err->code;
+    if (!name_ok(c->policy))
+        return err_set(err, ERR_INVALID, "command: \"policy\" is not a valid policy name");
+    if (!hash_from_hex(c->digest, hash))
+        return err_set(err, ERR_INVALID, "command: \"digest\" is not a valid digest");
+    return read_source(command, c, err);
+}
+
 int library_read(const struct trust_command *t, struct library_command *ret, struct err *err)
 {
     struct library_command c = {.roles = t->roles, .expires_at = t->expires_at};
-    uint8_t hash[HASH_SIZE];
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
     memcpy(c.nonce, t->nonce, sizeof c.nonce);
@@ -78,16 +107,13 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
     if (verb < 0)
         return verb;
     c.verb = (enum library_verb)verb;
-    if (command_flag(t->command, "shadow", &c.drop_shadow, err) < 0 ||
-        command_text(t->command, "policy", true, c.policy, sizeof c.policy, err) < 0 ||
-        command_text(t->command, "digest", true, c.digest, sizeof c.digest, err) < 0)
-        return -(int)err->code;
-    if (!name_ok(c.policy))
-        return err_set(err, ERR_INVALID, "command: \"policy\" is not a valid policy name");
-    if (!hash_from_hex(c.digest, hash))
-        return err_set(err, ERR_INVALID, "command: \"digest\" is not a valid digest");
-    if (read_source(t->command, &c, err) < 0)
-        return -(int)err->code;
+    int rc = 0;
+    if (c.verb == LIBRARY_SWITCH)
+        rc = read_switch(t->command, &c, err);
+    else if (c.verb != LIBRARY_PAUSE && c.verb != LIBRARY_RESUME)
+        rc = read_version(t->command, &c, err);
+    if (rc < 0)
+        return rc;
     *ret = c;
     return 0;
 }
@@ -116,6 +142,14 @@ static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v
     *place_of = v;
 }
 
+/* Stores a copy of v, which may be NULL. */
+static void set_vote(Skein__Vote **place_of, const Skein__Vote *v)
+{
+    if (*place_of != NULL)
+        skein__vote__free_unpacked(*place_of, NULL);
+    *place_of = v != NULL ? (Skein__Vote *)codec_copy(&v->base) : NULL;
+}
+
 struct library *library_new(void)
 {
     return xcalloc(1, sizeof(struct library));
@@ -129,8 +163,10 @@ void library_free(struct library *l)
         set_version(&l->items[i]->active, NULL);
         set_version(&l->items[i]->previous, NULL);
         set_version(&l->items[i]->shadow, NULL);
+        set_version(&l->items[i]->retired, NULL);
         skein__policy_record__free_unpacked(l->items[i], NULL);
     }
+    set_vote(&l->pause, NULL);
     free(l->items);
     free(l);
 }
@@ -163,6 +199,28 @@ static Skein__PolicyRecord *find(const struct library *l, const char *name)
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name)
 {
     return find(l, name);
+}
+
+const Skein__Vote *library_pause(const struct library *l)
+{
+    return l->pause;
+}
+
+bool library_is_switched(const Skein__PolicyRecord *r, const char *to)
+{
+    return r != NULL && r->switched_to != NULL && strcmp(r->switched_to, to) == 0;
+}
+
+int library_check_plan(const struct library *l, const char *policy, const char *class,
+                       struct err *err)
+{
+    const Skein__PolicyRecord *r = find(l, policy);
+    if (r != NULL && r->switched_to != NULL)
+        return err_set(err, ERR_CANCELLED, "policy %s was switched to %s by %s", policy,
+                       r->switched_to, r->switched->person);
+    if (l->pause != NULL && policy[0] != '\0' && strcmp(class, "drain") != 0)
+        return err_set(err, ERR_CANCELLED, "the policies were paused by %s", l->pause->person);
+    return 0;
 }
 
 static size_t version_size(const Skein__PolicyVersion *v)
@@ -216,9 +274,7 @@ static void sign_version(Skein__PolicyVersion *v, const struct library_command *
 {
     Skein__Vote r = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     v->since_ms = (uint64_t)at;
-    if (v->vote != NULL)
-        skein__vote__free_unpacked(v->vote, NULL);
-    v->vote = (Skein__Vote *)codec_copy(&r.base);
+    set_vote(&v->vote, &r);
 }
 
 static bool is_version(const Skein__PolicyVersion *v, const char *digest)
@@ -290,6 +346,7 @@ static int apply_promote(struct library *l, const struct library_command *c,
     if (r->active != NULL)
         set_version(&r->previous, TAKE_PTR(r->active));
     r->active = v;
+    set_version(&r->retired, NULL);
     return 0;
 }
 
@@ -308,9 +365,49 @@ static int apply_revert(struct library *l, const struct library_command *c,
         set_version(&r->shadow, NULL);
         return 0;
     }
+    if (r->previous == NULL)
+        set_version(&r->retired, TAKE_PTR(r->active));
     set_version(&r->active, TAKE_PTR(r->previous));
     if (r->active != NULL)
         sign_version(r->active, c, envelope, at);
+    return 0;
+}
+
+static int apply_switch(struct library *l, const struct library_command *c,
+                        const ProtobufCBinaryData *envelope, msec at, struct err *err)
+{
+    Skein__PolicyRecord *r = find(l, c->policy);
+    Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    bool on = strcmp(c->to, "on") == 0;
+    if (r == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no policy %s; try: skein policy list",
+                       c->policy);
+    free(r->switched_to);
+    r->switched_to = on ? NULL : xstrdup(c->to);
+    set_vote(&r->switched, on ? NULL : &vote);
+    return 0;
+}
+
+static int apply_pause(struct library *l, const struct library_command *c,
+                       const ProtobufCBinaryData *envelope, msec at, struct err *err _unused_)
+{
+    Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    set_vote(&l->pause, &vote);
+    return 0;
+}
+
+/* As with a freeze, only the user who paused the policies, or an admin, ends the pause. */
+static int apply_resume(struct library *l, const struct library_command *c,
+                        const ProtobufCBinaryData *envelope _unused_, msec at _unused_,
+                        struct err *err)
+{
+    if (l->pause == NULL)
+        return err_set(err, ERR_CONFLICT, "the policies are not paused");
+    if ((c->roles & TRUST_ADMIN) == 0 && strcmp(c->person, l->pause->person) != 0)
+        return err_set(err, ERR_DENIED,
+                       "the policies were paused by %s; only that user or an admin can resume them",
+                       l->pause->person);
+    set_vote(&l->pause, NULL);
     return 0;
 }
 
@@ -319,9 +416,9 @@ int library_apply(struct library *l, const struct library_command *c,
 {
     static int (*const apply[])(struct library *, const struct library_command *,
                                 const ProtobufCBinaryData *, msec, struct err *) = {
-        [LIBRARY_SHADOW] = apply_shadow,
-        [LIBRARY_PROMOTE] = apply_promote,
-        [LIBRARY_REVERT] = apply_revert,
+        [LIBRARY_SHADOW] = apply_shadow, [LIBRARY_PROMOTE] = apply_promote,
+        [LIBRARY_REVERT] = apply_revert, [LIBRARY_SWITCH] = apply_switch,
+        [LIBRARY_PAUSE] = apply_pause,   [LIBRARY_RESUME] = apply_resume,
     };
 
     REQUIRE((size_t)c->verb < ARRAY_SIZE(apply));
@@ -334,10 +431,16 @@ int library_apply(struct library *l, const struct library_command *c,
 
 void library_image(const struct library *l, Skein__StateImage *image)
 {
+    set_vote(&image->policies_paused, l->pause);
     image->policies = xcalloc(l->n, sizeof *image->policies);
     for (size_t i = 0; i < l->n; i++)
         image->policies[image->n_policies++] =
             (Skein__PolicyRecord *)codec_copy(&l->items[i]->base);
+}
+
+static bool vote_is_whole(const Skein__Vote *v)
+{
+    return v == NULL || (v->person != NULL && v->reason != NULL);
 }
 
 static bool version_is_whole(const Skein__PolicyVersion *v)
@@ -345,8 +448,7 @@ static bool version_is_whole(const Skein__PolicyVersion *v)
     char digest[HASH_HEX_SIZE];
     if (v == NULL)
         return true;
-    if (v->digest == NULL || !v->has_source || !v->has_since_ms ||
-        (v->vote != NULL && (v->vote->person == NULL || v->vote->reason == NULL)))
+    if (v->digest == NULL || !v->has_source || !v->has_since_ms || !vote_is_whole(v->vote))
         return false;
     library_digest((const char *)v->source.data, v->source.len, digest);
     return strcmp(digest, v->digest) == 0;
@@ -355,10 +457,15 @@ static bool version_is_whole(const Skein__PolicyVersion *v)
 int library_restore(struct library *l, const Skein__StateImage *image, struct err *err)
 {
     REQUIRE(l->n == 0);
+    if (!vote_is_whole(image->policies_paused))
+        return err_set(err, ERR_INVALID, "the stored pause of the policies is invalid");
+    set_vote(&l->pause, image->policies_paused);
     for (size_t i = 0; i < image->n_policies; i++) {
         const Skein__PolicyRecord *r = image->policies[i];
         if (r->name == NULL || !name_ok(r->name) || !version_is_whole(r->active) ||
             !version_is_whole(r->previous) || !version_is_whole(r->shadow) ||
+            !version_is_whole(r->retired) || !vote_is_whole(r->switched) ||
+            (r->switched == NULL) != (r->switched_to == NULL) ||
             (l->n > 0 && strcmp(l->items[l->n - 1]->name, r->name) >= 0))
             return err_set(err, ERR_INVALID, "policies[%zu]", i);
         ARRAY_RESERVE(l->items, l->cap, l->n + 1);
@@ -366,6 +473,7 @@ int library_restore(struct library *l, const Skein__StateImage *image, struct er
         share_source(copy->active);
         share_source(copy->previous);
         share_source(copy->shadow);
+        share_source(copy->retired);
     }
     l->generation++;
     return 0;

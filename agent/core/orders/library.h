@@ -6,6 +6,9 @@
  *   a person ──shadow──► shadow ──promote──► active    what was active is kept as the one before
  *   active ──revert──► the one before, or none (retired)
  *
+ * Apart from its versions, a policy can be switched off or to shadow mode, and all policies can be
+ * paused. That changes no version, parameter or standing order.
+ *
  * That a policy is active means that it proposes. What it proposes moves nothing without approvals
  * that name its digest or the plan's. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_LIBRARY_H
@@ -27,7 +30,8 @@ const char *library_verb_name(enum library_verb v);
 
 /* A verified command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
  * policy-shadow: source is wanted. policy-promote: a source, or the digest of a version that is
- * held. policy-revert: digest is that of the version to leave; shadow: the shadow is dropped. */
+ * held. policy-revert: digest is that of the version to leave; shadow: the shadow is dropped.
+ * policy-switch has "policy" and "to"; policy-pause and policy-resume have no members. */
 struct library_command {
     enum library_verb verb;
     char person[128], key[HASH_HEX_SIZE], nonce[HASH_HEX_SIZE];
@@ -35,6 +39,7 @@ struct library_command {
     msec expires_at;
     char policy[LIBRARY_NAME_SIZE], digest[HASH_HEX_SIZE], reason[COMMAND_REASON_MAX];
     bool drop_shadow;
+    char to[16];  /* policy-switch: "on", "off" or "shadow" */
     char *source; /* owned, or NULL */
     size_t source_len;
 };
@@ -54,6 +59,13 @@ void library_free(struct library *l);
 /* All policies, sorted by name; borrowed until the next change. */
 size_t library_records(const struct library *l, Skein__PolicyRecord *const **ret);
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name);
+/* The command that has paused the policies, or NULL. */
+const Skein__Vote *library_pause(const struct library *l);
+/* Has the policy been switched to this state, which is "off" or "shadow"? r may be NULL. */
+bool library_is_switched(const Skein__PolicyRecord *r, const char *to);
+/* 0 if a plan of this policy and class may run. A pause does not stop drains. */
+int library_check_plan(const struct library *l, const char *policy, const char *class,
+                       struct err *err);
 /* Changes with every change; for those who keep something about it. */
 unsigned library_generation(const struct library *l);
 

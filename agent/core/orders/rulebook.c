@@ -1,6 +1,7 @@
 #include "agent/core/orders/rulebook.h"
 
 #include "planner/core/model/model.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -58,6 +59,21 @@ static int read_rule(const json_t *command, struct rulebook_command *c, struct e
     return 0;
 }
 
+static int read_suspension(const struct trust_command *t, struct rulebook_command *c,
+                           struct err *err)
+{
+    int64_t seconds;
+    if (command_text(t->command, "suspend", false, c->suspend, sizeof c->suspend, err) < 0 ||
+        command_number(t->command, "seconds", RULEBOOK_SUSPEND_MAX_S, &seconds, err) < 0)
+        return -(int)err->code;
+    if (c->suspend[0] == '\0' && seconds == 0)
+        return 0;
+    if (strcmp(c->suspend, "off") != 0 && strcmp(c->suspend, "should") != 0)
+        return err_set(err, ERR_INVALID, "command: \"suspend\" must be off or should");
+    c->until = seconds > 0 ? t->issued_at + seconds * 1000 : 0;
+    return 0;
+}
+
 int rulebook_read(const struct trust_command *t, struct rulebook_command *ret, struct err *err)
 {
     _cleanup_(rulebook_command_done) struct rulebook_command c = {.roles = t->roles,
@@ -68,7 +84,7 @@ int rulebook_read(const struct trust_command *t, struct rulebook_command *ret, s
     if (verb < 0)
         return verb;
     c.verb = (enum rulebook_verb)verb;
-    if (read_rule(t->command, &c, err) < 0)
+    if (read_rule(t->command, &c, err) < 0 || read_suspension(t, &c, err) < 0)
         return -(int)err->code;
     if (!name_ok(c.name))
         return err_set(err, ERR_INVALID, "command: \"%.64s\" is not a valid rule name", c.name);
@@ -133,6 +149,31 @@ static size_t place(const struct rulebook *b, const char *name, bool *ret_found)
     return i;
 }
 
+const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name)
+{
+    bool found;
+    size_t i = place(b, name, &found);
+    return found ? b->items[i] : NULL;
+}
+
+const char *rulebook_suspension(const Skein__Rule *r, msec wall)
+{
+    if (r->has_suspended_until_ms && (msec)r->suspended_until_ms <= wall)
+        return NULL;
+    return r->suspended_to;
+}
+
+json_t *rulebook_in_force(const Skein__Rule *r, msec wall)
+{
+    const char *suspension = rulebook_suspension(r, wall);
+    if (suspension != NULL && strcmp(suspension, "off") == 0)
+        return NULL;
+    json_t *rule = json_loadb((const char *)r->rule.data, r->rule.len, 0, NULL);
+    if (suspension != NULL)
+        json_object_set_new(rule, "enforcement", json_string("should"));
+    return rule;
+}
+
 static Skein__Rule *rule_new(const struct rulebook_command *c, const ProtobufCBinaryData *envelope,
                              msec at)
 {
@@ -142,6 +183,9 @@ static Skein__Rule *rule_new(const struct rulebook_command *c, const ProtobufCBi
     r.has_rule = 1;
     r.rule = (ProtobufCBinaryData){.len = c->rule_len, .data = (uint8_t *)c->rule};
     r.vote = &v;
+    r.suspended_to = c->suspend[0] != '\0' ? (char *)c->suspend : NULL;
+    r.has_suspended_until_ms = c->until != 0;
+    r.suspended_until_ms = (uint64_t)c->until;
     return (Skein__Rule *)codec_copy(&r.base);
 }
 
@@ -150,17 +194,23 @@ int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
 {
     bool found;
     size_t i = place(b, c->name, &found);
+    if (c->verb != RULEBOOK_ADD && !found)
+        return err_set(err, ERR_NOT_FOUND, "there is no rule \"%s\"; try: skein rule list",
+                       c->name);
+    if (c->verb == RULEBOOK_SET) {
+        skein__rule__free_unpacked(b->items[i], NULL);
+        b->items[i] = rule_new(c, envelope, at);
+        return 0;
+    }
     if (c->verb == RULEBOOK_REMOVE) {
-        if (!found)
-            return err_set(err, ERR_NOT_FOUND, "there is no rule \"%s\"; try: skein rule list",
-                           c->name);
         skein__rule__free_unpacked(b->items[i], NULL);
         memmove(&b->items[i], &b->items[i + 1], (--b->n - i) * sizeof(*b->items));
         return 0;
     }
     if (found)
-        return err_set(err, ERR_EXISTS, "rule \"%s\" already exists; it was added by %s", c->name,
-                       b->items[i]->vote->person);
+        return err_set(err, ERR_EXISTS,
+                       "rule \"%s\" already exists; it was added by %s; to change it, use: %s",
+                       c->name, b->items[i]->vote->person, SHELL("skein rule set %s", c->name));
     if (b->n >= RULEBOOK_RULES_MAX)
         return err_set(err, ERR_LIMIT, "the limit of %d placement rules is reached",
                        RULEBOOK_RULES_MAX);

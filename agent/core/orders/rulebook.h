@@ -15,11 +15,13 @@
 #define RULEBOOK_RULES_MAX 500
 #define RULEBOOK_RULE_MAX 8192 /* bytes of one, in canonical form */
 #define RULEBOOK_NAME_SIZE 65
+#define RULEBOOK_SUSPEND_MAX_S (365 * 86400)
 
 const char *rulebook_verb_name(enum rulebook_verb v);
 
 /* A verified command: {"type": "rule-add", "rule": {...}, "reason"} with a rule as snapshots have
- * it, or {"type": "rule-remove", "rule": NAME, "reason"}. */
+ * it, or {"type": "rule-remove", "rule": NAME, "reason"}. "rule-set" replaces a rule, and can
+ * suspend the rule. */
 struct rulebook_command {
     enum rulebook_verb verb;
     char person[128], key[HASH_HEX_SIZE];
@@ -28,6 +30,8 @@ struct rulebook_command {
     char name[RULEBOOK_NAME_SIZE], reason[COMMAND_REASON_MAX];
     char *rule; /* canonical JSON, owned; NULL: removed */
     size_t rule_len;
+    char suspend[16]; /* "off" or "should"; "": the rule applies as written */
+    msec until;       /* wall: the end of the suspension; 0: until further notice */
 };
 
 /* Reads what was verified: well formed, VMs by UUID, a role that may give it. All versions read
@@ -44,6 +48,12 @@ void rulebook_free(struct rulebook *b);
 
 /* All rules, sorted by name; borrowed until the next change. */
 size_t rulebook_rules(const struct rulebook *b, Skein__Rule *const **ret);
+
+const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name); /* or NULL */
+/* "off" or "should" while the rule is suspended; otherwise NULL. */
+const char *rulebook_suspension(const Skein__Rule *r, msec wall);
+/* The rule as plans have to keep it now; a new reference, or NULL while the rule is off. */
+json_t *rulebook_in_force(const Skein__Rule *r, msec wall);
 
 /* 0, or refused and nothing changed. */
 int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,

@@ -95,15 +95,17 @@ static void add_tagged_rules(const struct step *s, struct gate_facts *facts, cha
 }
 
 /* By its own metadata, or because somebody moved it here by hand: what no planner may forget. */
-static int check_hold(const struct step *s, const struct plan_body *body, const Skein__VmDetail *vm,
-                      struct err *err)
+static int check_hold(const struct step *s, const struct admin *orders,
+                      const struct plan_body *body, const Skein__VmDetail *vm, struct err *err)
 {
     char until[TIME_TEXT_SIZE];
     if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
         return 0;
     /* A manual migration does not keep a VM on a hot host. */
-    bool only_own = vm->has_own_hold_until_ms && strcmp(body->class, "thermal") == 0;
-    uint64_t ends = only_own ? vm->own_hold_until_ms : vm->hold_until_ms;
+    struct reported_holds holds = admin_reported_holds(orders, vm, s->now.wall);
+    uint64_t ends = holds.metadata_ms;
+    if (strcmp(body->class, "thermal") != 0)
+        ends = MAX(ends, holds.moved_ms);
     if ((msec)MIN(ends, (uint64_t)INT64_MAX) <= moment_world(&s->now))
         return 0;
     time_format((msec)MIN(ends, (uint64_t)TIME_MAX), until);
@@ -165,7 +167,7 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
         return rc;
     /* That it began within a window is what the voters' majority says with the permit. */
     rc = gate_when(trust_gates(s->conf->trust), &facts, parsed, true, s->now.wall, err);
-    if (rc < 0 || (rc = check_hold(s, parsed, facts.vm, err)) < 0 ||
+    if (rc < 0 || (rc = check_hold(s, known->orders, parsed, facts.vm, err)) < 0 ||
         (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0 ||
         (rc = storage_check_move(s, known->orders, parsed, move, facts.vm, err)) < 0)
         return rc;

@@ -52,6 +52,7 @@ static void open_waiting(struct state *st)
 
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err)
 {
+    bool is_first = st->agreed == NULL;
     int rc = follow(st, roots, st->agreed, st->last.at, err);
     if (rc < 0)
         return rc;
@@ -61,6 +62,8 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
     const struct trust_roots *now = st->agreed->roots(st->agreed);
     snprintf(st->last.about, sizeof st->last.about, "roster version %llu, revocations %llu",
              (unsigned long long)now->roster_version, (unsigned long long)now->revocations);
+    if (!is_first)
+        timeline_note_roots(st);
     return 0;
 }
 

@@ -1,8 +1,11 @@
 #include "agent/core/state/timeline.h"
 
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/origin.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/tidy.h"
+#include "proto/json_read.h"
+#include "proto/removal.h"
 
 #define TEXT_MAX 240 /* bytes of each text of a record; within CODEC_NAME_MAX */
 #define MANUAL "manual"
@@ -165,8 +168,11 @@ void timeline_keep_plan(struct timeline *t, const struct plan *p)
 
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at)
 {
+    const char *event = admin_verb_name(c->verb);
+    if (c->verb == ADMIN_RESTORE && c->no_return && is_text(c->reason, REMOVAL_REASON))
+        event = "remove";
     for (size_t i = 0; i < MAX(c->n_hosts, (size_t)1); i++) {
-        Skein__TimelineRecord *r = record_new(admin_verb_name(c->verb), at, c->person);
+        Skein__TimelineRecord *r = record_new(event, at, c->person);
         r->host = c->n_hosts > 0 ? label(c->hosts[i]) : NULL;
         r->vm = label(c->vm);
         r->uuid = label(c->uuid);
@@ -174,6 +180,68 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
         r->reason = label(c->reason);
         add(t, r);
     }
+}
+
+/* What the command has changed, and the signer's reason; to be freed. The values of settings can be
+ * secrets, so only their keys appear. */
+static char *describe_command(const struct state *st, const json_t *command)
+{
+    struct buf text = {0};
+    const char *reason = text_of(command, "reason");
+    if (st->last.kind == STATE_ORDER && text_at(command, "policy") != NULL)
+        buf_addf(&text, "policy %s is automatic", text_at(command, "policy"));
+    else
+        buf_adds(&text, st->last.about);
+    if (st->last.kind == STATE_POLICY && text_at(command, "to") != NULL)
+        buf_addf(&text, " is %s", text_at(command, "to"));
+    if (text_at(command, "suspend") != NULL)
+        buf_addf(&text, " is %s", text_at(command, "suspend"));
+    if (reason[0] != '\0')
+        buf_addf(&text, "%s%s", text.len > 0 ? ": " : "", reason);
+    return buf_take(&text);
+}
+
+static void note_subject(struct state *st, const struct trust_command *c, const char *host,
+                         const char *uuid)
+{
+    Skein__TimelineRecord *r = record_new(command_type(c), st->last.at, c->person);
+    const Skein__VmRecord *vm = uuid != NULL ? ha_vm(state_ha(st), uuid) : NULL;
+    _cleanup_(freep) char *why = describe_command(st, c->command);
+    r->host = label(host);
+    r->uuid = label(uuid);
+    r->vm = label(vm != NULL ? vm->name : NULL);
+    r->plan = label(st->last.plan);
+    r->policy = label(text_at(c->command, "policy"));
+    r->cause = label("request");
+    r->reason = label(why);
+    add(st->timeline, r);
+}
+
+void timeline_note_signed(struct state *st, const struct trust_command *c)
+{
+    /* The record of a migration names the user who requested it and the approvers. */
+    if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
+        is_text(command_type(c), "migrate") || is_text(command_type(c), "approve"))
+        return;
+    const json_t *uuids = json_object_get(c->command, "uuids");
+    const char *host = text_at(c->command, "host"), *uuid = NULL;
+    struct tag_key tag;
+    /* skein tag signs the tags of one host or VM. */
+    const char *key = json_object_iter_key(json_object_iter(settings_command_values(c)));
+    if (key != NULL && tag_setting_parse(key, &tag))
+        *(tag.kind == TAG_VM ? &uuid : &host) = tag.id;
+    if (json_array_size(uuids) == 0)
+        note_subject(st, c, host, uuid);
+    for (size_t i = 0; i < json_array_size(uuids); i++)
+        note_subject(st, c, host, json_string_value(json_array_get(uuids, i)));
+}
+
+void timeline_note_roots(struct state *st)
+{
+    Skein__TimelineRecord *r = record_new("roster", st->last.at, NULL);
+    r->cause = label("request");
+    r->reason = label(st->last.about);
+    add(st->timeline, r);
 }
 
 /* host NULL: the record is about the whole rolling update. */

@@ -20,6 +20,9 @@ const struct timeline *state_timeline(const struct state *st); /* never NULL */
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
+/* Any other signed command, after it was applied. */
+void timeline_note_signed(struct state *st, const struct trust_command *c);
+void timeline_note_roots(struct state *st); /* the roster or the revocation list has changed */
 
 /* In the order of recording, which is not the order of time; borrowed until the next change. */
 size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret);

@@ -571,8 +571,10 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
     set_text(st->last.who, sizeof st->last.who, c.person);
     forget_used(st);
     int rc = apply_command(st, &c, put, err);
-    if (rc == 0)
+    if (rc == 0) {
         remember_used(st, &c);
+        timeline_note_signed(st, &c);
+    }
     return rc;
 }
 

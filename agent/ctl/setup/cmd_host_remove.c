@@ -11,6 +11,7 @@
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "proto/removal.h"
 #include "tls/authority/authority_users.h"
 
 #define WAIT_S 120       /* for a new leader or voter */
@@ -277,9 +278,12 @@ static int order(const struct removal *r, const char *type, int seconds, struct 
     for (int second = 0;; second++) {
         _cleanup_json_ json_t *answer = NULL;
         json_t *command = host_order(type, r->cli.operands, 1);
-        if (strcmp(type, "restore") == 0)
+        struct sign_args sign = r->sign;
+        if (strcmp(type, "restore") == 0) {
             json_object_set_new(command, "no_return", json_true());
-        int rc = host_order_sign(&r->cli, &r->sign, command, &answer, err);
+            sign.reason = REMOVAL_REASON;
+        }
+        int rc = host_order_sign(&r->cli, &sign, command, &answer, err);
         if (rc != -ERR_UNAVAILABLE || second >= seconds)
             return rc;
         sleep(1);

@@ -90,7 +90,7 @@ static enum fit_code explain_rule(const struct lower *l, int rule, int vm, int h
     enum fit_code c = fit_refuse(
         ret, code_of_type[r->type], "rule %s (%s) would be broken by placing %s on %s", r->name,
         rule_type_name(r->type), vm_label(&l->m->vms[vm]), l->m->hosts[host].name);
-    return fit_relax(ret, c, "rule", QUANTITY_UNKNOWN, r->name, "relax %s", r->name);
+    return fit_relax_rule(ret, c, r, r->name);
 }
 
 static enum fit_code explain_load(const struct lower *l, int vm, int host, struct fit_refusal *ret)

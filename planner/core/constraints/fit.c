@@ -164,13 +164,13 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
  * 24 h after the first, six hours at most unless the cooldown itself is longer. */
 #define COOLDOWN_BACKED_OFF ((msec)6 * 3600000)
 
-static msec backed_off(const struct model_vm *vm, msec cooldown_ms)
+msec fit_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms)
 {
-    int64_t moves = vm->moves_24h == QUANTITY_UNKNOWN ? 1 : vm->moves_24h;
+    int64_t moves = moves_24h == QUANTITY_UNKNOWN ? 1 : moves_24h;
     msec rest = cooldown_ms;
     for (int64_t i = 1; i < moves && rest < COOLDOWN_BACKED_OFF; i++)
         rest = sat_mul(rest, 2);
-    return MAX(MIN(rest, COOLDOWN_BACKED_OFF), cooldown_ms);
+    return sat_add(last_move, MAX(MIN(rest, COOLDOWN_BACKED_OFF), cooldown_ms));
 }
 
 static enum fit_code check_times(const struct model_vm *vm, msec now, msec cooldown_ms,
@@ -188,7 +188,7 @@ static enum fit_code check_times(const struct model_vm *vm, msec now, msec coold
     }
     msec ready = vm->last_move == QUANTITY_UNKNOWN
                      ? QUANTITY_UNKNOWN
-                     : sat_add(vm->last_move, backed_off(vm, cooldown_ms));
+                     : fit_cooldown_end(vm->last_move, vm->moves_24h, cooldown_ms);
     if (cooldown_ms > 0 && ready != QUANTITY_UNKNOWN && ready > now) {
         time_format(ready, until);
         enum fit_code c = fit_refuse(ret, FIT_COOLDOWN,
@@ -219,6 +219,23 @@ static enum fit_code check_source(const struct model *m, const struct model_vm *
     return FIT_OK;
 }
 
+enum fit_code fit_relax_rule(struct fit_refusal *ret, enum fit_code code,
+                             const struct model_rule *rule, const char *names)
+{
+    /* The rules of policies and managers are named "KEY=VALUE" and "MANAGER: NAME", and a group of
+     * a rule with "each" is named "RULE (KEY=VALUE)". */
+    char name[FIT_TEXT_MAX];
+    if (ret == NULL)
+        return code;
+    snprintf(name, sizeof name, "%s", rule->name);
+    if (rule->is_group)
+        name[strcspn(name, " ")] = '\0';
+    if (strpbrk(name, "=: ") != NULL)
+        return fit_relax(ret, code, "rule", QUANTITY_UNKNOWN, rule->name, "relax %s", names);
+    return fit_relax(ret, code, "rule", QUANTITY_UNKNOWN, rule->name, "relax %s (%s)", names,
+                     SHELL("skein rule set %s --off --for 2h", name));
+}
+
 static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_rule *keep,
                                  struct fit_refusal *ret)
 {
@@ -230,7 +247,7 @@ static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_r
     }
     enum fit_code c =
         fit_refuse(ret, FIT_RULE_KEEP, "%s keeps %s on its current host", keep->name, vm_label(vm));
-    return fit_relax(ret, c, "rule", QUANTITY_UNKNOWN, keep->name, "remove rule %s", keep->name);
+    return fit_relax_rule(ret, c, keep, keep->name);
 }
 
 enum fit_code fit_may_leave(const struct model *m, int v, struct fit_refusal *ret)

@@ -321,7 +321,9 @@ static void advice_names_all_that_is_in_the_way(void **state)
             SNAP(HOST("a") "," HOST("b"), VM("v", "a", "6144") "," VM("w", "b", "4096"),
                  "{\"name\":\"apart\",\"type\":\"anti-affinity\",\"vms\":[\"v\",\"w\"]}"),
             PLANNER_DRAIN, 0);
-    assert_string_equal(find(r, "MEMORY")->why.relax, "free 2048 MiB on b, and relax apart");
+    assert_string_equal(
+        find(r, "MEMORY")->why.relax,
+        "free 2048 MiB on b, and relax apart (skein rule set apart --off --for 2h)");
 }
 
 int main(void)

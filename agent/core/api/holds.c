@@ -1,0 +1,107 @@
+/* api/holds.c - one list of everything that keeps policies from moving a VM for a while. */
+#include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/state/backoff.h"
+#include "planner/core/constraints/fit.h"
+#include "planner/core/model/blocker.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+/* Takes reason. until is 0 if the end is not known. Returns the row, which the list owns. */
+static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec until,
+                       json_t *reason)
+{
+    json_t *row =
+        json_pack("{s:s, s:s, s:s?, s:s, s:o, s:o?, s:n, s:n}", "vm",
+                  text_or(vm, "name", text_of(vm, "uuid")), "uuid", text_of(vm, "uuid"), "host",
+                  text_at(vm, "host"), "source", source, "until",
+                  canon_time((uint64_t)MIN(until, TIME_MAX)), "reason", reason, "person", "since");
+    json_array_append_new(list, row);
+    return row;
+}
+
+/* The snapshot has only the latest end of the VM's holds. */
+static void add_holds(const struct api_context *c, const json_t *vm, json_t *list)
+{
+    const struct moment *now = &c->step->now;
+    const struct admin *admin = state_admin(c->state);
+    msec explained = moment_world(now), until = time_at(vm, "hold_until");
+    if (text_at(vm, "hold_until") == NULL || until <= explained)
+        return;
+    const Skein__Hold *hold = admin_hold(admin, text_of(vm, "uuid"), now->wall);
+    const Skein__VmDetail *detail = view_vm(c->view, text_of(vm, "uuid"), NULL);
+    uint64_t metadata = 0;
+    if (detail != NULL)
+        metadata =
+            MIN(admin_reported_holds(admin, detail, now->wall).metadata_ms, (uint64_t)TIME_MAX);
+    if ((msec)metadata > explained) {
+        add_row(list, vm, "metadata", (msec)metadata,
+                json_string("hold_until in the VM's libvirt metadata"));
+        explained = (msec)metadata;
+    }
+    if (hold != NULL) {
+        json_t *row = add_row(list, vm, "user", (msec)hold->until_ms, api_text(hold->vote->reason));
+        json_object_set_new(row, "person", json_string(hold->vote->person));
+        json_object_set_new(row, "since", canon_time(hold->since_ms));
+        explained = MAX(explained, hv_clock_at(&now->clock, (msec)hold->until_ms));
+    }
+    if (until > explained)
+        add_row(list, vm, "migration", until, json_string("a user has migrated the VM"));
+}
+
+/* Each policy has its own cooldown. The row shows the longest one. */
+static void add_cooldown(const struct api_context *c, const json_t *vm, const json_t *policy,
+                         json_t *list)
+{
+    if (policy == NULL || text_at(vm, "last_move") == NULL)
+        return;
+    msec until = fit_cooldown_end(time_at(vm, "last_move"), number_at(vm, "moves_24h"),
+                                  number_at(policy, "cooldown_ms"));
+    if (until > moment_world(&c->step->now))
+        add_row(list, vm, "cooldown", until,
+                json_sprintf("policy %s waits after a migration", text_of(policy, "name")));
+}
+
+static const json_t *longest_cooldown(const json_t *policies)
+{
+    const json_t *longest = NULL, *policy;
+    size_t i;
+    json_array_foreach(policies, i, policy)
+    {
+        if (number_at(policy, "cooldown_ms") > MAX(number_at(longest, "cooldown_ms"), (int64_t)0))
+            longest = policy;
+    }
+    return longest;
+}
+
+static void add_backup(const json_t *vm, json_t *list)
+{
+    const json_t *blockers = json_object_get(vm, "blockers");
+    struct blocker b;
+    for (size_t i = 0; i < json_array_size(blockers); i++) {
+        blocker_read(json_string_value(json_array_get(blockers, i)), text_of(vm, "name"), &b);
+        if (strcmp(b.code, "BACKUP") == 0)
+            add_row(list, vm, "backup", 0, api_text(b.said));
+    }
+}
+
+json_t *api_all_holds(const struct api_context *c)
+{
+    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
+    _cleanup_json_ json_t *duty = leader_status(c->duty);
+    _cleanup_(freep) struct backoff *failed = NULL;
+    const json_t *policy = longest_cooldown(json_object_get(duty, "policies")), *vm;
+    size_t n_failed = setbacks(c->state, c->step->now.wall, &failed), i;
+    json_t *list = json_array();
+    json_array_foreach(vms, i, vm)
+    {
+        add_holds(c, vm, list);
+        add_cooldown(c, vm, policy, list);
+        add_backup(vm, list);
+        for (size_t k = 0; k < n_failed; k++)
+            if (strcmp(failed[k].uuid, text_of(vm, "uuid")) == 0)
+                add_row(list, vm, "failure", failed[k].until,
+                        json_sprintf("failed migrations in a row: %u", failed[k].failures));
+    }
+    return list;
+}

@@ -1,0 +1,34 @@
+/* leader/rule_watch.c - whether the placement rules hold, for skein rule list and the status. The
+ * answer does not depend on any policy. */
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/leader_priv.h"
+#include "planner/check/rule_states.h"
+
+#define RULES_MS 2000     /* between two checks; a host samples its VMs every 3 s */
+#define RULES_MS_PER_VM 3 /* a check reads every VM, so a large cluster is checked less often */
+
+const json_t *leader_rule_state(const struct leader *d, const char *rule)
+{
+    return json_object_get(d->rule_states, rule);
+}
+
+void leader_rule_changed(struct leader *d, const char *rule)
+{
+    json_object_del(d->rule_states, rule);
+    d->rules_at = 0;
+}
+
+void leader_watch_rules(struct leader *d, struct step *s, const struct view *view,
+                        const struct state *state)
+{
+    Skein__Rule *const *rules;
+    size_t n_fresh, n_all;
+    if (s->now.mono < d->rules_at || rulebook_rules(state_rulebook(state), &rules) == 0 ||
+        !leader_data_fresh(d, s, view, state, &n_fresh, &n_all))
+        return;
+    _cleanup_json_ json_t *snapshot = snapshot_for_rules(view, state, s);
+    msec n_vms = (msec)json_array_size(json_object_get(snapshot, "vms"));
+    json_decref(d->rule_states);
+    d->rule_states = rule_states(snapshot);
+    d->rules_at = s->now.mono + RULES_MS + RULES_MS_PER_VM * n_vms;
+}

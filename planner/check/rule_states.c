@@ -1,0 +1,127 @@
+#include "planner/check/rule_states.h"
+
+#include "planner/check/world.h"
+#include "proto/base/util.h"
+#include "proto/json_read.h"
+
+#define NAMED_VMS 4 /* in one message */
+
+static bool is_type(const struct w_rule *r, const char *type)
+{
+    return strcmp(r->type, type) == 0;
+}
+
+/* The host of the rule's i-th VM, or -1 if the VM does not run. */
+static int host_of(const struct world *w, const struct w_rule *r, int i)
+{
+    const struct w_vm *vm = &w->vms[r->vms[i]];
+    return vm->counts ? vm->at : -1;
+}
+
+static int count_running(const struct world *w, const struct w_rule *r)
+{
+    int n = 0;
+    for (int i = 0; i < r->n_vms; i++)
+        n += host_of(w, r, i) >= 0;
+    return n;
+}
+
+/* Does the i-th VM share its domain with a VM from which the rule keeps it apart? */
+static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
+{
+    bool two_groups = is_type(r, "separate");
+    for (int k = 0; k < r->n_vms; k++) {
+        if (k == i || host_of(w, r, k) < 0 || (two_groups && (i < r->n_first) == (k < r->n_first)))
+            continue;
+        if (world_same_domain(w, r, host_of(w, r, i), host_of(w, r, k)))
+            return true;
+    }
+    return false;
+}
+
+/* A rule that restricts its VMs as a whole, such as affinity, has all running VMs at fault. */
+static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
+{
+    int host = host_of(w, r, i);
+    if (host < 0)
+        return false;
+    if (is_type(r, "run-on"))
+        return !r->hosts[host];
+    if (is_type(r, "not-on"))
+        return r->hosts[host];
+    if (is_type(r, "anti-affinity") || is_type(r, "separate"))
+        return has_neighbour(w, r, i);
+    return true;
+}
+
+static bool is_violated(const struct world *w, const struct w_rule *r)
+{
+    if (is_type(r, "run-on") || is_type(r, "not-on")) {
+        for (int i = 0; i < r->n_vms; i++)
+            if (is_at_fault(w, r, i))
+                return true;
+        return false;
+    }
+    /* No placement spreads two running VMs over three domains. */
+    struct w_rule attainable = *r;
+    attainable.minimum = MIN(r->minimum, (int64_t)count_running(w, r));
+    return world_violations(w, &attainable, NULL) > 0;
+}
+
+/* "db1 runs on hv1, db2 runs on hv1" */
+static json_t *describe_violation(const struct world *w, const struct w_rule *r)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    for (int i = 0, named = 0; i < r->n_vms && named <= NAMED_VMS; i++) {
+        const struct w_vm *vm = &w->vms[r->vms[i]];
+        if (!is_at_fault(w, r, i))
+            continue;
+        if (named++ == NAMED_VMS)
+            buf_adds(&text, ", and more");
+        else
+            buf_addf(&text, "%s%s runs on %s", named > 1 ? ", " : "",
+                     vm->name != NULL ? vm->name : vm->uuid, w->hosts[vm->at].name);
+    }
+    if (is_type(r, "exclusive"))
+        buf_adds(&text, ", together with other VMs");
+    return json_string(text.data != NULL ? text.data : "");
+}
+
+/* The rule holds, so each of its VMs has a host of its own. */
+static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
+{
+    return r->must && is_type(r, "anti-affinity") && w->n_hosts > 1 &&
+           count_running(w, r) == w->n_hosts;
+}
+
+json_t *rule_states(json_t *snapshot)
+{
+    _cleanup_(world_done) struct world w = {0};
+    json_t *states = json_object();
+    const json_t *rules = json_object_get(snapshot, "rules");
+    struct err err;
+    if (world_open(snapshot, &w, &err) < 0)
+        return states;
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        json_object_set_new(states, text_of(json_array_get(rules, i), "name"),
+                            json_pack("{s:b}", "violated", false));
+
+    for (const struct w_rule *r = w.rules; r < w.rules + w.n_rules; r++) {
+        /* The name of a group is "RULE (KEY=VALUE)". */
+        size_t len = r->own_name != NULL ? strcspn(r->name, " ") : strlen(r->name);
+        json_t *state = json_object_getn(states, r->name, len);
+        if (state == NULL || flag_at(state, "violated"))
+            continue;
+        if (is_violated(&w, r)) {
+            json_object_del(state, "no_spare");
+            json_object_set_new(state, "violated", json_true());
+            json_object_set_new(state, "message", describe_violation(&w, r));
+        } else if (has_no_spare_host(&w, r)) {
+            json_object_set_new(state, "no_spare",
+                                json_sprintf("its %d VMs need all %d hosts, so no host can be "
+                                             "drained",
+                                             w.n_hosts, w.n_hosts));
+        }
+    }
+    return states;
+}

@@ -1,0 +1,17 @@
+/* rule_states.h - whether each placement rule of a snapshot holds. Pure. */
+#ifndef SKEIN_PLANNER_CHECK_RULE_STATES_H
+#define SKEIN_PLANNER_CHECK_RULE_STATES_H
+
+#include <jansson.h>
+
+/* Returns a new object with a member for each rule's name:
+ *
+ *   violated   true or false
+ *   message    the VMs at fault, if the rule is violated
+ *   no_spare   a sentence, if a must rule holds but leaves no host to which a drain could move a VM
+ *
+ * A rule with "each" is violated if it is violated for any group. Only the names, states, tags,
+ * owners and failure domains of the snapshot are used. */
+json_t *rule_states(json_t *snapshot);
+
+#endif
