@@ -2,12 +2,18 @@
  * (planner/core/plan_request.h), and nothing is stored.
  *
  * A forecast can take longer than an API call may. The caller then gets {"pending": true} and
- * repeats the request, which picks up the same preview. */
+ * repeats the request, which picks up the same preview.
+ *
+ * The kind "version" plans nothing. The worker loads a policy with other parameters, so that a
+ * client without Lua, such as the console, can check a version before a user signs it. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/site_refusals.h"
 #include "agent/core/leader/placement.h"
+#include "planner/core/model/settings.h"
+#include "planner/core/model/shipped.h"
 #include "planner/core/plan_request.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define QUEUE_MAX 64
 #define REQUEST_MAX (512u << 10) /* bytes; enough for the UUIDs of 13,000 VMs */
@@ -19,6 +25,7 @@
 struct preview {
     json_t *request; /* as the caller sent it */
     bool is_forecast;
+    json_t *source; /* of the kind "version": the policy's text with the new parameters */
     struct caller caller;
     bool has_caller;
     msec since;      /* mono: the first call arrived */
@@ -37,8 +44,38 @@ struct api_previews {
 static void drop(struct api_previews *all, size_t i)
 {
     json_decref(all->items[i].request);
+    json_decref(all->items[i].source);
     json_decref(all->items[i].outcome);
     memmove(&all->items[i], &all->items[i + 1], (--all->n - i) * sizeof *all->items);
+}
+
+static bool asks_for_version(const json_t *request)
+{
+    return strcmp(text_of(request, "kind"), "version") == 0;
+}
+
+/* Starts from the active version, or from the shipped policy if no version is active. */
+static int version_evaluation(const struct api_context *c, struct preview *p,
+                              struct evaluation **ret, struct err *err)
+{
+    const char *name = text_of(p->request, "policy"), *base;
+    const Skein__PolicyRecord *record = library_find(state_library(c->state), name);
+    struct evaluation trial = {.is_trial = true, .shadow = true};
+    size_t len;
+    if (record != NULL && record->active != NULL) {
+        base = (const char *)record->active->source.data;
+        len = record->active->source.len;
+    } else if ((base = shipped_policy(name, &len)) == NULL) {
+        return err_set(err, ERR_NOT_FOUND,
+                       "policy %.64s has no active version; try: skein policy list", name);
+    }
+    if (settings_write(base, len, json_at(p->request, "params"), &trial.source, &trial.source_len,
+                       err) < 0)
+        return -(int)err->code;
+    p->source = json_stringn(trial.source, trial.source_len);
+    trial.policy = xstrdup(name);
+    *ret = xmemdup(&trial, sizeof trial);
+    return 0;
 }
 
 /* The caller's request with the members that the leader adds to the real request. */
@@ -75,9 +112,14 @@ static bool may_begin(const struct api_previews *all, const struct preview *p,
 static void begin(struct preview *p, struct api_context *c)
 {
     _cleanup_json_ json_t *request = complete(c, p->request);
-    struct evaluation *e;
-    if (leader_request_evaluation(c->duty, c->step, c->view, c->state, request, &e, &p->failure) <
-        0)
+    struct evaluation *e = NULL;
+    int rc;
+    if (asks_for_version(request))
+        rc = version_evaluation(c, p, &e, &p->failure);
+    else
+        rc = leader_request_evaluation(c->duty, c->step, c->view, c->state, request, &e,
+                                       &p->failure);
+    if (rc < 0)
         p->has_ended = true;
     else
         p->token = effect_evaluate(c->step, OWNER_API, e);
@@ -133,6 +175,8 @@ bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
         p->failure = *failure;
         if (failure->code == ERR_OK && evaluated != NULL && evaluated->outcome != NULL)
             p->outcome = json_loads(evaluated->outcome, 0, NULL);
+        if (p->outcome != NULL && p->source != NULL)
+            json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
         api_previews_tick(api, c);
@@ -150,8 +194,16 @@ static int read_request(const struct api_request *r, json_t **ret, bool *ret_is_
         return err_set(err, ERR_INVALID,
                        "the planning request must be a JSON object of at most %u KiB",
                        REQUEST_MAX >> 10);
-    if (canon_parse((const char *)r->body, r->body_len, "planning request", &doc, err) < 0 ||
-        plan_request_read(doc, &request, err) < 0)
+    if (canon_parse((const char *)r->body, r->body_len, "planning request", &doc, err) < 0)
+        return -(int)err->code;
+    if (asks_for_version(doc)) {
+        if (text_at(doc, "policy") == NULL || !json_is_object(json_at(doc, "params")))
+            return err_set(err, ERR_INVALID,
+                           "a version needs the string \"policy\" and the object \"params\"");
+        *ret = TAKE_PTR(doc);
+        return 0;
+    }
+    if (plan_request_read(doc, &request, err) < 0)
         return -(int)err->code;
     if (request.kind == PLAN_KIND_POLICY)
         return err_set(err, ERR_INVALID,
