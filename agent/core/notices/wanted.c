@@ -52,15 +52,24 @@ bool wanted_knows(const char *code)
     return check_named(code) != NULL;
 }
 
+/* The console page on which a user acts on the finding. */
+static json_t *page_of(const json_t *finding, const struct health_check *check)
+{
+    if (check == &waits || check == &expires || check == &acted ||
+        check == health_check(CHECK_NEEDS_OPERATOR))
+        return json_sprintf("#/plan/%s", text_of(finding, "about"));
+    if (check == health_check(CHECK_HOST_LOST) || check == health_check(CHECK_HOST_SILENT) ||
+        check == health_check(CHECK_FENCE_BLOCKED) || check == health_check(CHECK_VMS_DOWN))
+        return json_sprintf("#/host/%s", text_of(finding, "about"));
+    return json_string("#/alarms");
+}
+
 /* Takes finding. */
 static json_t *notice_of(json_t *finding, const struct health_check *check, const char *state)
 {
-    bool of_plan = check == &waits || check == &expires || check == &acted ||
-                   check == health_check(CHECK_NEEDS_OPERATOR);
     json_object_set_new(finding, "headline", json_string(check->headline));
     json_object_set_new(finding, "state", json_string(state));
-    if (of_plan)
-        json_object_set_new(finding, "page", json_sprintf("#/plan/%s", text_of(finding, "about")));
+    json_object_set_new(finding, "page", page_of(finding, check));
     return finding;
 }
 
