@@ -4,6 +4,7 @@
 #define SKEIN_AGENT_CTL_CERTIFICATES_CMD_CERT_H
 
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/sign.h"
 #include "tls/authority/authority.h"
 
 /* How the roots' keys are opened: the passphrase from the file that SKEIN_ROOT_PASSPHRASE_FILE
@@ -20,6 +21,10 @@ int cert_publish(const struct cli *cli, const char *directory, const char *witho
                  struct err *err);
 /* directory may be NULL. */
 int user_list(const struct cli *cli, const char *directory, struct err *err);
+/* Does the work of skein user add, set or remove for the console. request is {"verb", "name",
+ * "roles"}, and *ret is the document that the command prints with -o json. */
+int user_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
+                const json_t *request, json_t **ret, struct err *err);
 
 int cmd_init(int argc, char **argv);
 int cmd_cert(int argc, char **argv);

@@ -23,8 +23,9 @@ struct job {
     int days;
     struct authority a;
     struct admin_request by;
-    json_t *result; /* for -o json */
-    FILE *to;       /* for progress and advice */
+    json_t *result;  /* for -o json */
+    FILE *to;        /* for progress and advice */
+    bool unattended; /* the terminal is not asked for the passphrase of the root keys */
 };
 
 /* ---- shared steps ---- */
@@ -366,8 +367,10 @@ static int choose_user(struct job *j, struct err *err)
 
 static int change(struct job *j, const struct verb *verb, struct err *err)
 {
-    const struct pki_keys keys = args_root_keys();
+    struct pki_keys keys = args_root_keys();
     int rc;
+    if (j->unattended && keys.user == NULL)
+        keys.ask = NULL;
     sign_defaults(&j->cli, &j->sign);
     _cleanup_(freep) char *beside = j->sign.key != NULL ? args_certificate(j->sign.key) : NULL;
     j->by = (struct admin_request){.key = j->sign.key,
@@ -390,6 +393,30 @@ static const struct verb *find_verb(const char *name)
     while (strcmp(verb->name, name) != 0)
         verb++;
     return verb;
+}
+
+int user_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
+                const json_t *request, json_t **ret, struct err *err)
+{
+    const char *verb = text_of(request, "verb");
+    struct job j = {.cli = *cli,
+                    .sign = *sign,
+                    .name = text_of(request, "name"),
+                    .directory = directory,
+                    .days = PKI_LEAF_DAYS,
+                    .to = stderr,
+                    .unattended = true};
+    if (strcmp(verb, "add") != 0 && strcmp(verb, "set") != 0 && strcmp(verb, "remove") != 0)
+        return err_set(err, ERR_INVALID, "\"verb\" must be add, set or remove");
+    if (name_check("user", j.name, err) < 0 ||
+        roles_parse(text_or(request, "roles", "viewer"), &j.roles, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *result = j.result = json_object();
+    int rc = change(&j, find_verb(verb), err);
+    authority_done(&j.a);
+    if (rc == 0)
+        *ret = TAKE_PTR(result);
+    return rc;
 }
 
 static CLI_COMMAND(

@@ -4,12 +4,14 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/context.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/console/server.h"
 #include "agent/ctl/console/tunnel.h"
 #include "proto/base/process.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* Only where somebody sits in front of a desktop, and not as root. */
 static void open_browser(char *address)
@@ -52,7 +54,7 @@ static int reach_agent(struct cli *cli, const char *ssh, struct err *err)
 }
 
 struct console_args {
-    const char *port_text, *ssh;
+    const char *port_text, *ssh, *directory;
     bool no_browser;
     struct sign_args sign;
 };
@@ -67,6 +69,9 @@ CLI_COMMAND(
            "account needs access to the agent's socket"),
     OPTION("--port N", a.port_text, "listen on this port (default: any free port)"),
     OPTION("--no-browser", a.no_browser, "print the URL without opening a browser"),
+    OPTION("--directory DIR", a.directory,
+           "the identity directory, with which an admin can change users\n"
+           "(default: from the context)"),
     SIGNING_OPTIONS(a.sign),
     HELP_TEXT("\n"
               "Without a key, the console is read-only. Passkeys that were registered at an "
@@ -88,11 +93,14 @@ CLI_COMMAND(
     sign_defaults(cli, &a.sign);
     if (a.sign.key != NULL && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
+    if (a.directory == NULL && cli->context != NULL)
+        a.directory = text_at(cli->context->doc, "identity_directory");
     signal(SIGPIPE, SIG_IGN); /* browsers go as they please */
     if ((a.port_text != NULL && args_number("--port", a.port_text, 65535, &port, err) < 0) ||
         reach_agent(cli, a.ssh, err) < 0 ||
         (a.sign.key != NULL && sign_open(cli, &a.sign, &signer, err) < 0) ||
-        console_server_open(cli, signer, (unsigned)port, &server, err) < 0)
+        console_server_open(cli, &(struct console_user){signer, &a.sign, a.directory},
+                            (unsigned)port, &server, err) < 0)
         return cli_failed(err);
     serve(server, !a.no_browser);
     return 0;

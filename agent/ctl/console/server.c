@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/console/assets.h"
+#include "agent/ctl/certificates/cmd_cert.h"
 #include "proto/canon.h"
 
 #define KEYS_MAX 64 /* browsers at a time; the oldest is forgotten */
@@ -26,7 +27,8 @@ typedef char key[HASH_HEX_SIZE];
 
 struct console_server {
     const struct cli *cli;
-    const struct signer *signer;
+    struct console_user user;
+    pthread_mutex_t roster_lock; /* the identity directory takes one change at a time */
     struct MHD_Daemon *daemon;
     unsigned port;
     pthread_mutex_t lock; /* of the keys */
@@ -157,6 +159,11 @@ static enum MHD_Result answer_events(const struct console_server *s, struct MHD_
 
 /* ---- calls ---- */
 
+static bool changes_users(const struct console_server *s)
+{
+    return s->user.signer != NULL && s->user.directory != NULL;
+}
+
 static enum MHD_Result say_session(struct console_server *s, struct MHD_Connection *c,
                                    const char *shown)
 {
@@ -174,9 +181,10 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
     if (cli_call(s->cli, "/v1/status", NULL, &status, &err) < 0)
         return answer_err(c, 502, &err);
     return answer_json(c, 200,
-                       json_pack("{s:s?, s:s, s:O, s:O, s:[s], s:s, s:s}", "person",
-                                 s->signer != NULL ? sign_name(s->signer) : NULL, "signs",
-                                 s->signer != NULL ? "key" : "passkey", "cluster",
+                       json_pack("{s:b, s:s?, s:s, s:O, s:O, s:[s], s:s, s:s}", "changes_users",
+                                 changes_users(s), "person",
+                                 s->user.signer != NULL ? sign_name(s->user.signer) : NULL, "signs",
+                                 s->user.signer != NULL ? "key" : "passkey", "cluster",
                                  json_object_get(status, "cluster"), "cluster_uuid",
                                  json_object_get(status, "cluster_uuid"), "domains", "localhost",
                                  "challenge", "", "key", new));
@@ -189,13 +197,34 @@ static enum MHD_Result sign(const struct console_server *s, struct MHD_Connectio
     json_t *command = NULL;
     struct err err = {0};
     int rc = canon_parse(body->data, body->len, "command", &command, &err);
-    if (rc == 0 && s->signer == NULL) {
+    if (rc == 0 && s->user.signer == NULL) {
         json_decref(command);
         rc = err_set(&err, ERR_DENIED, "skein console was started without --key");
     } else if (rc == 0)
-        rc = sign_seal(s->signer, command, &envelope, &err);
+        rc = sign_seal(s->user.signer, command, &envelope, &err);
     return rc < 0 ? answer_err(c, 400, &err)
                   : answer(c, 200, "application/json", envelope, strlen(envelope));
+}
+
+static enum MHD_Result change_user(struct console_server *s, struct MHD_Connection *c,
+                                   const struct buf *body)
+{
+    _cleanup_json_ json_t *request = NULL;
+    json_t *result = NULL;
+    struct err err = {0};
+    if (!changes_users(s)) {
+        err_set(&err, ERR_DENIED,
+                "to change users, start skein console with --key and --directory");
+        return answer_err(c, 403, &err);
+    }
+    if (canon_parse(body->data, body->len, "request", &request, &err) < 0)
+        return answer_err(c, 400, &err);
+    pthread_mutex_lock(&s->roster_lock);
+    int rc = user_change(s->cli, s->user.sign, s->user.directory, request, &result, &err);
+    pthread_mutex_unlock(&s->roster_lock);
+    if (rc < 0)
+        return answer_err(c, 400, &err);
+    return answer_json(c, 200, result);
 }
 
 static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind, const char *name,
@@ -258,6 +287,8 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
     }
     if (!get && strcmp(path, "/console/sign") == 0)
         return sign(s, c, &r->body);
+    if (!get && strcmp(path, "/console/users") == 0)
+        return change_user(s, c, &r->body);
     if (strncmp(path, "/v1/", 4) == 0)
         return hand_on(s, c, path, method, &r->body);
     err_set(&err, ERR_NOT_FOUND, "there is no such page");
@@ -296,7 +327,7 @@ static void completed(void *arg, struct MHD_Connection *c, void **state,
     *state = NULL;
 }
 
-int console_server_open(const struct cli *cli, const struct signer *signer, unsigned port,
+int console_server_open(const struct cli *cli, const struct console_user *user, unsigned port,
                         struct console_server **ret, struct err *err)
 {
     struct sockaddr_in loopback = {.sin_family = AF_INET,
@@ -304,7 +335,8 @@ int console_server_open(const struct cli *cli, const struct signer *signer, unsi
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct console_server *s = xcalloc(1, sizeof *s);
     s->cli = cli;
-    s->signer = signer;
+    s->user = *user;
+    pthread_mutex_init(&s->roster_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
     s->daemon = MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION,
                                  (uint16_t)port, NULL, NULL, handle, s, MHD_OPTION_SOCK_ADDR,
@@ -327,6 +359,7 @@ void console_server_close(struct console_server *s)
     if (s->daemon != NULL)
         MHD_stop_daemon(s->daemon);
     pthread_mutex_destroy(&s->lock);
+    pthread_mutex_destroy(&s->roster_lock);
     free(s);
 }
 

@@ -9,8 +9,14 @@
 
 struct console_server; /* opaque; answers in threads of its own */
 
-/* signer: who signs; NULL: nobody. port 0: any that is free. All is borrowed. */
-int console_server_open(const struct cli *cli, const struct signer *signer, unsigned port,
+struct console_user {
+    const struct signer *signer; /* NULL: the console is read-only */
+    const struct sign_args *sign;
+    const char *directory; /* the identity directory; NULL: the console cannot change users */
+};
+
+/* port 0: any that is free. All is borrowed. */
+int console_server_open(const struct cli *cli, const struct console_user *user, unsigned port,
                         struct console_server **ret, struct err *err);
 void console_server_close(struct console_server *s); /* NULL is fine */
 
