@@ -3,6 +3,7 @@
  */
 #include "agent/core/api/api_priv.h"
 #include "planner/core/model/settings.h"
+#include "planner/core/model/shipped.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -75,7 +76,11 @@ int api_show_policies(const struct api_context *c, const struct api_request *r, 
         json_array_append_new(list, record_json(records[i], duty, false));
         api_mark_policy(c, records[i], json_array_get(list, i));
     }
-    *ret = json_pack("{s:o, s:o}", "policies", list, "paused",
+    json_t *available = json_array();
+    for (size_t i = 0; shipped_name(i) != NULL; i++)
+        if (library_find(state_library(c->state), shipped_name(i)) == NULL)
+            json_array_append_new(available, json_string(shipped_name(i)));
+    *ret = json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
                      signer_json(library_pause(state_library(c->state))));
     return 0;
 }
