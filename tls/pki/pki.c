@@ -9,8 +9,13 @@
 #include "tls/pki/pki_priv.h"
 #include "tls/pki/revoked.h"
 
-#define RSA_BITS 3072    /* as strong as P-256 */
-#define CLOCK_SKEW_S 300 /* a new certificate is valid on a host whose clock is this late */
+#define RSA_BITS 3072 /* as strong as P-256 */
+/* A new certificate is valid on a host whose clock is this late. After a power cut, a clock can be
+ * wrong by hours. A short-lived certificate gets less, because its renewal counts from its start.
+ */
+#define CLOCK_SKEW_S (25 * 3600)
+#define CLOCK_SKEW_SHORT_S 300
+#define SHORT_DAYS 14
 #define PEM_MAX 65536
 
 const char *const pki_root_names[] = {[ROOT_MACHINES] = "machines", [ROOT_PEOPLE] = "people"};
@@ -82,7 +87,7 @@ static int set_basics(gnutls_x509_crt_t crt, enum identity_use use, const char *
     if (rc < 0)
         return rc;
     serial_make(use, name, random, serial);
-    time_t from = (time_t)(now / 1000) - CLOCK_SKEW_S;
+    time_t from = (time_t)(now / 1000) - (days < SHORT_DAYS ? CLOCK_SKEW_SHORT_S : CLOCK_SKEW_S);
     if ((rc = gnutls_x509_crt_set_version(crt, 3)) < 0 ||
         (rc = gnutls_x509_crt_set_serial(crt, serial, sizeof serial)) < 0 ||
         (rc = gnutls_x509_crt_set_activation_time(crt, from)) < 0 ||

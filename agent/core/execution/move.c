@@ -48,7 +48,6 @@ void move_confirm(struct exec *e, struct action *a, struct step *s)
     const Skein__Permit *permit = a->record->permit;
     a->state = EXEC_CONFIRM;
     a->since_mono = s->now.mono;
-    a->start_by_mono = verify_start_by(s, permit);
     ask_voters(e, a, s);
     effect_trace(s, "exec %s/%s: CONFIRM: permit %s", a->record->plan, a->record->action,
                  permit->id);
@@ -348,7 +347,7 @@ bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply 
     }
     bool whole = reply->kind_case == SKEIN__REPLY__KIND_RESERVED && reply->reserved->id != NULL &&
                  reply->reserved->migration_address != NULL &&
-                 (msec)reply->reserved->expires_at_ms > s->now.wall;
+                 (a->move.restarts || (msec)reply->reserved->expires_at_ms > s->now.wall);
     if (!whole) /* a late answer, or a defect: ask again */
         return false;
     free(a->record->reservation);

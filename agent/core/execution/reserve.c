@@ -388,7 +388,8 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     h->returns = plan_move_restarts_in_place(move);
     h->vm = (Skein__VmDetail *)codec_copy(&q->vm->base);
     hold_wait_for(h, from, id);
-    h->deadline_mono = MIN(verify_start_by(s, q->permit), s->now.mono + CHECK_PATIENCE);
+    h->deadline_mono =
+        MIN(verify_action_start_by(s, body, move, q->permit), s->now.mono + CHECK_PATIENCE);
     h->confirm = confirm_new(s, OWNER_RESERVE, r->state, r->term, q->permit, h->deadline_mono);
     effect_trace(s, "reserve %s/%s: requested by %s", body->id, move->id, from);
 }

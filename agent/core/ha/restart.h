@@ -6,11 +6,17 @@
 #define SKEIN_AGENT_CORE_HA_RESTART_H
 
 #include "agent/core/ha/ha.h"
+#include "agent/core/plan/plan.h"
 
 void ha_definition_digest(const Skein__HostSigned *definition, char ret[HASH_HEX_SIZE]);
 
 /* 0 if the VM is interrupted, has that definition, and has no holder other than host. */
 int ha_check_start(const struct ha *ha, const char *uuid, const char *host, const char *digest,
                    struct err *err);
+
+/* False for the starts and wakes of a recovery plan, which must work while clocks are wrong. Their
+ * permits have a lifetime but no date of expiry. A late start is safe, because the destination must
+ * first become the VM's only holder, and a late wake does no harm. */
+bool ha_depends_on_clocks(const struct plan_body *body, const struct plan_move *move);
 
 #endif

@@ -123,8 +123,17 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
 
 /* ---- actions under a permit ---- */
 
+/* The leader times a restart with its monotonic clock, because its date may be wrong or may jump.
+ */
+static bool is_restart(const struct drive *v)
+{
+    return v->i->move->definition_digest != NULL;
+}
+
 static bool permit_expired(const struct drive *v)
 {
+    if (is_restart(v))
+        return v->s->now.mono - v->run->permit_since >= v->d->conf->permit_lifetime;
     return v->s->now.wall >= (msec)v->i->permit->expires_at_ms + v->d->conf->clock_skew_limit;
 }
 
@@ -134,11 +143,12 @@ static void ask_source(const struct drive *v)
     struct run *r = v->run;
     if (v->s->now.mono < r->next_ask)
         return;
-    bool is_urgent = v->i->move->definition_digest != NULL && plan_item_state(v->i) == PERMITTED;
+    bool is_urgent = is_restart(v) && plan_item_state(v->i) == PERMITTED;
     r->next_ask = v->s->now.mono + (is_urgent ? RESTART_RESEND_MS : LEADER_RESEND_MS);
-    bool start = plan_item_state(v->i) == PERMITTED && !r->stop &&
-                 v->s->now.wall < (msec)v->i->permit->expires_at_ms &&
-                 v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
+    bool start =
+        plan_item_state(v->i) == PERMITTED && !r->stop &&
+        (is_restart(v) ? !permit_expired(v) : v->s->now.wall < (msec)v->i->permit->expires_at_ms) &&
+        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
     Skein__StartAction question = SKEIN__START_ACTION__INIT;
     Skein__Request request = SKEIN__REQUEST__INIT;
     _cleanup_(freep) ProtobufCBinaryData *envelopes = plan_envelopes(v->p);
@@ -150,7 +160,7 @@ static void ask_source(const struct drive *v)
     if (v->i->move->type == PLAN_WAKE)
         question.target = (Skein__HostCapability *)(uintptr_t)leader_sleeper(v);
     const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
-    if (start && v->i->move->definition_digest != NULL && record != NULL) {
+    if (start && is_restart(v) && record != NULL) {
         question.definition = record->definition;
         question.has_fingerprint = 1;
         question.fingerprint = record->fingerprint;
@@ -298,6 +308,8 @@ static bool overdue(const struct drive *v)
 {
     msec now = v->s->now.wall;
     const Skein__ActionReport *r = v->i->report;
+    if (is_restart(v))
+        return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
     if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
         return true;
     if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
@@ -332,25 +344,27 @@ static void note_permit(const struct drive *v)
     r->err = (struct err){0};
     r->n_asked = 0;
     memset(r->asked, 0, sizeof r->asked);
-    r->next_ask = v->s->now.mono;
+    r->next_ask = r->permit_since = v->s->now.mono;
     r->answered = v->s->now.mono;
 }
 
-/* A restart does not wait for its permit to expire or for its host to return. The next recovery
+/* A restart gets no second permit, and does not wait for its host to return. The next recovery
  * plan takes the VM over as soon as the inventory shows that no host holds it. */
 static bool restart_has_failed(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *to = view_find(v->view, m->to);
     struct err why = v->run->err;
-    if (m->definition_digest == NULL)
+    bool is_refused = plan_item_state(v->i) == PERMITTED &&
+                      (why.code == ERR_STALE || v->run->stop || v->run->not_started);
+    if (!is_restart(v))
         return false;
     if (to != NULL && to->gone)
         err_set(&why, ERR_UNAVAILABLE, "%s became unreachable during the start", m->to);
-    else if (v->run->lost)
-        err_set(&why, ERR_UNKNOWN, "%s has no record of the start", m->to);
-    else if (plan_item_state(v->i) != PERMITTED || (why.code != ERR_STALE && !v->run->stop))
+    else if (!v->run->lost && !is_refused)
         return false;
+    else if (why.code == ERR_OK)
+        err_set(&why, ERR_UNKNOWN, "%s has no record of the start", m->to);
     leader_found_cause(v, FAILED, why.code, why.cause, why.msg, "");
     return true;
 }

@@ -1,6 +1,7 @@
 /* leader/hear.c - what hosts say of a running plan's actions: answers, reports, progress. */
 #include <stdio.h>
 
+#include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
@@ -12,13 +13,15 @@
 
 /* The source knows nothing of the action. Only where nobody ever heard of its start does that,
  * asked after the permit's end, mean that it will not start; else the source has forgotten. */
-static void hear_not_started(struct run *r, Skein__ActionState state, bool final, const char *host,
-                             const Skein__ActionReport *report)
+static void hear_not_started(struct run *r, const struct plan_item *item, bool final,
+                             const char *host, const Skein__ActionReport *report)
 {
+    Skein__ActionState state = plan_item_state(item);
+    bool is_last_word = final || (state != PERMITTED && item->move->definition_digest != NULL);
     /* What held it up while the permit lasted, as a destination's certificate; that a permit ran
      * out says nothing. */
     enum err_code why = report->code != NULL ? err_from_name(report->code) : ERR_OK;
-    if (final && why != ERR_OK && why != ERR_EXPIRED && r->err.code == ERR_OK &&
+    if (is_last_word && why != ERR_OK && why != ERR_EXPIRED && r->err.code == ERR_OK &&
         report->message != NULL)
         err_set_cause(&r->err, why, cause_received(report->cause), "%s: %s", host, report->message);
     if (state == PERMITTED && final)
@@ -49,6 +52,21 @@ static void return_instead(const struct plan *p, const struct plan_item *item,
     if (report->state == FAILED && may_recover(report->code) && report->permit != NULL &&
         leader_may_return(p, item))
         report->state = PENDING;
+}
+
+/* The back-off of restarts and the history compare these times with the leader's clock. An action
+ * has ended between its permit and now, so any other time comes from a clock that differs. */
+static void use_own_clock(const struct step *s, const struct plan *p, const struct plan_item *item,
+                          Skein__ActionReport *report)
+{
+    uint64_t now = (uint64_t)s->now.wall, ended = report->ended_at_ms;
+    if (ha_depends_on_clocks(p->body, item->move) || item->permit == NULL || ended == 0 ||
+        (ended >= item->permit->issued_at_ms && ended <= now))
+        return;
+    report->started_at_ms = now - MIN(ended - MIN(report->started_at_ms, ended), now);
+    report->ended_at_ms = now;
+    if (report->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        report->message = (char *)""; /* the host has computed the outage from its own clock */
 }
 
 bool leader_vm_is_live(const Skein__VmDetail *vm)
@@ -100,7 +118,7 @@ static void hear_report(struct leader *d, struct step *s, const struct view *vie
         plan_report_is_stale(item, report) || plan_item_returned(item))
         return;
     if (report->state == PENDING) {
-        hear_not_started(r, now, final, host, report);
+        hear_not_started(r, item, final, host, report);
         return;
     }
     r->lost = r->not_started = false;
@@ -113,6 +131,7 @@ static void hear_report(struct leader *d, struct step *s, const struct view *vie
     copy.reporter = (char *)host;
     know_better(s, view, item, &copy, text);
     return_instead(p, item, &copy);
+    use_own_clock(s, p, item, &copy);
     leader_propose_report(d, s, &copy);
 }
 
@@ -265,6 +284,7 @@ void leader_report(struct leader *d, struct step *s, const struct view *view,
     copy.reporter = (char *)host;
     know_better(s, view, item, &copy, text);
     return_instead(p, item, &copy);
+    use_own_clock(s, p, item, &copy);
     struct proposal *proposal = leader_propose_report(d, s, &copy);
     snprintf(proposal->reply_host, sizeof proposal->reply_host, "%s", host);
     proposal->reply_id = id;

@@ -51,6 +51,7 @@ enum place { PLACE_SOURCE, PLACE_DESTINATION, PLACE_ELSEWHERE, PLACE_GONE, PLACE
 struct run {
     char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX];
     char permit[40];          /* id of the one that the rest is about */
+    msec permit_since;        /* mono: when this leader first saw that permit */
     msec next_ask, next_look; /* mono */
     struct asked asked[LEADER_ASKED];
     unsigned n_asked;

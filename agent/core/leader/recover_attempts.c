@@ -58,11 +58,20 @@ bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm)
 }
 
 /* An attempt that a leader change has voided says nothing about its host. */
-static bool counts_as_failure(const struct recovery_attempt *a, const Skein__VmRecord *vm)
+static bool counts_as_failure(const struct recovery_round *r, const struct recovery_attempt *a,
+                              const Skein__VmRecord *vm)
 {
     const Skein__ActionReport *report = a->item->report;
-    return a->item->move->down_since == (msec)vm->down_since_ms &&
-           (report == NULL || report->code == NULL || err_from_name(report->code) != ERR_STALE);
+    bool is_stale =
+        report != NULL && report->code != NULL && err_from_name(report->code) == ERR_STALE;
+    bool is_of_this_term = a->item->permit != NULL && a->item->permit->term == r->d->term;
+    return a->item->move->down_since == (msec)vm->down_since_ms && (!is_stale || is_of_this_term);
+}
+
+/* A time in the future comes from a clock that was ahead, and must not delay a restart. */
+static bool is_recent(const struct recovery_round *r, msec at, msec period)
+{
+    return at <= r->s->now.wall && r->s->now.wall - at < period;
 }
 
 json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm)
@@ -73,7 +82,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
         const struct recovery_attempt *a = &r->attempts[i];
         const Skein__ActionReport *report = a->item->report;
         const char *host = a->item->move->to;
-        if (!counts_as_failure(a, vm))
+        if (!counts_as_failure(r, a, vm))
             continue;
         json_int_t before = json_integer_value(json_object_get(failures, host));
         if (report != NULL && report->code != NULL &&
@@ -81,7 +90,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
             before =
                 MAX(before, (json_int_t)AVOID_DOUBLINGS - 1); /* only an operator can fix that */
         json_object_set_new(failures, host, json_integer(before + 1));
-        if (r->s->now.wall - a->ended < (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS))
+        if (is_recent(r, a->ended, (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS)))
             json_object_set_new(hosts, host,
                                 json_sprintf("the last start on %s failed: %s", host,
                                              report != NULL && report->message != NULL

@@ -1,5 +1,6 @@
 #include "agent/core/permits/confirm.h"
 
+#include "agent/core/ha/restart.h"
 #include "agent/core/permits/verify.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
@@ -33,6 +34,16 @@ static int confirm_check(const struct state *state, uint64_t term, const struct 
     return state_confirm(state, p, s->now.wall, err);
 }
 
+/* The asker compares a voter's clock with its own only if the answer contains the time. */
+static bool needs_time(const struct state *state, const Skein__Permit *permit)
+{
+    if (permit == NULL || permit->plan == NULL || permit->action == NULL)
+        return true;
+    const struct plan *p = state_plan(state, permit->plan);
+    const struct plan_item *item = p != NULL ? plan_item(p, permit->action) : NULL;
+    return item == NULL || ha_depends_on_clocks(p->body, item->move);
+}
+
 void confirm_answer(const struct state *state, uint64_t term, const struct step *s,
                     const char *from, const Skein__Permit *permit, struct confirm_answer *ret)
 {
@@ -43,7 +54,7 @@ void confirm_answer(const struct state *state, uint64_t term, const struct step 
     ret->confirmed.valid = valid;
     ret->confirmed.term = MAX(term, state_term(state));
     ret->confirmed.index = state_index(state);
-    ret->confirmed.has_at_ms = 1;
+    ret->confirmed.has_at_ms = needs_time(state, permit);
     ret->confirmed.at_ms = (uint64_t)s->now.wall;
     ret->confirmed.has_voters = s->conf->group.number != 0;
     ret->confirmed.voters = s->conf->group.number;

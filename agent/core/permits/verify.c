@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/ha/restart.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/power_policy.h"
 #include "agent/core/permits/storage_check.h"
@@ -162,8 +163,7 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     rc = check_move(parsed, digest, permit, &move, err);
     if (rc < 0)
         return rc;
-    rc = check_permit_time(s, permit, err);
-    if (rc < 0)
+    if (ha_depends_on_clocks(parsed, move) && (rc = check_permit_time(s, permit, err)) < 0)
         return rc;
     /* That it began within a window is what the voters' majority says with the permit. */
     rc = gate_when(trust_gates(s->conf->trust), &facts, parsed, true, s->now.wall, err);
@@ -199,6 +199,14 @@ msec verify_start_by(const struct step *s, const Skein__Permit *permit)
     msec left = (msec)permit->expires_at_ms - s->now.wall;
     msec life = (msec)(permit->expires_at_ms - permit->issued_at_ms);
     return s->now.mono + MIN(left, life);
+}
+
+msec verify_action_start_by(const struct step *s, const struct plan_body *body,
+                            const struct plan_move *move, const Skein__Permit *permit)
+{
+    if (ha_depends_on_clocks(body, move))
+        return verify_start_by(s, permit);
+    return s->now.mono + (msec)(permit->expires_at_ms - permit->issued_at_ms);
 }
 
 void verify_refused(struct verify_refusals *r, struct step *s, const char *event, const char *from,

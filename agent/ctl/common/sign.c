@@ -23,7 +23,7 @@ struct signer {
     struct cluster cluster;
     char name[NAME_SIZE];
     const char *reason; /* borrowed */
-    msec lifetime;
+    msec lifetime, backdate;
 };
 
 static const char *or_environment(const char *option, const char *variable)
@@ -150,6 +150,7 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
     warn_of_expiry(s);
     s->reason = args->reason;
     s->lifetime = (msec)seconds * 1000;
+    s->backdate = (msec)args->backdate * 1000;
     *ret = TAKE_PTR(s);
     return 0;
 }
@@ -194,8 +195,8 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
         _cleanup_(freep) char *reason = text_label(signer->reason, SIZE_MAX / 2);
         json_object_set_new(owned, "reason", json_string(reason));
     }
-    return envelope_sign(owned, signer->identity, &signer->cluster, args_now(), signer->lifetime,
-                         nonce, ret, err);
+    return envelope_sign(owned, signer->identity, &signer->cluster, args_now() - signer->backdate,
+                         signer->backdate + signer->lifetime, nonce, ret, err);
 }
 
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,

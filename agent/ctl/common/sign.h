@@ -10,7 +10,8 @@
 struct sign_args {
     const char *key, *certificate, *passphrase_file, *reason, *lifetime;
     int lifetime_default, lifetime_max; /* seconds; 0: an hour, a week */
-    bool yes;                           /* what would be asked is not */
+    int backdate; /* seconds: the signature is also valid for a clock that is this late */
+    bool yes;     /* what would be asked is not */
 };
 
 /* The rows (declare.h) of a command that signs. With SIGNED_BY, the body runs only if there is a

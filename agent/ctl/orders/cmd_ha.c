@@ -10,6 +10,7 @@
 #include "proto/base/names.h"
 #include "proto/canon.h"
 
+#define CONFIRM_MARGIN_S (25 * 3600)
 #define VMS_PER_COMMAND 200 /* as the voters accept them */
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
@@ -226,9 +227,9 @@ static CLI_COMMAND(
     (.name = "ha confirm", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein ha confirm HOST\n\n"
     "Confirm that a lost host is powered off, so that Skein restarts its protected VMs on other\n"
-    "hosts. Check the host's power first. If the host is still running, its VMs then run twice "
-    "and\n"
-    "can corrupt their disks. Requires the operator or admin role.\n\n",
+    "hosts. Check the host's power first. If the host is still running, its VMs then run twice\n"
+    "and can corrupt their disks. The signature names this one loss, and is valid for 25 hours\n"
+    "before and after now, in case clocks are wrong. Requires the operator or admin role.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha confirm --reason \"power supply failed\" hv2\n"))
 {
     _cleanup_json_ json_t *ha = NULL;
@@ -257,6 +258,7 @@ static CLI_COMMAND(
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
                                             host, restarted);
+    sign.backdate = sign.lifetime_default = CONFIRM_MARGIN_S;
     return submit(cli, &sign,
                   json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
                             json_object_get(h, "loss")),
