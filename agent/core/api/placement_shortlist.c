@@ -8,6 +8,10 @@
 #define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
+/* From these percentages on, a host may be short of memory. Both are below the defaults of balance.
+ */
+#define SHORT_MEMORY_USE 75
+#define SHORT_MEMORY_PRESSURE 5
 
 static void add_once(json_t *names, json_t *name)
 {
@@ -63,6 +67,32 @@ static const struct model_host *warmest_neighbour(const struct model *m, const s
     return warmest;
 }
 
+/* balance lowers its memory limit for all destinations while any host is short of memory. So the
+ * policies see the host with the highest memory use and the host with the highest pressure. */
+static void add_hosts_short_of_memory(json_t *names, const struct model *m)
+{
+    const struct model_host *fullest = NULL, *most_pressed = NULL;
+    int64_t use = SHORT_MEMORY_USE;
+    milli pressure = (milli)SHORT_MEMORY_PRESSURE * 1000;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (h->state != HOST_UP)
+            continue;
+        if (h->used_mib > 0 && h->total_mib > 0 &&
+            sat_mul(h->used_mib, 100) / h->total_mib >= use) {
+            use = sat_mul(h->used_mib, 100) / h->total_mib;
+            fullest = h;
+        }
+        if (h->pressure_memory != QUANTITY_UNKNOWN && h->pressure_memory >= pressure) {
+            pressure = h->pressure_memory;
+            most_pressed = h;
+        }
+    }
+    if (fullest != NULL)
+        json_array_append_new(names, json_string(fullest->name));
+    if (most_pressed != NULL)
+        json_array_append_new(names, json_string(most_pressed->name));
+}
+
 static bool is_in_racks(const struct shortlist *s, const struct model_host *h)
 {
     return h->failure_domain != NULL && json_object_get(s->racks, h->failure_domain) != NULL;
@@ -103,6 +133,7 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
         if (warm != NULL)
             json_array_append_new(names, json_string(warm->name));
     }
+    add_hosts_short_of_memory(names, m);
     for (int h = 0; s->racks != NULL && h < m->n_hosts; h++)
         if (is_in_racks(s, &m->hosts[h]))
             json_array_append_new(names, json_string(m->hosts[h].name));

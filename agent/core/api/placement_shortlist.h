@@ -21,8 +21,9 @@ void shortlist_done(struct shortlist *s);
  * if no host passes the checks that need no policy. */
 bool shortlist_begin(struct shortlist *s, struct place_job *job);
 
-/* The hosts that the policies must see: the list, the hosts of the VMs that the request names, and
- * warm rack neighbours, or all hosts of `racks`. A new reference. */
+/* The hosts that the policies must see: the list, the hosts of the VMs that the request names, the
+ * hosts with the least free memory, and warm rack neighbours or all hosts of `racks`. A new
+ * reference. */
 json_t *shortlist_context(const struct shortlist *s, const struct place_job *job);
 
 enum shortlist_outcome {

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/external.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement_model.h"
+#include "proto/json_read.h"
 #include "tests/lib/placement_cluster.h"
 #include "tests/lib/snapshot_text.h"
 
@@ -224,22 +225,92 @@ static void vms_of_different_sizes_share_no_objections(void **state _unused_)
     cluster_free(c);
 }
 
-/* Each placement changes the cluster for the next one. */
+static unsigned draw(struct cluster *c, unsigned n)
+{
+    return (unsigned)(step_random(&c->step) % n);
+}
+
+/* A policy with a random filter and a random limit. Some policies are guards, and some read the
+ * whole cluster. */
+static char *random_policy(uint64_t seed)
+{
+    return xasprintf(
+        "local P = policy { name = 'extra', api = 1, goal = 'balance', class = 'optimise', guards "
+        "= %s }\n" READING_TRIGGER "function P.filter(c, vm, h) return (tonumber(h.name:sub(3)) + "
+                                   "vm.vcpus + %s) %% %d ~= 0 end\n"
+        "function P.objective() return { limits = { { of = 'cpu', max = %d } } } end\nreturn P",
+        seed % 2 == 0 ? "true" : "false", seed % 5 == 0 ? "#c.hosts" : "0", 2 + (int)(seed * 7 % 4),
+        5 + (int)(seed * 37 % 60));
+}
+
+/* 500 snapshots: before each placement, one host changes and the earlier reservations remain. */
 static void a_placement_does_what_its_dry_run_shows(void **state _unused_)
 {
-    for (size_t hosts = 12; hosts <= HOSTS; hosts *= 10) { /* without and with a shortlist */
-        struct cluster *c = cluster_new(hosts, 3, 1, NULL);
-        uint64_t seed = hosts;
+    int placed = 0;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        _cleanup_(freep) char *policy = random_policy(seed);
+        /* More than 32 hosts have a shortlist. */
+        struct cluster *c = cluster_new(seed % 3 == 0 ? 36 : 3 + seed % 7, 3, 1, policy);
+        c->rng = seed;
+        c->names[0] = c->names[draw(c, 4)]; /* one shipped policy stays active */
+        c->names[1] = "extra";
+        c->conf.n_policies = 2;
         for (int i = 0; i < 25; i++) {
-            seed = seed * 6364136223846793005U + 1442695040888963407U;
-            _cleanup_(freep) char *size = xasprintf(
-                "\"vcpus\":%d,\"memory_mib\":%d", 1 + (int)(seed >> 61), 4096 << (seed >> 40) % 5);
+            size_t host = draw(c, (unsigned)c->n_hosts);
+            c->hosts[host].celsius = 50 + (int)draw(c, 30);
+            c->hosts[host].n_vms = draw(c, 4);
+            cluster_report(c, host);
+            cluster_wait(c, 1000); /* longer than the leader reuses a snapshot */
+            unsigned vcpus = 1 + draw(c, 8);
+            _cleanup_(freep) char *size =
+                xasprintf("\"vcpus\":%u,\"memory_mib\":%u", vcpus, 4096U << draw(c, 5));
             _cleanup_(freep) char *dry = xasprintf("{%s,\"reserve_seconds\":0}", size);
             _cleanup_(freep) char *real = xasprintf("{%s}", size);
             long promised = host_for(c, dry);
-            assert_true(promised >= 0);
-            assert_int_equal(host_for(c, real), promised);
+            if (host_for(c, real) != promised)
+                fail_msg("seed %d, placement %d: the dry run chose host %ld", (int)seed, i,
+                         promised);
+            placed += promised >= 0;
         }
+        cluster_free(c);
+    }
+    assert_true(placed > 300);
+}
+
+/* The objection to a new VM on host 7, which is otherwise empty, or "". To be freed. */
+static char *objection(struct cluster *c, unsigned memory_percent)
+{
+    _cleanup_(freep) char *request = xasprintf(
+        "{\"vcpus\":1,\"memory_mib\":%u,\"host\":\"hv0007\",\"n_plus\":0,\"reserve_seconds\":0}",
+        262144 * memory_percent / 100);
+    cluster_wait(c, 2000);
+    const struct effect *e = cluster_place(c, request);
+    _cleanup_json_ json_t *answer = json_loadb((const char *)e->data, e->len, 0, NULL);
+    const json_t *ranked = json_array_get(json_at(answer, "ranking"), 0);
+    if (ranked != NULL)
+        return xstrdup(text_of(ranked, "drawback"));
+    return xstrdup(text_of(json_array_get(json_at(answer, "rejected"), 0), "message"));
+}
+
+/* balance lowers its limit for memory from 90 to 85 % while any host is short of memory. */
+static void shipped_limits_hold_at_every_size(void **state _unused_)
+{
+    static const size_t sizes[] = {12, 32, 33, HOSTS};
+    for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
+        struct cluster *c = cluster_new(sizes[i], 3, 1, NULL);
+        set_vms(c, 7, 0);
+        _cleanup_(freep) char *within = objection(c, 88), *memory = objection(c, 92);
+        for (unsigned n = 3; n < 36; n++)
+            c->hosts[10].vms[n] = 5000 + n;
+        set_vms(c, 10, 36);
+        _cleanup_(freep) char *lowered = objection(c, 88);
+        c->hosts[7].celsius = 75;
+        cluster_report(c, 7);
+        _cleanup_(freep) char *warm = objection(c, 1);
+        assert_string_equal(within, "");
+        assert_non_null(strstr(memory, "would exceed its memory limit"));
+        assert_non_null(strstr(lowered, "would exceed its memory limit"));
+        assert_non_null(strstr(warm, "too warm"));
         cluster_free(c);
     }
 }
@@ -439,6 +510,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(policies_see_the_hosts_that_they_need),
         cmocka_unit_test(vms_of_different_sizes_share_no_objections),
         cmocka_unit_test(a_placement_does_what_its_dry_run_shows),
+        cmocka_unit_test(shipped_limits_hold_at_every_size),
         cmocka_unit_test(guards_see_reserved_migrations),
         cmocka_unit_test(neighbours_need_only_their_racks),
         cmocka_unit_test(the_model_equals_a_snapshot),
