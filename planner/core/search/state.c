@@ -260,14 +260,6 @@ int64_t state_swap_delta(struct state *s, int v, int w)
     return delta;
 }
 
-bool state_share_set(const struct state *s, int v, int w)
-{
-    for (int i = s->vm_set_first[v]; i < s->vm_set_first[v + 1]; i++)
-        if (in_set(s, w, s->vm_set[i]))
-            return true;
-    return false;
-}
-
 int64_t state_delta(struct state *s, int vm, int host)
 {
     const struct instance *in = s->in;

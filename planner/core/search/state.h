@@ -56,8 +56,6 @@ struct state {
 
 struct state *search_state_new(const struct instance *in);
 
-/* Another one of the same instance, at the same assignment, with the same rules to hold. */
-struct state *state_copy(const struct state *s);
 void search_state_free(struct state *s);
 
 static inline void search_state_freep(struct state **s)
@@ -82,10 +80,9 @@ int64_t state_cost_delta(struct state *s, int vm, int host);
 int64_t state_soft_delta(const struct state *s, int vm, int host);
 
 /* Two VMs changing places: room for both, counting that they go; the change of cost, soft rules
- * left out; whether a set has both (then the rules must be judged by making the moves). */
+ * left out. If a set has both VMs, the rules must be judged by making the moves. */
 bool state_swap_fits(const struct state *s, int v, int w);
 int64_t state_swap_delta(struct state *s, int v, int w);
-bool state_share_set(const struct state *s, int v, int w);
 
 /* Two parts of those changes, for searches that judge load and room themselves: what the VM's own
  * way costs more; what evenness does once v is on host and w (-1: none) where v was. */

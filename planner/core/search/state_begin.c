@@ -271,15 +271,6 @@ struct state *search_state_new(const struct instance *in)
     return s;
 }
 
-struct state *state_copy(const struct state *s)
-{
-    struct state *copy = search_state_new(s->in);
-    state_assign(copy, s->at);
-    memcpy(copy->violations_before, s->violations_before, (size_t)s->in->n_rules * sizeof(int64_t));
-    copy->n_worse = s->n_worse;
-    return copy;
-}
-
 void search_state_free(struct state *s)
 {
     if (s == NULL)

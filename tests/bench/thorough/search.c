@@ -82,6 +82,16 @@ struct search {
     double gone_before; /* of the time, when the first part began */
 };
 
+/* Another state of the same instance, at the same assignment, with the same rules to hold. */
+static struct state *state_copy(const struct state *s)
+{
+    struct state *copy = search_state_new(s->in);
+    state_assign(copy, s->at);
+    memcpy(copy->violations_before, s->violations_before, (size_t)s->in->n_rules * sizeof(int64_t));
+    copy->n_worse = s->n_worse;
+    return copy;
+}
+
 static void run_task(void *arg)
 {
     struct task *t = arg;

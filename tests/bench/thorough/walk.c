@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/search/random.h"
+#include "planner/core/search/state_parts.h"
 #include "proto/base/util.h"
 #include "tests/bench/thorough/bag.h"
 #include "tests/bench/thorough/relax.h"
@@ -144,6 +145,15 @@ void walk_adopt(struct walk *x, const int *at)
 }
 
 /* ---- making what is offered ---- */
+
+/* Is there a set with both VMs? */
+static bool state_share_set(const struct state *s, int v, int w)
+{
+    for (int i = s->vm_set_first[v]; i < s->vm_set_first[v + 1]; i++)
+        if (in_set(s, w, s->vm_set[i]))
+            return true;
+    return false;
+}
 
 static bool pair_ok(const struct walk *x, int vm, int host)
 {
