@@ -80,32 +80,34 @@ static int order_of(const json_t *sensor)
     return text_at(sensor, "of") != NULL ? 1 : 2;
 }
 
+static char *name_cell(const json_t *sensor)
+{
+    return xasprintf("%s/%s", text_or(sensor, "chip", "?"), text_or(sensor, "label", "?"));
+}
+
+static char *reading_cell(const json_t *sensor)
+{
+    if (json_at(sensor, "watts") != NULL)
+        return quantity(milli_at(sensor, "watts"), "W");
+    return quantity(milli_at(sensor, "celsius"), "°C");
+}
+
+static char *role_cell(const json_t *sensor)
+{
+    return xstrdup(flag_at(sensor, "counts") ? text_or(sensor, "of", "-") : "-");
+}
+
 static void print_sensors(const json_t *sensors)
 {
-    static const struct table_column columns[] = {{.name = "SENSOR"},
-                                                  {.name = "READS", .right = true},
-                                                  {.name = "COUNTS AS"},
-                                                  {.name = "WHY"}};
+    static const struct table_column columns[] = {{"SENSOR", .cell = name_cell},
+                                                  {"READS", .cell = reading_cell, .right = true},
+                                                  {"COUNTS AS", .cell = role_cell},
+                                                  {"WHY", .path = "why", .absent = ""}};
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (int order = 0; order < 3; order++) {
-        size_t i;
-        const json_t *s;
-        json_array_foreach(sensors, i, s)
-        {
-            if (order_of(s) != order)
-                continue;
-            bool watts = json_object_get(s, "watts") != NULL;
-            _cleanup_(freep) char *name =
-                xasprintf("%s/%s", text_or(s, "chip", "?"), text_or(s, "label", "?"));
-            _cleanup_(freep) char *value =
-                quantity(milli_at(s, watts ? "watts" : "celsius"), watts ? "W" : "°C");
-            table_line(t);
-            table_set(t, 0, name);
-            table_set(t, 1, value);
-            table_set(t, 2, order == 0 ? text_or(s, "of", "-") : "-");
-            table_set(t, 3, text_or(s, "why", ""));
-        }
-    }
+    for (int order = 0; order < 3; order++)
+        for (size_t i = 0; i < json_array_size(sensors); i++)
+            if (order_of(json_array_get(sensors, i)) == order)
+                table_add(t, json_array_get(sensors, i));
     table_print(t, stdout);
 }
 

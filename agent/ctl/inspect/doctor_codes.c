@@ -10,11 +10,11 @@ static const char *const about[] = {
 static const char *const lasts[] = {
     [FINAL] = "until changed", [PASSES] = "may pass", [ADVICE] = "advice"};
 
-static const struct table_column columns[] = {{.name = "CODE"},
-                                              {.name = "OF"},
-                                              {.name = "LASTS"},
-                                              {.name = "MEANING", .wrap = true},
-                                              {.name = "TO DO", .wrap = true}};
+static const struct table_column columns[] = {{"CODE", .path = "code"},
+                                              {"OF", .path = "of"},
+                                              {"LASTS", .path = "lasts"},
+                                              {"MEANING", .path = "meaning", .wrap = true},
+                                              {"TO DO", .path = "remedy", .wrap = true}};
 
 json_t *doctor_codes_json(void)
 {
@@ -31,15 +31,6 @@ json_t *doctor_codes_json(void)
 
 void doctor_codes_print(void)
 {
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (int c = FIT_OK + 1; c < FIT_COUNT; c++) {
-        const struct refusal_info *why = refusal_get((enum fit_code)c);
-        table_line(t);
-        table_set(t, 0, why->name);
-        table_set(t, 1, about[why->of]);
-        table_set(t, 2, lasts[why->lasts]);
-        table_set(t, 3, why->text);
-        table_set(t, 4, why->remedy);
-    }
-    table_print(t, stdout);
+    _cleanup_json_ json_t *doc = doctor_codes_json();
+    table_show(stdout, columns, ARRAY_SIZE(columns), json_object_get(doc, "codes"), false);
 }
