@@ -6,11 +6,26 @@
 
 #include "proto/base/texts.h"
 #include "proto/base/units.h"
+#include "proto/canon.h"
 
 /* A new reference to the integer, or to null for QUANTITY_UNKNOWN. */
 static inline json_t *json_quantity(int64_t value)
 {
     return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
+}
+
+/* The same for thousandths, which become a number with a fraction. */
+static inline json_t *json_milli(milli value)
+{
+    return value != QUANTITY_UNKNOWN ? canon_milli(value) : json_null();
+}
+
+/* The object under this key, which is added if it is missing. */
+static inline json_t *json_put_object(json_t *parent, const char *key)
+{
+    if (json_object_get(parent, key) == NULL)
+        json_object_set_new(parent, key, json_object());
+    return json_object_get(parent, key);
 }
 
 /* Leaves the member out if the text is NULL or empty. */

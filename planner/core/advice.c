@@ -6,11 +6,6 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-static json_t *decimal(milli value)
-{
-    return value == QUANTITY_UNKNOWN ? json_null() : canon_milli(value);
-}
-
 static json_t *figures_of(const struct model *m, int host)
 {
     const struct model_host *h = &m->hosts[host];
@@ -24,12 +19,12 @@ static json_t *figures_of(const struct model *m, int host)
     }
     return json_pack("{s:s, s:s, s:I, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "name",
                      h->name, "state", host_state_name(h->state), "vms", (json_int_t)running,
-                     "local_vms", (json_int_t)local, "cores", decimal(h->cores), "used_cores",
-                     decimal(h->used_cores), "memory_mib", (json_int_t)memory, "used_mib",
+                     "local_vms", (json_int_t)local, "cores", json_milli(h->cores), "used_cores",
+                     json_milli(h->used_cores), "memory_mib", (json_int_t)memory, "used_mib",
                      json_quantity(h->used_mib), "total_mib", json_quantity(h->total_mib),
-                     "cpu_celsius", decimal(h->cpu_celsius), "cpu_max_celsius",
-                     decimal(h->cpu_max_celsius), "inlet_celsius", decimal(h->inlet_celsius),
-                     "watts", decimal(h->watts));
+                     "cpu_celsius", json_milli(h->cpu_celsius), "cpu_max_celsius",
+                     json_milli(h->cpu_max_celsius), "inlet_celsius", json_milli(h->inlet_celsius),
+                     "watts", json_milli(h->watts));
 }
 
 /* ---- differences: what some hosts have, and others not ---- */

@@ -2,17 +2,12 @@
 
 #include <stdio.h>
 
+#include "proto/json_read.h"
+
 /* Several moves may stand on one fact. */
 static void add(json_t *list, const char *fact)
 {
-    size_t i;
-    const json_t *known;
-    json_array_foreach(list, i, known)
-    {
-        if (strcmp(json_string_value(known), fact) == 0)
-            return;
-    }
-    if (json_array_size(list) < PLAN_DRIFT_MAX)
+    if (!json_lists(list, fact) && json_array_size(list) < PLAN_DRIFT_MAX)
         json_array_append_new(list, json_string(fact));
 }
 

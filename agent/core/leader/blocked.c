@@ -20,10 +20,8 @@ static bool is_blocked(const json_t *body)
 
 static msec delay_of(const json_t *body)
 {
-    const json_t *refused = json_object_get(body, "refused");
-    for (size_t i = 0; i < json_array_size(refused); i++)
-        if (strcmp(text_of(json_array_get(refused, i), "code"), "COOLDOWN") == 0)
-            return BLOCKED_COOLDOWN_MS;
+    if (json_find(json_at(body, "refused"), "code", "COOLDOWN") != NULL)
+        return BLOCKED_COOLDOWN_MS;
     return BLOCKED_MS;
 }
 

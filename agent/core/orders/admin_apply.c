@@ -3,6 +3,7 @@
 
 #include "agent/core/orders/admin_priv.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 Skein__HostState admin_state_after(enum admin_verb verb)
@@ -72,16 +73,10 @@ static int check_hosts(const struct admin *a, const struct admin_command *c, str
     return 0;
 }
 
-static void replace_text(char **at, const char *text)
-{
-    free(*at);
-    *at = text != NULL ? xstrdup(text) : NULL;
-}
-
 void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c)
 {
     bool drain = c->verb == ADMIN_DRAIN;
-    replace_text(&r->drain, drain ? c->nonce : NULL);
+    replace_copy(&r->drain, drain ? c->nonce : NULL);
     fallbacks_store(drain ? &c->fallbacks : NULL, r);
     r->has_concurrency = drain && c->concurrency > 0;
     r->concurrency = c->concurrency;

@@ -1,5 +1,7 @@
 #include "agent/core/state/backoff.h"
 
+#include "proto/base/sorted.h"
+
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
 #define NEEDS_OPERATOR SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR
@@ -90,16 +92,10 @@ static bool had_begun(const Skein__ActionReport *r)
     return r->has_started_at_ms && r->started_at_ms != 0;
 }
 
-static int by_time(const void *a, const void *b)
-{
-    msec x = *(const msec *)a, y = *(const msec *)b;
-    return (x > y) - (x < y);
-}
-
 /* It closes when so many failures have left the window that too few are in it. */
 static msec closes_at(msec *failed, unsigned n)
 {
-    qsort(failed, n, sizeof *failed, by_time);
+    qsort(failed, n, sizeof *failed, compare_int64);
     return sat_add(failed[n - BREAKER_FAILURES], BREAKER_WINDOW_MS);
 }
 

@@ -3,6 +3,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/origin.h"
 #include "agent/core/state/state_priv.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/json_read.h"
 #include "proto/removal.h"
@@ -54,11 +55,6 @@ const Skein__TimelineRecord *timeline_manual_move(const struct timeline *t, cons
 
 /* ---- adding ---- */
 
-static bool is_text(const char *text, const char *wanted)
-{
-    return text != NULL && strcmp(text, wanted) == 0;
-}
-
 static void drop_oldest(struct timeline *t)
 {
     Skein__TimelineRecord *oldest = t->records[0];
@@ -75,10 +71,10 @@ static void add(struct timeline *t, Skein__TimelineRecord *r)
     if (t->n == TIMELINE_MAX)
         drop_oldest(t);
     const Skein__TimelineRecord *manual = timeline_manual_move(t, r->uuid);
-    if (r->uuid != NULL && r->to != NULL && is_text(r->cause, MANUAL))
+    if (r->uuid != NULL && r->to != NULL && text_is(r->cause, MANUAL))
         json_object_set_new(t->manual, r->uuid,
                             json_integer((json_int_t)t->dropped + (json_int_t)t->n));
-    else if (manual != NULL && r->to != NULL && is_text(r->state, "SUCCEEDED") &&
+    else if (manual != NULL && r->to != NULL && text_is(r->state, "SUCCEEDED") &&
              r->at_ms > manual->at_ms)
         json_object_del(t->manual, r->uuid);
     ARRAY_RESERVE(t->records, t->cap, t->n + 1);
@@ -169,7 +165,7 @@ void timeline_keep_plan(struct timeline *t, const struct plan *p)
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at)
 {
     const char *event = admin_verb_name(c->verb);
-    if (c->verb == ADMIN_RESTORE && c->no_return && is_text(c->reason, REMOVAL_REASON))
+    if (c->verb == ADMIN_RESTORE && c->no_return && text_is(c->reason, REMOVAL_REASON))
         event = "remove";
     for (size_t i = 0; i < MAX(c->n_hosts, (size_t)1); i++) {
         Skein__TimelineRecord *r = record_new(event, at, c->person);
@@ -221,7 +217,7 @@ void timeline_note_signed(struct state *st, const struct trust_command *c)
 {
     /* The record of a migration names the user who requested it and the approvers. */
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
-        is_text(command_type(c), "migrate") || is_text(command_type(c), "approve"))
+        text_is(command_type(c), "migrate") || text_is(command_type(c), "approve"))
         return;
     const json_t *uuids = json_object_get(c->command, "uuids");
     const char *host = text_at(c->command, "host"), *uuid = NULL;

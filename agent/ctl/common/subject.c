@@ -61,11 +61,17 @@ static bool has_order(const struct cli *cli, const char *name)
     struct err ignored;
     if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
         return false;
-    const json_t *hosts = json_object_get(doc, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(text_or(json_array_get(hosts, i), "host", ""), name) == 0)
-            return true;
-    return false;
+    return json_find(json_at(doc, "hosts"), "host", name) != NULL;
+}
+
+int subject_require_host(const struct cli *cli, const char *name, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_get(cli, "/v1/hosts", &doc, err) < 0)
+        return -(int)err->code;
+    if (json_find(json_at(doc, "hosts"), "name", name) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
+    return 0;
 }
 
 int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *err)

@@ -6,6 +6,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -179,21 +180,6 @@ static int check_fencers(const json_t *answer, const char *host, struct err *err
                    "no fencer other than %s is reachable; try: skein fence list", host);
 }
 
-static int check_host(const struct cli *cli, const char *host, struct err *err)
-{
-    _cleanup_json_ json_t *hosts = NULL;
-    const json_t *item;
-    size_t i;
-    if (cli_get(cli, "/v1/hosts", &hosts, err) < 0)
-        return -(int)err->code;
-    json_array_foreach(json_at(hosts, "hosts"), i, item)
-    {
-        if (strcmp(text_or(item, "name", ""), host) == 0)
-            return 0;
-    }
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
-}
-
 static int confirm(const char *host, struct err *err)
 {
     char line[16];
@@ -245,7 +231,7 @@ static int drill(const struct cli *cli, const struct sign_args *sign, json_t **r
 {
     const char *host = cli->operands[0];
     _cleanup_json_ json_t *before = NULL, *answer = NULL;
-    if (check_host(cli, host, err) < 0 || cli_get(cli, "/v1/fence", &before, err) < 0 ||
+    if (subject_require_host(cli, host, err) < 0 || cli_get(cli, "/v1/fence", &before, err) < 0 ||
         check_fencers(before, host, err) < 0 || (!sign->yes && confirm(host, err) < 0) ||
         sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
                      &answer, err) < 0)

@@ -70,15 +70,9 @@ static void check_done(struct check *k)
 /* Each once. */
 static void note(struct check *k, char *text)
 {
-    size_t i;
-    const json_t *one;
-    _cleanup_(freep) char *owned = text;
-    json_array_foreach(k->notes, i, one)
-    {
-        if (strcmp(json_string_value(one), text) == 0)
-            return;
-    }
-    json_array_append_new(k->notes, json_string(text));
+    if (!json_lists(k->notes, text))
+        json_array_append_new(k->notes, json_string(text));
+    free(text);
 }
 
 /* ---- the roots ---- */
@@ -620,14 +614,7 @@ static int read_all(struct check *k, char *const *files, int n_files, struct err
 
 static bool has_log(const struct check *k, const char *host)
 {
-    size_t i;
-    const json_t *log;
-    json_array_foreach(k->logs, i, log)
-    {
-        if (strcmp(text_or(log, "host", ""), host) == 0)
-            return true;
-    }
-    return false;
+    return json_find(k->logs, "host", host) != NULL;
 }
 
 static bool named_before(const struct check *k, size_t i)

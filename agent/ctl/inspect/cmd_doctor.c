@@ -1,6 +1,7 @@
 /* skein doctor: what is wrong with this host, or in the way of a move. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_codes.h"
 #include "agent/ctl/inspect/doctor_planner.h"
@@ -25,22 +26,6 @@ static int find_vm(const struct cli *cli, const char *name, const char *to, char
                     ? xasprintf("/v1/doctor/%s?to=%s", uuid, to)
                     : xasprintf("/v1/doctor/%s?to=%s&host=%s", uuid, to, host);
     return 0;
-}
-
-/* Asked of a host that nobody has heard of, its hypervisor would seem to be silent. */
-static int check_host(const struct cli *cli, const char *name, struct err *err)
-{
-    _cleanup_json_ json_t *hosts = NULL;
-    size_t i;
-    const json_t *host;
-    if (cli_get(cli, "/v1/hosts", &hosts, err) < 0)
-        return -(int)err->code;
-    json_array_foreach(json_object_get(hosts, "hosts"), i, host)
-    {
-        if (strcmp(text_or(host, "name", ""), name) == 0)
-            return 0;
-    }
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
 }
 
 /* What the planner knows besides: rules, room, orders. Without it the rest is said. */
@@ -111,7 +96,8 @@ CLI_COMMAND(
     const char *vm = cli->n_operands == 2 ? cli->operands[0] : NULL;
     const char *to = cli->n_operands > 0 ? cli->operands[cli->n_operands - 1] : "";
     _cleanup_(freep) char *path = NULL;
-    if (cli->n_operands > 0 && check_host(cli, to, err) < 0) {
+    /* An unknown host would otherwise look like a host whose hypervisor does not respond. */
+    if (cli->n_operands > 0 && subject_require_host(cli, to, err) < 0) {
         if (vm == NULL && err->code == ERR_NOT_FOUND)
             return cli_usage(cli, "%s; to check a VM, specify both VM and HOST", err->msg);
         return cli_failed(err);

@@ -72,14 +72,8 @@ int drain_fallbacks_find(const struct cli *cli, const struct drain_hosts *hosts,
 
 const char *drain_fallback_of(const json_t *vms, const char *uuid)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(vms, i, one)
-    {
-        if (strcmp(text_or(one, "uuid", ""), uuid) == 0)
-            return text_or(one, "fallback", "wait");
-    }
-    return NULL;
+    const json_t *vm = json_find(vms, "uuid", uuid);
+    return vm != NULL ? text_or(vm, "fallback", "wait") : NULL;
 }
 
 void drain_fallbacks_done(struct drain_fallbacks *f)

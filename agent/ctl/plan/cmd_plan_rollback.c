@@ -21,14 +21,7 @@ struct rollback_args {
 
 static bool has_succeeded(const json_t *doc, const char *action)
 {
-    size_t i;
-    const json_t *result;
-    json_array_foreach(json_object_get(doc, "results"), i, result)
-    {
-        if (strcmp(text_or(result, "action", ""), action) == 0)
-            return strcmp(text_or(result, "state", ""), "SUCCEEDED") == 0;
-    }
-    return false;
+    return has_text(json_find(json_at(doc, "results"), "action", action), "state", "SUCCEEDED");
 }
 
 /* [{"uuid", "to"}]: each VM to where its first move took it from. Lines for people on `to`. */

@@ -107,17 +107,12 @@ static void add_usual_ways(struct programme *p, bool postcopy)
 
 static int check_host(const json_t *hosts, const char *name, const json_t *vm, struct err *err)
 {
-    const json_t *host;
-    size_t i;
     if (strcmp(name, text_or(vm, "host", "")) == 0)
         return err_set(err, ERR_CONFLICT,
                        "%s already runs on %s; specify other hosts as destinations",
                        text_or(vm, "name", "?"), name);
-    json_array_foreach(hosts, i, host)
-    {
-        if (strcmp(name, text_or(host, "name", "")) == 0)
-            return 0;
-    }
+    if (json_find(hosts, "name", name) != NULL)
+        return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
 }
 

@@ -7,6 +7,7 @@
 
 #include "agent/io/consensus/voter_groups_seams.h"
 #include "agent/io/store/store.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -38,11 +39,6 @@ static const char warning[] =
 
 /* ---- the new voters ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static int read_voters(struct recover *r, struct err *err)
 {
     const struct config *config = r->conf->config;
@@ -56,7 +52,7 @@ static int read_voters(struct recover *r, struct err *err)
     }
     if (!self)
         return err_set(err, ERR_INVALID, "raft.voters does not list this host (%s)", config->host);
-    qsort(r->voters, r->n_voters, sizeof *r->voters, compare_names);
+    qsort(r->voters, r->n_voters, sizeof *r->voters, compare_texts);
     return raft_voters_encode(r->voters, r->n_voters, &r->configuration, &r->encoded, err);
 }
 

@@ -5,6 +5,7 @@
 
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/sorted.h"
 
 #define SNAPSHOT_SCHEMA "skein.snapshot/1"
 #define ENTITIES_MAX 1000000
@@ -370,11 +371,6 @@ static void hash_list(struct hash_run *hash, struct text_ref *refs, size_t n)
         hash_list(hash, refs, (p)->n_list);                                                        \
     } while (0)
 
-static int by_string(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static int by_member(const void *a, const void *b)
 {
     return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
@@ -434,7 +430,7 @@ static void take_warnings(struct parser *p)
 {
     struct model *m = p->m;
     if (p->c.n_warnings > 0) /* by text, so that a shuffled document warns alike */
-        qsort(p->c.warnings, p->c.n_warnings, sizeof *p->c.warnings, by_string);
+        qsort(p->c.warnings, p->c.n_warnings, sizeof *p->c.warnings, compare_texts);
     m->n_warnings = (int)p->c.n_warnings;
     m->warnings = arena_array(p->c.arena, p->c.n_warnings, sizeof *m->warnings);
     for (size_t i = 0; i < p->c.n_warnings; i++)

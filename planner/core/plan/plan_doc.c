@@ -21,11 +21,6 @@ const char *plan_action_type_name(enum plan_action_type t)
 
 /* ---- writing ---- */
 
-static json_t *milli_quantity(milli q)
-{
-    return q == QUANTITY_UNKNOWN ? json_null() : canon_milli(q);
-}
-
 /* Texts cut to their buffers, and a policy's own words, may not be whole UTF-8: what is not is left
  * out. */
 static json_t *words(const char *s)
@@ -259,7 +254,7 @@ static json_t *forecast_json(const struct planner_forecast *f)
     put(o, "vms", json_integer(f->vms));
     put(o, "memory_mib", json_integer(f->memory_mib));
     put(o, "vcpus", json_integer(f->vcpus));
-    put(o, "used_cores", milli_quantity(f->used_cores));
+    put(o, "used_cores", json_milli(f->used_cores));
     return o;
 }
 

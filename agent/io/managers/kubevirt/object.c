@@ -10,11 +10,7 @@ const char *kube_label(const json_t *object, const char *key)
 
 json_t *kube_condition(const json_t *object, const char *type)
 {
-    const json_t *conditions = json_at(object, "status.conditions");
-    for (size_t i = 0; i < json_array_size(conditions); i++)
-        if (has_text(json_array_get(conditions, i), "type", type))
-            return json_array_get(conditions, i);
-    return NULL;
+    return json_find(json_at(object, "status.conditions"), "type", type);
 }
 
 bool kube_is_name(const char *text)

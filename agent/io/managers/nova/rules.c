@@ -17,14 +17,6 @@ static void add_vm(Skein__ManagerRule *rule, const char *id)
     facts_add_text(&rule->vms, &rule->n_vms, "%s", id);
 }
 
-/* The member, made if it is not there. */
-static json_t *object_in(json_t *object, const char *key)
-{
-    if (json_object_get(object, key) == NULL)
-        json_object_set_new(object, key, json_object());
-    return json_object_get(object, key);
-}
-
 /* ---- server groups ---- */
 
 /* Members may not go where as many as `most` are. Where one is the most, anti-affinity says that of
@@ -144,8 +136,8 @@ static void note_values(struct places *p, const char *host, const char *key, con
         v += strspn(v, " ");
         for (size_t n = strlen(v); n > 0 && v[n - 1] == ' '; n--)
             v[n - 1] = '\0';
-        json_object_set_new(object_in(metadata, key), v, json_true());
-        json_object_set_new(object_in(p->any, key), v, json_true());
+        json_object_set_new(json_put_object(metadata, key), v, json_true());
+        json_object_set_new(json_put_object(p->any, key), v, json_true());
     }
 }
 
@@ -278,7 +270,7 @@ void nova_books_rules(const struct nova_books *books, Skein__ManagerFacts *facts
     }
     json_array_foreach(books->services, i, each)
     {
-        object_in(hosts, text_by_key(each, "host"));
+        json_put_object(hosts, text_by_key(each, "host"));
         note_values(&p, text_by_key(each, "host"), ZONE, text_by_key(each, "zone"));
     }
     json_array_foreach(books->aggregates, i, each)

@@ -3,6 +3,7 @@
 #include "agent/io/managers/ovirt/inventory.h"
 
 #include "agent/io/managers/facts.h"
+#include "proto/json_write.h"
 
 struct builder {
     const struct ovirt_inventory *in;
@@ -185,13 +186,6 @@ static void add_placement(const struct builder *b, const char *id, json_t *vm)
     add_rule(b, name, "run-on", pinned, vms, hosts);
 }
 
-static json_t *object_in(json_t *parent, const char *key)
-{
-    if (json_object_get(parent, key) == NULL)
-        json_object_set_new(parent, key, json_object());
-    return json_object_get(parent, key);
-}
-
 /* A VM stays in the oVirt cluster of its host. */
 static void add_clusters(const struct builder *b)
 {
@@ -200,7 +194,7 @@ static void add_clusters(const struct builder *b)
     json_t *each;
     json_object_foreach(b->hosts, id, each)
     {
-        json_object_set(object_in(hosts, text_of(each, "cluster.id")), id, each);
+        json_object_set(json_put_object(hosts, text_of(each, "cluster.id")), id, each);
     }
     if (json_object_size(hosts) < 2)
         return;
@@ -208,7 +202,7 @@ static void add_clusters(const struct builder *b)
     {
         const json_t *host = json_object_get(b->hosts, text_of(each, "host.id"));
         if (host != NULL)
-            json_object_set(object_in(vms, text_of(host, "cluster.id")), id, each);
+            json_object_set(json_put_object(vms, text_of(host, "cluster.id")), id, each);
     }
     json_object_foreach(hosts, id, each)
     {
