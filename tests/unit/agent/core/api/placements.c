@@ -234,13 +234,16 @@ static unsigned draw(struct cluster *c, unsigned n)
  * whole cluster. */
 static char *random_policy(uint64_t seed)
 {
-    return xasprintf(
-        "local P = policy { name = 'extra', api = 1, goal = 'balance', class = 'optimise', guards "
-        "= %s }\n" READING_TRIGGER "function P.filter(c, vm, h) return (tonumber(h.name:sub(3)) + "
-                                   "vm.vcpus + %s) %% %d ~= 0 end\n"
-        "function P.objective() return { limits = { { of = 'cpu', max = %d } } } end\nreturn P",
-        seed % 2 == 0 ? "true" : "false", seed % 5 == 0 ? "#c.hosts" : "0", 2 + (int)(seed * 7 % 4),
-        5 + (int)(seed * 37 % 60));
+    struct buf text = {0};
+    buf_addf(&text, "local P = policy { name = 'extra', api = 1, goal = 'balance', guards = %s }\n",
+             seed % 2 == 0 ? "true" : "false");
+    buf_adds(&text, READING_TRIGGER);
+    buf_addf(&text, "function P.filter(c, vm, h) return (h.name:byte(6) + %s) %% %d ~= 0 end\n",
+             seed % 5 == 0 ? "#c.hosts" : "vm.vcpus", 2 + (int)(seed * 7 % 4));
+    buf_addf(&text, "function P.objective() return { limits = {{ of = 'cpu', max = %d }} } end\n",
+             5 + (int)(seed * 37 % 60));
+    buf_adds(&text, "return P");
+    return buf_take(&text);
 }
 
 /* 500 snapshots: before each placement, one host changes and the earlier reservations remain. */
@@ -274,7 +277,7 @@ static void a_placement_does_what_its_dry_run_shows(void **state _unused_)
         }
         cluster_free(c);
     }
-    assert_true(placed > 300);
+    assert_in_range(placed, 300, 500);
 }
 
 /* The objection to a new VM on host 7, which is otherwise empty, or "". To be freed. */
