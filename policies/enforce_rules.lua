@@ -14,21 +14,23 @@ function P.trigger() return true, "placement rules" end
 
 function P.objective(c) return { max_moves = c.params.max_moves, no_return = duration("6h") } end
 
-local function is_strained(vm, host)
-    local after = host:after(vm)
-    return (after.cpu.util or 0) > 90 or (after.temp.headroom or math.huge) < 8
-        or math.max(host.cpu.psi or 0, host.mem.psi or 0) >= 10
+-- The measure by which the host would be strained with the VM, or nil.
+local function strain(vm, host)
+    local after, pressure = host:after(vm), math.max(host.cpu.psi or 0, host.mem.psi or 0)
+    if (after.cpu.util or 0) > 90 then return "its CPU use would be %.0f %% (limit 90 %%)", after.cpu.util end
+    if (after.temp.headroom or math.huge) < 8 then return "it would be %.0f C below its maximum temperature (minimum 8 C)", after.temp.headroom end
+    if pressure >= 10 then return "its pressure is %.0f %% (limit 10 %%)", pressure end
 end
 
 -- A hot, overloaded or pressured host is the last choice, and only a must rule justifies it.
 function P.score(_, vm, host)
-    return is_strained(vm, host) and 0 or 100 - (host:after(vm).cpu.util or 50) / 10
+    return strain(vm, host) and 0 or 100 - (host:after(vm).cpu.util or 50) / 10
 end
 
 function P.accept(_, plan)
-    local move = plan.moves:where(function(m) return is_strained(m.vm, m.to) end):first()
+    local move = plan.moves:where(function(m) return strain(m.vm, m.to) ~= nil end):first()
     if not move or plan.violations_after < plan.violations_before then return true end
-    return false, ("a should rule is not worth moving %s to %s, which is hot or overloaded"):format(move.vm.name, move.to.name)
+    return false, ("a should rule is not worth moving %s to %s: %s"):format(move.vm.name, move.to.name, string.format(strain(move.vm, move.to)))
 end
 
 return P

@@ -85,11 +85,20 @@ for command in $(offered ''); do
     [ "$command" != version ] || continue
     words=$(offered "$command" '')
     case $command in
-    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | host | config | ha)
+    plan | roll | order | rule | token | audit | policy | cert | roster | context | user | vm | host | config | ha)
         for word in $words; do check "$command" "$word"; done
         ;;
     *) check "$command" ;;
     esac
+done
+first=$("$skein" --help | sed -nE 's/^  ([a-z][a-z-]*) .*/\1/p')
+[ "$(wc -l <<<"$first")" -le 20 ] || say "skein --help has more than 20 entries"
+all=$("$skein" help all)
+for command in $first $(sed -nE 's/^command ([a-z-]+).*/\1/p' tests/compat/0.3.0.txt | sort -u); do
+    grep -q "^  $command " <<<"$all" || say "skein help all does not list $command"
+done
+for noun in vm host rule policy plan user; do
+    for verb in list show; do "$skein" "$noun" "$verb" --help >/dev/null || say "skein $noun has no $verb"; done
 done
 [ $commands -gt 50 ] || say "only $commands commands were found"
 [ $bad = 0 ] && echo "help: $commands commands agree with manual and completion"

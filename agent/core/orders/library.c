@@ -389,9 +389,11 @@ static int apply_switch(struct library *l, const struct library_command *c,
 }
 
 static int apply_pause(struct library *l, const struct library_command *c,
-                       const ProtobufCBinaryData *envelope, msec at, struct err *err _unused_)
+                       const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
     Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    if (l->pause != NULL)
+        return err_set(err, ERR_EXISTS, "the policies are already paused by %s", l->pause->person);
     set_vote(&l->pause, &vote);
     return 0;
 }

@@ -318,6 +318,7 @@ static const struct verb {
     bool connects;  /* the caller's credentials work before the change */
 } verbs[] = {
     {"list", "user list", NULL, 0, 0, false, true},
+    {"show", "user show", NULL, 1, 1, false, true},
     {"add", "user add", run_add, 1, 1, true, true},
     {"set", "user set", run_set, 1, 1, false, true},
     {"remove", "user remove", run_remove, 1, 1, false, true},
@@ -422,16 +423,17 @@ int user_change(const struct cli *cli, const struct sign_args *sign, const char 
 static CLI_COMMAND(
     run_verb, struct job, j,
     (.name = find_verb(argv[0])->command,
-     .formats = find_verb(argv[0])->run == NULL ? CLI_JSON | CLI_NAME : CLI_JSON,
+     .formats = find_verb(argv[0])->max == 0 ? CLI_JSON | CLI_NAME : CLI_JSON,
      .min = find_verb(argv[0])->min, .max = find_verb(argv[0])->max),
     "usage: skein user list [-o json|name]\n"
+    "       skein user show [-o json] NAME\n"
     "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
     "       skein user set --roles ROLES [OPTION]... NAME\n"
     "       skein user renew [--out DIR] [OPTION]... [NAME]\n"
     "       skein user remove [OPTION]... NAME\n"
     "       skein user recover [OPTION]... [NAME]\n\n"
     "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
-    "command returns. All commands except \"list\" require the identity directory.\n\n"
+    "command returns. A change requires the identity directory.\n\n"
     "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
     "user installs it with skein context import.\n\n"
     "\"renew\" issues a new certificate for the user's existing key, also after the old one has\n"
@@ -482,8 +484,9 @@ static CLI_COMMAND(
 int cmd_user(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", NULL, run_verb},  {"add", NULL, run_verb},    {"set", NULL, run_verb},
-        {"renew", NULL, run_verb}, {"remove", NULL, run_verb}, {"recover", NULL, run_verb},
+        {"list", NULL, run_verb},    {"show", NULL, run_verb},  {"add", NULL, run_verb},
+        {"set", NULL, run_verb},     {"renew", NULL, run_verb}, {"remove", NULL, run_verb},
+        {"recover", NULL, run_verb},
     };
     return commands_run("skein user", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

@@ -1,5 +1,5 @@
-/* skein user list: the roster that the cluster uses, with the certificates' expiry if the identity
- * directory is available. */
+/* skein user list, show: the roster that the cluster uses, with the certificates' expiry if the
+ * identity directory is available. */
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/show/table.h"
@@ -51,8 +51,14 @@ int user_list(const struct cli *cli, const char *directory, struct err *err)
         if (cli->format == CLI_NAME)
             puts(text_or(json_array_get(users, i), "name", "?"));
     }
+    const json_t *one = cli->n_operands > 0 ? json_find(users, "name", cli->operands[0]) : NULL;
+    if (cli->n_operands > 0 && one == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no user \"%.64s\"; try: skein user list",
+                       cli->operands[0]);
     if (cli->format == CLI_JSON)
-        cli_print_json(doc);
+        cli_print_json(one != NULL ? one : doc);
+    else if (one != NULL)
+        table_show_one(stdout, columns, ARRAY_SIZE(columns), one);
     else if (cli->format != CLI_NAME)
         table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "users"), false);
     if (a.roster != NULL && (int64_t)a.roster->version > number_at(doc, "roster_version"))

@@ -1,5 +1,7 @@
 #include "agent/ctl/common/declare.h"
 
+#include "agent/ctl/common/rename.h"
+
 #define OPTIONS_MAX 32
 #define NAME_SIZE 32
 
@@ -30,7 +32,7 @@ static void add_entry(struct buf *help, const struct cli_row *row, int column)
 
 static char *make_help(const struct cli_settings *settings, const struct cli_row *rows)
 {
-    struct buf help = {0};
+    _cleanup_(buf_done) struct buf help = {0};
     int column = settings->column > 0 ? settings->column : help_column(rows);
     for (const struct cli_row *row = rows; row->kind != CLI_ROW_END; row++) {
         if (row->help != NULL && row->label != NULL)
@@ -38,7 +40,7 @@ static char *make_help(const struct cli_settings *settings, const struct cli_row
         else if (row->help != NULL)
             buf_adds(&help, row->help);
     }
-    return buf_take(&help);
+    return rename_text(help.data);
 }
 
 /* ---- parsing ---- */
@@ -105,7 +107,7 @@ int cli_begin(struct cli *cli, const struct cli_settings *settings, const struct
     }
 
     _cleanup_(freep) char *help = make_help(settings, rows);
-    *cli = (struct cli){.command = settings->name,
+    *cli = (struct cli){.command = rename_command(settings->name),
                         .help = help,
                         .formats = settings->formats,
                         .local = settings->local};

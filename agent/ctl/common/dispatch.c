@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/common/rename.h"
 #include "proto/base/err.h"
 #include "proto/base/util.h"
 
-#define COMMANDS_MAX 64
+#define COMMANDS_MAX 96
 #define LISTED_MAX 16 /* more are for --help */
 
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
@@ -76,9 +77,10 @@ static const char *word_first(int argc, char **argv)
     return argv[1] = word;
 }
 
-int commands_run(const char *prefix, const struct command *table, size_t n, const char *footer,
-                 int argc, char **argv)
+int commands_run(const char *declared_prefix, const struct command *table, size_t n,
+                 const char *footer, int argc, char **argv)
 {
+    _cleanup_(freep) char *prefix = rename_text(declared_prefix);
     const char *word = word_first(argc, argv);
     if (word[0] == '\0')
         return no_word(prefix, table, n);

@@ -1,5 +1,6 @@
 #include "agent/ctl/common/listing.h"
 
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -27,5 +28,24 @@ int listing_show(const struct cli *cli, const struct listing *listing)
     table_show(stdout, listing->columns, listing->n, rows, cli->format == CLI_WIDE);
     if (listing->footer != NULL)
         listing->footer(response);
+    return 0;
+}
+
+int listing_show_one(const struct cli *cli, const struct listing *listing, const char *noun)
+{
+    _cleanup_json_ json_t *response = NULL;
+    struct err err = {0};
+    if (cli_get(cli, listing->route, &response, &err) < 0)
+        return cli_failed(&err);
+    const json_t *row = json_find(json_at(response, listing->member), "name", cli->operands[0]);
+    if (row == NULL) {
+        err_set(&err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; try: %s", noun, cli->operands[0],
+                SHELL("skein %s list", noun));
+        return cli_failed(&err);
+    }
+    if (cli->format == CLI_JSON)
+        cli_print_json(row);
+    else
+        table_show_one(stdout, listing->columns, listing->n, row);
     return 0;
 }

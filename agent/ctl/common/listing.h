@@ -15,5 +15,7 @@ struct listing {
 
 /* Returns the exit status. */
 int listing_show(const struct cli *cli, const struct listing *listing);
+/* Shows the object whose "name" is the first operand. noun is the word of its commands. */
+int listing_show_one(const struct cli *cli, const struct listing *listing, const char *noun);
 
 #endif

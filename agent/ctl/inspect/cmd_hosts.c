@@ -1,7 +1,11 @@
 /* skein hosts, skein vms: what is there. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/fleet_view.h"
+#include "agent/ctl/orders/vm_holds.h"
+#include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static void warn_of_stale(const json_t *list)
@@ -19,6 +23,11 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
 {
     _cleanup_(freep) char *path = xasprintf("/v1/%s", key);
     _cleanup_json_ json_t *doc = NULL;
+    if (cli->n_operands > 0)
+        return cli_usage(
+            cli, "unexpected argument \"%.64s\"; try: %s, or %s", cli->operands[0],
+            SHELL("skein %s show %s", view == &fleet_vms ? "vm" : "host", cli->operands[0]),
+            SHELL("skein why %s", cli->operands[0]));
     if (cli_get(cli, path, &doc, err) < 0)
         return cli_failed(err);
     const json_t *list = json_object_get(doc, key);
@@ -36,7 +45,7 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
 }
 
 CLI_PLAIN_COMMAND(
-    cmd_hosts, (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME),
+    cmd_hosts, (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
     "usage: skein hosts [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the hosts with their state, load and temperatures, as this agent sees them. SEEN is the\n"
     "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
@@ -49,7 +58,7 @@ CLI_PLAIN_COMMAND(
 }
 
 CLI_PLAIN_COMMAND(
-    cmd_vms, (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME),
+    cmd_vms, (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
     "usage: skein vms [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
     "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
@@ -58,4 +67,67 @@ CLI_PLAIN_COMMAND(
              "  skein vms -o json | jq -r '.vms[] | select(.host == \"hv1\") | .name'\n"))
 {
     return show_list(cli, "vms", &fleet_vms, err);
+}
+
+/* The host or VM of the first operand, as its list has it; a new reference. */
+static int find_item(const struct cli *cli, bool is_host, json_t **ret, struct err *err)
+{
+    _cleanup_(subject_ref_done) struct subject_ref subject = {0};
+    _cleanup_(freep) char *word = xasprintf("%s/%s", is_host ? "host" : "vm", cli->operands[0]);
+    _cleanup_json_ json_t *doc = NULL;
+    if (subject_find(cli, word, &subject, err) < 0 ||
+        cli_get(cli, is_host ? "/v1/hosts" : "/v1/vms", &doc, err) < 0)
+        return -(int)err->code;
+    *ret = json_incref(is_host ? json_find(json_at(doc, "hosts"), "name", subject.id)
+                               : json_find(json_at(doc, "vms"), "uuid", subject.id));
+    return *ret != NULL ? 0 : err_set(err, ERR_NOT_FOUND, "%s has just disappeared", word);
+}
+
+CLI_PLAIN_COMMAND(cmd_host_show, (.name = "host show", .formats = CLI_JSON, .min = 1, .max = 1),
+                  "usage: skein host show [-o json] HOST\n\n"
+                  "Show a host's state, load, temperatures, versions, tags and VMs.\n",
+                  EXAMPLES("  skein host show hv1\n"))
+{
+    _cleanup_json_ json_t *host = NULL, *doc = NULL, *vms = json_array();
+    json_t *vm;
+    size_t i;
+    if (find_item(cli, true, &host, err) < 0 || cli_get(cli, "/v1/vms", &doc, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(host);
+        return 0;
+    }
+    json_array_foreach(json_at(doc, "vms"), i, vm)
+    {
+        if (json_equal(json_at(vm, "host"), json_at(host, "name")))
+            json_array_append(vms, vm);
+    }
+    fleet_print_one(stdout, &fleet_hosts, host);
+    if (json_array_size(vms) > 0)
+        putchar('\n');
+    fleet_print(stdout, &fleet_vms, vms, FLEET_BY_NAME, SIZE_MAX, false);
+    return 0;
+}
+
+CLI_PLAIN_COMMAND(cmd_vm_show, (.name = "vm show", .formats = CLI_JSON, .min = 1, .max = 1),
+                  "usage: skein vm show [-o json] VM\n\n"
+                  "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n",
+                  EXAMPLES("  skein vm show web1\n"))
+{
+    _cleanup_json_ json_t *vm = NULL, *all = NULL, *holds = NULL;
+    if (find_item(cli, false, &vm, err) < 0)
+        return cli_failed(err);
+    if (cli_get(cli, "/v1/holds", &all, err) < 0)
+        fprintf(stderr, "warning: the holds are not known: %s\n", err->msg);
+    holds = vm_holds_of(all, text_of(vm, "uuid"));
+    json_object_set(vm, "holds", holds);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(vm);
+        return 0;
+    }
+    fleet_print_one(stdout, &fleet_vms, vm);
+    if (json_array_size(holds) > 0)
+        putchar('\n');
+    vm_holds_print(holds);
+    return 0;
 }

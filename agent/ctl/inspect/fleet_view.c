@@ -153,6 +153,11 @@ void fleet_print(FILE *to, const struct fleet_view *view, const json_t *list,
     table_print(t, to);
 }
 
+void fleet_print_one(FILE *to, const struct fleet_view *view, const json_t *item)
+{
+    table_show_one(to, view->columns, view->n, item);
+}
+
 void fleet_print_names(FILE *to, const json_t *list)
 {
     _cleanup_(freep) struct ranked *items = ranked(&fleet_hosts, list, FLEET_BY_NAME);

@@ -11,6 +11,7 @@
 #define MOVES_LINES 5
 #define WAITING_LINES 3
 #define MANAGED_NAMES 6
+#define IDLE_BYTES 120 /* of one policy's outcome */
 
 /* "3 up, 1 offline" */
 static char *counts_text(const json_t *counts)
@@ -39,7 +40,7 @@ static void print_voters(FILE *to, const json_t *status)
         buf_addf(&names, " %s%s", text_or(voter, "host", "?"), is_up ? "" : "(down)");
     }
     const char *planner = text_at(status, "planner.host");
-    fprintf(to, "planner  %s", planner != NULL ? planner : "none");
+    fprintf(to, "leader   %s", planner != NULL ? planner : "none");
     if (planner != NULL)
         fprintf(to, " (term %lld)", (long long)number_at(status, "planner.term"));
     fprintf(to, ";  voters %zu of %zu up:%s\n", up, i, names.data != NULL ? names.data : "");
@@ -232,13 +233,35 @@ static void print_managed(FILE *to, const json_t *status)
         fputc('\n', to);
 }
 
+/* If the leader has joined the outcomes of several policies, each gets a line of its own. */
+static void print_idle(FILE *to, const json_t *status)
+{
+    const json_t *policies = json_at(status, "policies"), *policy;
+    const char *idle = text_of(status, "idle_reason");
+    const char *first = text_of(json_array_get(policies, 0), "name");
+    size_t i, len = strlen(first);
+    if (json_array_size(policies) < 2 || strncmp(idle, first, len) != 0 || idle[len] != ':') {
+        if (idle[0] != '\0')
+            fprintf(to, "idle: %s\n", idle);
+        return;
+    }
+    json_array_foreach(policies, i, policy)
+    {
+        _cleanup_(freep) char *outcome = xstrdup(text_or(policy, "outcome", "not evaluated yet"));
+        bool is_long = strlen(outcome) > IDLE_BYTES;
+        text_cut(outcome, IDLE_BYTES);
+        fprintf(to, "idle: %s: %s", text_of(policy, "name"), outcome);
+        if (is_long)
+            fprintf(to, "...; try: %s", SHELL("skein why %s", text_of(policy, "name")));
+        fputc('\n', to);
+    }
+}
+
 static void print_last(FILE *to, const json_t *status)
 {
     char ago[TEXT_SIZE];
     const json_t *last = json_object_get(status, "last_plan");
-    const char *idle = text_or(status, "idle_reason", "");
-    if (idle[0] != '\0')
-        fprintf(to, "idle: %s\n", idle);
+    print_idle(to, status);
     if (json_is_object(last))
         fprintf(to, "last plan %s  %s  %s: %s\n", text_or(last, "id", "?"),
                 text_or(last, "state", "?"), text_ago(time_at(last, "changed_at"), args_now(), ago),

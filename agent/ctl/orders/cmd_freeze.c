@@ -7,6 +7,7 @@
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/local_hold.h"
+#include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -16,6 +17,23 @@
 
 /* ---- listing ---- */
 
+/* The table of skein hold --list has only the holds that a user has signed. */
+static void print_other_holds(const json_t *response)
+{
+    _cleanup_json_ json_t *others = json_array();
+    json_t *row;
+    size_t i;
+    json_array_foreach(json_at(response, "all"), i, row)
+    {
+        const char *source = text_of(row, "source");
+        if (strcmp(source, "migration") == 0 || strcmp(source, "metadata") == 0)
+            json_array_append(others, row);
+    }
+    if (json_array_size(others) > 0 && json_array_size(json_at(response, "holds")) > 0)
+        putchar('\n');
+    vm_holds_print(others);
+}
+
 static int list(const struct cli *cli, const char *path, const char *key, const char *name)
 {
     const struct table_column columns[] = {
@@ -24,7 +42,8 @@ static int list(const struct cli *cli, const char *path, const char *key, const 
         {"UNTIL", .path = "until", .absent = "?"},
         {"REASON", .path = "reason", .absent = "", .wrap = true},
     };
-    return listing_show(cli, &(struct listing){path, key, columns, ARRAY_SIZE(columns), NULL});
+    return listing_show(
+        cli, &(struct listing){path, key, columns, ARRAY_SIZE(columns), print_other_holds});
 }
 
 /* ---- signing ---- */
@@ -190,7 +209,7 @@ CLI_COMMAND(
     if (a.ignores_overlays && (!a.local || a.time == NULL))
         return cli_usage(cli, "--ignore-overlays needs --local and --for TIME");
     if (a.local && a.lists)
-        return cli_usage(cli, "local holds have no list; skein doctor VM HOST shows a VM's hold");
+        return cli_usage(cli, "skein vm holds lists the local holds");
     if (a.lists)
         return list(cli, "/v1/holds", "holds", "vm");
     if (cli->n_operands == 0)
@@ -203,11 +222,31 @@ CLI_COMMAND(
         return hold_locally(cli, seconds, a.sign.reason, a.ignores_overlays);
     if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (order_vm(cli, &a.sign, timed("hold", "release", seconds), "/v1/holds", &answer, err) < 0)
+    rc = order_vm(cli, &a.sign, timed("hold", "release", seconds), "/v1/holds", &answer, err);
+    if (rc == -ERR_NOT_FOUND && a.release && strstr(err->msg, "skein vm release") != NULL)
+        return vm_holds_release(cli, &a.sign, err);
+    if (rc < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what =
         xasprintf("%s is %s", cli->operands[0], a.release ? "released" : "held");
     return say(cli, answer, what);
+}
+
+CLI_COMMAND(
+    cmd_vm_release, struct timed_args, a,
+    (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein vm release [--reason TEXT] VM\n"
+    "       skein vm release --local VM\n\n"
+    "End all holds and cooldowns that skein vm holds lists for a VM, so that policies can move "
+    "the\n"
+    "VM at once. A hold in the VM's metadata is ignored until its time changes. Requires the\n"
+    "operator, approver or admin role. Only an admin can end another user's hold.\n\n",
+    OPTION("--local", a.local, "on the VM's host: end the local hold of a backup script"),
+    SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
+{
+    if (a.local)
+        return hold_locally(cli, 0, NULL, false);
+    return sign_check(cli, &a.sign) != 0 ? 2 : vm_holds_release(cli, &a.sign, err);
 }
 
 /* "disk-lock,tls" */

@@ -1,7 +1,10 @@
 /* skein rule: the rules that hold for every plan: which VMs go together, apart, where. */
+#include <unistd.h>
+
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/subject.h"
@@ -11,7 +14,11 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
+
+#define SUSPEND_MAX_S (365 * 86400)
+#define STATE_TRIES 30 /* 100 ms apart; the leader checks a changed rule at its next tick */
 
 /* ---- list ---- */
 
@@ -56,13 +63,25 @@ static char *about(const json_t *one)
     return b.data != NULL ? buf_take(&b) : xstrdup("-");
 }
 
+/* "must", or "off until TIME" */
+static char *mode_cell(const json_t *one)
+{
+    const char *mode = text_or(one, "mode", text_or(one, "rule.enforcement", "must"));
+    if (text_at(one, "until") == NULL)
+        return xstrdup(mode);
+    return xasprintf("%s until %.19sZ", mode, text_at(one, "until"));
+}
+
 static const struct table_column columns[] = {
     {"NAME", .path = "name", .absent = "?"},
     {"TYPE", .path = "rule.type", .absent = "?"},
-    {"ENFORCEMENT", .path = "rule.enforcement", .absent = "must"},
+    {"ENFORCEMENT", .cell = mode_cell},
     {"VMS", .cell = about, .wrap = true},
     {"SINCE", .path = "since", .absent = "?"},
     {"BY", .path = "person", .absent = "?"},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "unknown"},
+    {"DETAIL", .path = "message", .wide = true},
+    {"REASON", .path = "reason", .wide = true},
 };
 
 static const struct listing rule_listing = {"/v1/rules", "rules", columns, ARRAY_SIZE(columns),
@@ -79,6 +98,35 @@ static CLI_PLAIN_COMMAND(
     return listing_show(cli, &rule_listing);
 }
 
+static CLI_PLAIN_COMMAND(cmd_rule_show,
+                         (.name = "rule show", .formats = CLI_JSON, .min = 1, .max = 1),
+                         "usage: skein rule show [-o json] NAME\n\n"
+                         "Show a placement rule, whether it holds, and the VMs that violate it.\n",
+                         EXAMPLES("  skein rule show db-apart\n"))
+{
+    return listing_show_one(cli, &rule_listing, "rule");
+}
+
+/* After a change: warns if the rule is violated, selects nothing or blocks drains. */
+static void warn_of_state(const struct cli *cli, const char *name)
+{
+    for (int i = 0; i < STATE_TRIES; i++) {
+        _cleanup_json_ json_t *doc = NULL;
+        struct err ignored;
+        if (cli_get(cli, "/v1/rules", &doc, &ignored) < 0)
+            return;
+        const json_t *one = json_find(json_at(doc, "rules"), "name", name);
+        if (strcmp(text_of(one, "state"), "violated") == 0)
+            fprintf(stderr, "warning: rule %s is violated now: %s; try: %s\n", name,
+                    text_of(one, "message"), SHELL("skein why rule/%s", name));
+        if (strcmp(text_of(one, "state"), "unknown") != 0)
+            break;
+        usleep(100000);
+    }
+    finding_warn(cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", name);
+    finding_warn(cli, "SKEIN_RULE_BLOCKS_DRAINS", name);
+}
+
 /* ---- add ---- */
 
 struct rule_args {
@@ -86,7 +134,8 @@ struct rule_args {
     const char *type, *vms, *select, *hosts, *select_hosts;
     const char *without, *hosts_without, *each, *apart_from;
     const char *weight, *scope, *level, *minimum, *maximum;
-    bool should, dry_run;
+    const char *time;
+    bool should, must, off, on, dry_run;
 };
 
 /* Names as the agent knows them now, into UUIDs. */
@@ -158,11 +207,12 @@ static int set_tags(json_t *rule, const char *field, const char *option, const c
     return rc;
 }
 
-static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **ret, struct err *err)
+/* The members of a rule that the options give, without its enforcement. */
+static int members_of(const struct cli *cli, const struct rule_args *a, json_t **ret,
+                      struct err *err)
 {
-    _cleanup_json_ json_t *rule =
-        json_pack("{s:s, s:s, s:s, s:s*, s:s*}", "name", cli->operands[0], "type", a->type,
-                  "enforcement", a->should ? "should" : "must", "scope", a->scope, "each", a->each);
+    _cleanup_json_ json_t *rule = json_pack("{s:s, s:s*, s:s*, s:s*}", "name", cli->operands[0],
+                                            "type", a->type, "scope", a->scope, "each", a->each);
     json_t *which = NULL;
     int rc;
     if (rule == NULL)
@@ -182,7 +232,17 @@ static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **re
         json_object_set_new(rule, "vms", which);
     if (a->hosts != NULL)
         json_object_set_new(rule, "hosts", host_list_read(a->hosts));
-    *ret = json_pack("{s:s, s:O}", "type", "rule-add", "rule", rule);
+    *ret = TAKE_PTR(rule);
+    return 0;
+}
+
+static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **ret, struct err *err)
+{
+    json_t *rule = NULL;
+    if (members_of(cli, a, &rule, err) < 0)
+        return -(int)err->code;
+    json_object_set_new(rule, "enforcement", json_string(a->should ? "should" : "must"));
+    *ret = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
     return 0;
 }
 
@@ -269,7 +329,122 @@ static CLI_COMMAND(
         cli_print_json(answer);
     else
         printf("Added rule %s.\n", cli->operands[0]);
-    finding_warn(cli, "SKEIN_PLACEMENT_RULE_UNMATCHED", cli->operands[0]);
+    fflush(stdout);
+    warn_of_state(cli, cli->operands[0]);
+    return 0;
+}
+
+/* ---- set ---- */
+
+/* A rule names its VMs, and its hosts, either one by one or by tags. */
+static void replace_members(json_t *rule, json_t *changes)
+{
+    static const char *const excludes[][2] = {{"vms", "select"},
+                                              {"vms", "without_tags"},
+                                              {"select", "vms"},
+                                              {"hosts", "select_hosts"},
+                                              {"select_hosts", "hosts"}};
+    for (size_t i = 0; i < ARRAY_SIZE(excludes); i++)
+        if (json_object_get(changes, excludes[i][0]) != NULL)
+            json_object_del(rule, excludes[i][1]);
+    json_object_update(rule, changes);
+}
+
+/* current is the rule's item of GET /v1/rules. Without an option for it, a suspension goes on. */
+static json_t *set_command(const struct rule_args *a, const json_t *current, json_t *changes,
+                           int64_t seconds)
+{
+    json_t *rule = json_deep_copy(json_at(current, "rule"));
+    const char *suspend = NULL, *mode = text_of(current, "mode");
+    replace_members(rule, changes);
+    if (a->off || seconds > 0) {
+        suspend = a->off ? "off" : "should";
+    } else if (a->must || a->should) {
+        json_object_set_new(rule, "enforcement", json_string(a->must ? "must" : "should"));
+    } else if (!a->on && strcmp(mode, text_or(rule, "enforcement", "must")) != 0) {
+        suspend = mode;
+        if (text_at(current, "until") != NULL)
+            seconds = MAX((time_at(current, "until") - args_now()) / 1000, (msec)1);
+    }
+    json_t *command =
+        json_pack("{s:s, s:o, s:s*}", "type", "rule-set", "rule", rule, "suspend", suspend);
+    if (seconds > 0)
+        json_object_set_new(command, "seconds", json_integer(seconds));
+    return command;
+}
+
+static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *changes,
+                    int64_t seconds, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    const char *name = cli->operands[0];
+    if (cli_call(cli, "/v1/rules", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    const json_t *current = json_find(json_at(doc, "rules"), "name", name);
+    if (current == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no rule \"%.64s\"; try: skein rule list",
+                       name);
+    if (sign_command(cli, &a->sign, set_command(a, current, changes, seconds), "/v1/rules", &answer,
+                     err) < 0)
+        return -(int)err->code;
+    return cli_get(cli, "/v1/rules", ret, err);
+}
+
+static CLI_COMMAND(
+    cmd_rule_set, struct rule_args, args,
+    (.name = "rule set", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein rule set [--must | --should | --off | --on] [--for TIME] [OPTION]... NAME\n\n"
+    "Change or suspend a placement rule. Everything that you do not name stays as it is. Requires\n"
+    "the operator or admin role.\n\n",
+    OPTION("--must", args.must, "make the rule mandatory"),
+    OPTION("--should", args.should, "make the rule a preference that plans may violate"),
+    OPTION("--off", args.off, "suspend the rule, so that plans ignore it"),
+    OPTION("--on", args.on, "end a suspension"),
+    OPTION("--for TIME", args.time,
+           "with --off or --should: restore the rule after TIME, such as 2h"),
+    OPTION("--vms LIST", args.vms, "replace the rule's VMs with these names or UUIDs"),
+    OPTION("--select TAGS", args.select,
+           "replace the rule's VMs with all VMs that have these tags"),
+    OPTION("--apart-from TAGS", args.apart_from, "for separate: the tags of the second group"),
+    OPTION("--hosts LIST", args.hosts, "replace the rule's hosts with these hosts"),
+    OPTION("--select-hosts TAGS", args.select_hosts,
+           "replace the rule's hosts with all hosts that have these tags"),
+    OPTION("--weight N", args.weight, "the weight of a preference"),
+    OPTION("--scope SCOPE", args.scope, "apply the rule per host or per failure_domain"),
+    OPTION("--minimum N", args.minimum, "for spread: use at least N failure domains or hosts"),
+    OPTION("--maximum N", args.maximum, "for at-most: use at most N hosts or failure domains"),
+    SIGNING_OPTIONS(args.sign),
+    EXAMPLES("  skein rule set db-apart --off --for 2h\n"
+             "  skein rule set db-apart --should\n"
+             "  skein rule set db-apart --vms db1,db2,db3\n"))
+{
+    _cleanup_json_ json_t *changes = NULL, *doc = NULL;
+    int modes = args.must + args.should + args.off + args.on;
+    int64_t seconds = 0;
+    if (modes > 1)
+        return cli_usage(cli, "specify only one of --must, --should, --off and --on");
+    if (args.time != NULL && !args.off && !args.should)
+        return cli_usage(cli, "--for needs --off or --should");
+    if (args.vms != NULL && args.select != NULL)
+        return cli_usage(cli, "specify either --vms or --select");
+    if (args.time != NULL && duration_parse("--for", args.time, SUSPEND_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (members_of(cli, &args, &changes, err) < 0)
+        return cli_failed(err);
+    if (modes == 0 && json_object_size(changes) == 1)
+        return cli_usage(cli, "specify a change, such as --should or --off");
+    if (sign_check(cli, &args.sign) != 0)
+        return 2;
+    if (set_rule(cli, &args, changes, seconds, &doc, err) < 0)
+        return cli_failed(err);
+    const json_t *now = json_find(json_at(doc, "rules"), "name", cli->operands[0]);
+    _cleanup_(freep) char *mode = mode_cell(now);
+    if (cli->format == CLI_JSON)
+        cli_print_json(now);
+    else
+        printf("Changed rule %s, which is now %s.\n", cli->operands[0], mode);
+    fflush(stdout);
+    warn_of_state(cli, cli->operands[0]);
     return 0;
 }
 
@@ -289,8 +464,10 @@ static CLI_COMMAND(
 int cmd_rule(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"list", "List the placement rules", cmd_rule_list},
+        {"list", "List the placement rules, and whether they hold", cmd_rule_list},
+        {"show", "Show a rule, and the VMs that violate it", cmd_rule_show},
         {"add", "Add a placement rule", cmd_rule_add},
+        {"set", "Change or suspend a rule", cmd_rule_set},
         {"remove", "Remove a placement rule", cmd_rule_remove},
     };
     return commands_run("skein rule", commands, ARRAY_SIZE(commands), NULL, argc, argv);

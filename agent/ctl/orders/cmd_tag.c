@@ -180,14 +180,17 @@ static bool find_gone(const json_t *rows, struct subject_ref *subject)
     return false;
 }
 
-static int find_subjects(const struct cli *cli, const json_t *rows, json_t *subjects,
-                         struct err *err)
+/* kind is "vm/", "host/" or "". */
+static int find_subjects(const struct cli *cli, const char *kind, const json_t *rows,
+                         json_t *subjects, struct err *err)
 {
     for (int i = 0; i < cli->n_operands; i++) {
         _cleanup_(subject_ref_done) struct subject_ref subject = {0};
         if (strchr(cli->operands[i], '=') != NULL)
             continue;
-        int rc = subject_find(cli, cli->operands[i], &subject, err);
+        bool has_kind = strncmp(cli->operands[i], kind, strlen(kind)) == 0;
+        _cleanup_(freep) char *word = xasprintf("%s%s", has_kind ? "" : kind, cli->operands[i]);
+        int rc = subject_find(cli, word, &subject, err);
         if (rc == -ERR_NOT_FOUND && !find_gone(rows, &subject))
             return cli->n_operands > 1 ? err_wrap(err, "expected HOST|VM... KEY=VALUE...") : rc;
         if (rc < 0 && rc != -ERR_NOT_FOUND)
@@ -243,39 +246,71 @@ struct tag_args {
     const char *removals[CLI_MANY_MAX + 1];
 };
 
+static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err *err)
+{
+    _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
+    if (read_changes(cli, a->removals, changes, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    bool changing = json_object_size(changes) > 0;
+    if (changing && sign_check(cli, &a->sign) != 0)
+        return 2;
+    if (cli->n_operands > 0 &&
+        (fetch_tags(cli, rows, err) < 0 || find_subjects(cli, kind, rows, subjects, err) < 0))
+        return cli_failed(err);
+    if (changing && json_array_size(subjects) == 0)
+        return cli_usage(cli, "specify the hosts or VMs to tag");
+    if ((changing && change_tags(cli, &a->sign, rows, subjects, changes, err) < 0) ||
+        list_tags(cli, subjects, err) < 0)
+        return cli_failed(err);
+    return 0;
+}
+
+#define TAG_HELP                                                                                   \
+    "Placement rules, approval rules and policies select by tags. A change takes effect at "       \
+    "once.\n"                                                                                      \
+    "The cluster stores the tags, so they survive migrations and restarts.\n\n"                    \
+    "A change requires the operator or admin role. Only an admin may change a tag that an\n"       \
+    "approval rule uses.\n\n"                                                                      \
+    "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"   \
+    "this command replaces such a tag with the same key.\n\n"
+#define TAG_OPTIONS(a)                                                                             \
+    OPTION("--remove KEY", (a).removals, "remove this tag (repeatable)"), SIGNING_OPTIONS((a).sign)
+
 CLI_COMMAND(
     cmd_tag, struct tag_args, a, (.name = "tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
     "usage: skein tag [-o table|json] [HOST|VM]...\n"
     "       skein tag [--remove KEY]... HOST|VM... [KEY=VALUE]...\n\n"
-    "List, set or remove the tags of hosts and VMs. Placement rules, approval rules and policies\n"
-    "select by tags. A change takes effect at once. The cluster stores the tags, so they survive\n"
-    "migrations and restarts. If a host and a VM have the same name, write host/NAME or "
-    "vm/NAME.\n\n"
-    "A change requires the operator or admin role. Only an admin may change a tag that an\n"
-    "approval rule uses.\n\n"
-    "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"
-    "this command replaces such a tag with the same key.\n\n",
-    OPTION("--remove KEY", a.removals, "remove this tag (repeatable)"), SIGNING_OPTIONS(a.sign),
+    "List, set or remove the tags of hosts and VMs. If a host and a VM have the same name, write\n"
+    "host/NAME or vm/NAME.\n" TAG_HELP,
+    TAG_OPTIONS(a),
     EXAMPLES("  skein tag\n"
              "  skein tag hv3 gpu=a100 room=b\n"
              "  skein tag db1 db2 licence=oracle\n"
              "  skein tag hv3 --remove room\n"))
 {
-    _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
     if (cli->n_operands == 1 && strcmp(cli->operands[0], "list") == 0)
         cli->n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
-    if (read_changes(cli, a.removals, changes, err) < 0)
-        return cli_usage(cli, "%s", err->msg);
-    bool changing = json_object_size(changes) > 0;
-    if (changing && sign_check(cli, &a.sign) != 0)
-        return 2;
-    if (cli->n_operands > 0 &&
-        (fetch_tags(cli, rows, err) < 0 || find_subjects(cli, rows, subjects, err) < 0))
-        return cli_failed(err);
-    if (changing && json_array_size(subjects) == 0)
-        return cli_usage(cli, "specify the hosts or VMs to tag");
-    if ((changing && change_tags(cli, &a.sign, rows, subjects, changes, err) < 0) ||
-        list_tags(cli, subjects, err) < 0)
-        return cli_failed(err);
-    return 0;
+    return run(cli, &a, "", err);
+}
+
+CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
+            (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
+            "usage: skein vm tag [--remove KEY]... [VM]... [KEY=VALUE]...\n\n"
+            "List, set or remove the tags of VMs.\n" TAG_HELP,
+            TAG_OPTIONS(a),
+            EXAMPLES("  skein vm tag db1 db2 role=db\n"
+                     "  skein vm tag db1 --remove role\n"))
+{
+    return run(cli, &a, "vm/", err);
+}
+
+CLI_COMMAND(cmd_host_tag, struct tag_args, a,
+            (.name = "host tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
+            "usage: skein host tag [--remove KEY]... [HOST]... [KEY=VALUE]...\n\n"
+            "List, set or remove the tags of hosts.\n" TAG_HELP,
+            TAG_OPTIONS(a),
+            EXAMPLES("  skein host tag hv3 gpu=a100 room=b\n"
+                     "  skein host tag hv3 --remove room\n"))
+{
+    return run(cli, &a, "host/", err);
 }

@@ -9,8 +9,6 @@
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/model/tag_key.h"
-#include "planner/core/model/tag_list.h"
 #include "planner/core/place.h"
 #include "proto/base/file_read.h"
 #include "proto/base/shell.h"
@@ -63,25 +61,6 @@ static int put_list(json_t *request, const char *key, const char *const *items, 
     return 0;
 }
 
-static int put_tags(json_t *request, const char *const *lists, struct err *err)
-{
-    _cleanup_json_ json_t *tags = json_object();
-    if (*lists == NULL)
-        return 0;
-    for (; *lists != NULL; lists++)
-        if (tag_list_read_values(*lists, tags, err) < 0)
-            return err_wrap(err, "--tag");
-    const char *key;
-    json_t *value;
-    json_object_foreach(tags, key, value)
-    {
-        if (tag_check(key, json_string_value(value), err) < 0)
-            return err_wrap(err, "--tag");
-    }
-    json_object_update_missing(tags, json_object_get(request, "tags"));
-    return json_object_set(request, "tags", tags);
-}
-
 /* Adds the options to the request, which holds what the XML says. */
 static int put_options(const struct place_args *a, const char *vm, json_t *r, struct err *err)
 {
@@ -102,7 +81,7 @@ static int put_options(const struct place_args *a, const char *vm, json_t *r, st
         put_number(r, "n_plus", "--n-plus", a->n_plus, 0, 4, err) < 0 ||
         put_text(r, "vm", vm, err) < 0 || put_text(r, "like", a->like, err) < 0 ||
         put_text(r, "name", a->name, err) < 0 || put_text(r, "owner", owner, err) < 0 ||
-        put_tags(r, a->tags, err) < 0 || put_list(r, "networks", a->networks, err) < 0 ||
+        placement_put_tags(r, a->tags, err) < 0 || put_list(r, "networks", a->networks, err) < 0 ||
         put_list(r, "storage", a->pools, err) < 0)
         return -(int)err->code;
     return 0;

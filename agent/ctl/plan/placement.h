@@ -7,6 +7,9 @@
 /* Reads a domain XML file: {"request", "definition"}; a new reference. Prints warnings. */
 int placement_read_xml(const char *path, json_t **ret, struct err *err);
 
+/* Adds the values of --tag, which end with NULL, to the "tags" of a placement request. */
+int placement_put_tags(json_t *request, const char *const *lists, struct err *err);
+
 /* POST /v1/placements. The response's "host" is null if nothing fits. */
 int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err);
 

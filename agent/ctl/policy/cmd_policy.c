@@ -12,42 +12,14 @@
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 
-static const char help[] =
-    "usage: skein policy new NAME\n"
-    "       skein policy check [--roster FILE] [-o json] FILE...\n"
-    "       skein policy test [-o json] FILE...\n"
-    "       skein policy eval --snapshot FILE [OPTION]... FILE\n"
-    "       skein policy explain [OPTION]... VM [HOST]\n"
-    "       skein policy external [-o json]\n"
-    "       skein policy diff --snapshot FILE [OPTION]... OLD NEW\n"
-    "       skein policy backtest POLICY... --trace DIR [OPTION]...\n"
-    "       skein policy record export --to DIR [OPTION]... [DIRECTORY]...\n"
-    "       skein policy list | shadow | promote | revert | auto | manual [OPTION]...\n"
-    "\n"
-    "  new       Write a working policy and its tests, as a starting point\n"
-    "  check     Check a policy's syntax, declaration, parameters and hooks\n"
-    "  test      Run a policy's tests (NAME_test.lua) and the built-in property checks\n"
-    "  eval      Evaluate a policy once, and show its trigger, hook calls and notes\n"
-    "  explain   Explain why a VM is on its host, and why it does not move\n"
-    "  external  List the values from Prometheus that policies currently see\n"
-    "  diff      Compare the moves of two policies on one snapshot\n"
-    "  backtest  Replay recorded load with one or more policies in control\n"
-    "  record    Export the snapshots that the agents recorded, for a backtest\n"
-    "  list      List the cluster's policies, their state, and the results of shadow versions\n"
-    "  shadow    Evaluate a version on live data without proposing plans\n"
-    "  promote   Make a version the active one\n"
-    "  revert    Return to the previous version\n"
-    "  auto      Approve the plans of the active version automatically, until revoked\n"
-    "  manual    Require a user's approval for the policy's plans again\n"
-    "\n"
-    "Run skein policy COMMAND --help for details.\n"
+static const char examples[] =
     "\n"
     "Examples:\n"
-    "  skein policy check policies/thermal_relief.lua\n"
-    "  skein policy check -o json policies/night_consolidation.lua mine.lua\n"
-    "  skein policy test policies/thermal_relief.lua\n"
-    "  skein policy explain web1 hv3\n"
-    "  skein policy diff --snapshot now.json policies/balance.lua mine.lua\n";
+    "  skein policy auto thermal_relief\n"
+    "  skein policy auto --param zone=Europe/Berlin night_consolidation\n"
+    "  skein policy off balance\n"
+    "  skein policy new mine\n"
+    "  skein policy shadow mine.lua\n";
 
 static int check_file(const char *path, const char *roster, json_t **ret, struct err *err)
 {
@@ -193,21 +165,29 @@ static CLI_COMMAND(
 int cmd_policy(int argc, char **argv)
 {
     static const struct command commands[] = {
-        {"check", NULL, cmd_check},
-        {"test", NULL, cmd_policy_test},
-        {"eval", NULL, cmd_policy_eval},
-        {"explain", NULL, cmd_policy_explain},
-        {"diff", NULL, cmd_policy_diff},
-        {"backtest", NULL, cmd_policy_backtest},
-        {"record", NULL, cmd_policy_record},
-        {"list", NULL, cmd_policy_list},
-        {"shadow", NULL, cmd_policy_shadow},
-        {"promote", NULL, cmd_policy_promote},
-        {"revert", NULL, cmd_policy_revert},
-        {"auto", NULL, cmd_policy_auto},
-        {"manual", NULL, cmd_policy_manual},
-        {"new", NULL, cmd_policy_new},
-        {"external", NULL, cmd_policy_external},
+        {NULL, "Look", NULL},
+        {"list", "List the policies with their states and last outcomes", cmd_policy_list},
+        {"show", "Show a policy's state, parameters and limits", cmd_policy_show},
+        {NULL, "Set a policy's state; the policy keeps its parameters", NULL},
+        {"off", "Do not evaluate the policy", cmd_policy_off},
+        {"shadow", "Evaluate the policy, but propose no plans", cmd_policy_shadow},
+        {"manual", "Propose plans that need a user's approval", cmd_policy_manual},
+        {"auto", "Propose plans, and approve them automatically", cmd_policy_auto},
+        {NULL, "Stop all policies", NULL},
+        {"pause", "Stop all policies until further notice", cmd_policy_pause},
+        {"resume", "End the pause", cmd_policy_resume},
+        {NULL, "Write a policy", NULL},
+        {"new", "Write a working policy and its tests, as a starting point", cmd_policy_new},
+        {"check", "Check a policy's syntax, declaration, parameters and hooks", cmd_check},
+        {"test", "Run a policy's tests and the built-in property checks", cmd_policy_test},
+        {"eval", "Evaluate a policy once, and show its hook calls and notes", cmd_policy_eval},
+        {"explain", "Show every policy's answer about a VM on every host", cmd_policy_explain},
+        {"external", "List the values from Prometheus that policies see", cmd_policy_external},
+        {"diff", "Compare the moves of two policies on one snapshot", cmd_policy_diff},
+        {"backtest", "Replay recorded load with policies in control", cmd_policy_backtest},
+        {"record", "Export the recorded snapshots for a backtest", cmd_policy_record},
+        {"promote", "Make a version the active one", cmd_policy_promote},
+        {"revert", "Return to the previous version", cmd_policy_revert},
     };
-    return commands_run("skein policy", commands, ARRAY_SIZE(commands), help, argc, argv);
+    return commands_run("skein policy", commands, ARRAY_SIZE(commands), examples, argc, argv);
 }

@@ -8,6 +8,7 @@
 
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/plan_args.h"
+#include "agent/ctl/common/sign.h"
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
 
@@ -27,6 +28,19 @@ int cmd_policy_promote(int argc, char **argv);
 int cmd_policy_revert(int argc, char **argv);
 int cmd_policy_auto(int argc, char **argv);
 int cmd_policy_manual(int argc, char **argv);
+int cmd_policy_show(int argc, char **argv);
+int cmd_policy_off(int argc, char **argv);
+int cmd_policy_pause(int argc, char **argv);
+int cmd_policy_resume(int argc, char **argv);
+/* Signs a policy-switch to "on", "off" or "shadow". */
+int policy_switch(const struct cli *cli, const struct signer *signer, const char *name,
+                  const char *to, struct err *err);
+/* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */
+int policy_stop(const struct cli *cli, const struct sign_args *sign, const char *to,
+                struct err *err);
+/* The document of explain_vm.h, for the cluster's active policies. host may be NULL. */
+int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
+                      struct err *err);
 /* Prints what skein policy list says below its table about the level and updates of a policy. */
 void policy_print_automation(const json_t *policy);
 
@@ -50,6 +64,7 @@ struct policy_version {
     char digest[HASH_HEX_SIZE];
     char class[16]; /* of its plans */
     bool empties_draining_hosts;
+    bool consolidates; /* its goal is to empty hosts for standby */
 };
 
 void policy_version_done(struct policy_version *v);

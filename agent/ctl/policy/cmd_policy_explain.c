@@ -79,6 +79,7 @@ static int add_active(const struct cli *cli, struct explain_vm *x, const json_t 
     {
         const char *name = text_or(p, "name", "");
         if (!json_is_object(json_object_get(p, "active")) ||
+            text_at(p, "switched.person") != NULL ||
             strcmp(text_or(p, "state", ""), "resting") == 0 ||
             name[strspn(name, POLICY_NAME_CHARS)] != '\0')
             continue;
@@ -217,13 +218,26 @@ static void print_answers(const json_t *doc)
         table_line(t);
         table_set(t, 0, strcmp(host, before) != 0 ? host : "");
         table_set(t, 1, by);
-        table_set(t, 2, code != NULL ? code : text_milli(milli_at(a, "score"), score));
+        _cleanup_(freep) char *scored =
+            xasprintf("score %s", text_milli(milli_at(a, "score"), score));
+        table_set(t, 2, code != NULL ? code : scored);
         table_set(t, 3, why);
         before = host;
     }
     if (i > 0)
         putchar('\n');
     table_print(t, stdout);
+}
+
+int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
+                      struct err *err)
+{
+    _cleanup_(words_done) struct words w = {0};
+    _cleanup_(explain_vm_done) struct explain_vm x = {
+        .run = {.task = WORKER_PLAN, .power = true}, .vm = vm, .host = host};
+    int rc = ask_cluster(cli, &w, &x, err);
+    x.run.snapshot = w.text;
+    return rc < 0 ? rc : explain_vm_run(&x, ret, err);
 }
 
 static int explain(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/show/table.h"
@@ -23,6 +24,15 @@ static char *promoter_cell(const json_t *policy)
     return xstrdup(text_or(policy, "active.person", active ? "agent.conf" : "-"));
 }
 
+/* An older leader reports no mode. */
+static char *level_cell(const json_t *policy)
+{
+    const char *level = text_or(policy, "automation.level", "?");
+    if (strcmp(level, "suspended") == 0 && text_at(policy, "switched.person") == NULL)
+        return xstrdup(level);
+    return xstrdup(text_or(policy, "mode", level));
+}
+
 static const struct table_column list_columns[] = {
     {"NAME", .path = "name", .absent = "?"},
     {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
@@ -30,7 +40,7 @@ static const struct table_column list_columns[] = {
     {"SINCE", .path = "active.since"},
     {"BY", .cell = promoter_cell},
     {"SHADOW", .path = "shadow.digest", .most = 12},
-    {"LEVEL", .path = "automation.level", .absent = "?"},
+    {"LEVEL", .cell = level_cell},
     {"LAST OUTCOME", .path = "run.outcome", .other = "shadow_run.outcome"},
 };
 
@@ -71,7 +81,7 @@ static void print_params(const json_t *policy, const char *stage)
 static void print_shadow(const json_t *p)
 {
     const json_t *run = json_object_get(p, "shadow_run");
-    if (!json_is_object(json_object_get(p, "shadow")))
+    if (!json_is_object(json_object_get(p, "shadow")) || strcmp(text_of(p, "mode"), "off") == 0)
         return;
     printf("\n%s, version %.12s in shadow since %s by %s", text_or(p, "name", "?"),
            text_or(p, "shadow.digest", "?"), text_or(p, "shadow.since", "?"),
@@ -110,6 +120,17 @@ static void print_notes(const json_t *p)
     }
 }
 
+static void print_details(const json_t *p)
+{
+    print_params(p, "active");
+    print_params(p, "shadow");
+    policy_values_print(p);
+    if (text_at(p, "switched.person") == NULL)
+        policy_print_automation(p);
+    print_shadow(p);
+    print_notes(p);
+}
+
 CLI_PLAIN_COMMAND(
     cmd_policy_list, (.name = "policy list", .formats = CLI_JSON),
     "usage: skein policy list [-o table|json] [--socket PATH]\n\n"
@@ -122,9 +143,12 @@ CLI_PLAIN_COMMAND(
     "  fails        The last evaluation failed\n"
     "  broken       The active version has never run, so the previous version runs instead\n"
     "  resting      The policy is not evaluated until it is needed, for example by a drain\n"
+    "  off          A user has switched the policy off\n"
     "  retired      The policy has no active version\n"
-    "  shadow only  The policy has only a shadow version\n\n"
+    "  shadow only  The policy runs only in shadow mode\n\n"
     "LEVEL is one of:\n"
+    "  off          The policy is not evaluated\n"
+    "  shadow       The policy is evaluated, but proposes no plans\n"
     "  manual       The policy's plans need a user's approval\n"
     "  auto         A standing order approves the plans (see skein policy auto)\n"
     "  suspended    The policy's standing order covers nothing; the reason is below the table\n",
@@ -142,15 +166,35 @@ CLI_PLAIN_COMMAND(
     const json_t *list = json_object_get(doc, "policies"), *p;
     size_t i;
     table_show(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
+    if (text_at(doc, "paused.person") != NULL)
+        printf("\nall policies were paused by %s at %s; to end that, run: skein policy resume\n",
+               text_at(doc, "paused.person"), text_of(doc, "paused.since"));
     json_array_foreach(list, i, p)
     {
-        print_params(p, "active");
-        print_params(p, "shadow");
-        policy_values_print(p);
-        policy_print_automation(p);
-        print_shadow(p);
-        print_notes(p);
+        print_details(p);
     }
+    return 0;
+}
+
+CLI_PLAIN_COMMAND(
+    cmd_policy_show, (.name = "policy show", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein policy show [-o json] NAME\n\n"
+    "Show a policy's state, parameters, limits and last outcome. The JSON output also has the\n"
+    "source code.\n",
+    EXAMPLES("  skein policy show thermal_relief\n"))
+{
+    _cleanup_json_ json_t *record = NULL, *list = json_array();
+    if (order_limits_record(cli, cli->operands[0], &record, err) < 0 || record == NULL)
+        return cli_failed(err);
+    json_array_append(list, record);
+    policy_values_add(cli, list);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(record);
+        return 0;
+    }
+    text_tidy_json(&record);
+    table_show_one(stdout, list_columns, ARRAY_SIZE(list_columns), record);
+    print_details(record);
     return 0;
 }
 
@@ -178,6 +222,7 @@ static int check_version(const char *what, struct policy_version *v, struct err 
     v->name = xstrdup(text_or(r.manifest, "name", ""));
     snprintf(v->class, sizeof v->class, "%s", text_or(r.manifest, "class", ""));
     v->empties_draining_hosts = flag_at(r.manifest, "empties_draining_hosts");
+    v->consolidates = strcmp(text_of(r.manifest, "goal"), "consolidate") == 0;
     settings_digest(v->source, v->len, v->digest);
     return 0;
 }
@@ -223,7 +268,7 @@ int policy_version_of_file(const char *path, const struct policy_params *p,
     return rc < 0 ? rc : policy_version_check(path, p, ret, err);
 }
 
-static const char *const held_active[] = {"active", NULL};
+static const char *const held_active[] = {"active", "shadow", "retired", NULL};
 
 /* One that is held, as the agent gives it: checked here, not believed. stages: where it is looked
  * for, ended by NULL. *ret_is_new: the cluster has no such policy, and this is the shipped one. */
@@ -242,11 +287,6 @@ static int version_held(const struct cli *cli, const char *name, const char *con
     }
     if (rc < 0)
         return rc;
-    if (stages == held_active && p->all == NULL)
-        return err_set(err, ERR_INVALID,
-                       "the cluster already has policy %s; give a policy file, or change a "
-                       "parameter with --param",
-                       name);
     for (; *stages != NULL && !json_is_string(source); stages++)
         source = json_object_get(json_object_get(doc, *stages), "source");
     if (!json_is_string(source))
@@ -326,6 +366,19 @@ static int operand_check(const struct cli *cli, bool *ret_file)
     return 0;
 }
 
+/* A policy that is off would not evaluate its new shadow version. */
+static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, const char *name,
+                         struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *record = NULL;
+    int rc = order_limits_record(cli, name, &record, err);
+    if (rc < 0 || strcmp(text_of(record, "state"), "off") != 0 ||
+        (rc = sign_open(cli, sign, &signer, err)) < 0)
+        return rc;
+    return policy_switch(cli, signer, name, "shadow", err);
+}
+
 struct version_args {
     struct sign_args sign;
     struct policy_params typed;
@@ -334,13 +387,9 @@ struct version_args {
 CLI_COMMAND(
     cmd_policy_shadow, struct version_args, a,
     (.name = "policy shadow", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein policy shadow [--key FILE] [--param NAME=VALUE]... [--reason TEXT]\n"
-    "                           POLICY-FILE\n"
-    "       skein policy shadow [--key FILE] --param NAME=VALUE... [--reason TEXT] NAME\n\n"
-    "Add a shadow version of a policy. The cluster evaluates it on live data in every round, but\n"
-    "it proposes no plans. Give a file, the name of a shipped policy that the cluster does not "
-    "have\n"
-    "yet, or the name of an active policy with new parameters.\n"
+    "usage: skein policy shadow [--param NAME=VALUE]... [--reason TEXT] NAME|FILE.lua\n\n"
+    "Evaluate a policy on live data in every round, without proposing plans. With a file or with\n"
+    "--param, the new version runs in shadow mode next to the active version, if there is one.\n"
     "skein policy list and the audit log show what the version would have done.\n"
     "Requires the operator or admin role.\n\n",
     OPTION("--param NAME=VALUE", a.typed.texts,
@@ -358,12 +407,15 @@ CLI_COMMAND(
     if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &a.sign)) != 0 ||
         (rc = operand_check(cli, &file)) != 0)
         return rc;
-    size_t len;
-    if (!file && params.all == NULL && shipped_policy(cli->operands[0], &len) == NULL)
-        return cli_usage(cli, "give a policy file, or the name of an active policy with --param");
+    _cleanup_json_ json_t *record = NULL;
+    if (!file && params.all == NULL && order_limits_record(cli, cli->operands[0], &record, err) < 0)
+        return cli_failed(err);
+    if (text_at(record, "active.digest") != NULL || text_at(record, "shadow.digest") != NULL)
+        return policy_stop(cli, &a.sign, "shadow", err);
     if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
               : version_held(cli, cli->operands[0], held_active, &params, &v, &file, err)) < 0 ||
-        send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0)
+        send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0 ||
+        shadow_if_off(cli, &a.sign, v.name, err) < 0)
         return cli_failed(err);
     print_done(cli, answer, "is in shadow");
     return 0;
@@ -397,7 +449,10 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", v->name);
     struct err err = {0};
-    if (cli_get(cli, path, &doc, &err) == 0 && text_at(doc, "shadow.digest") != NULL)
+    if (cli_get(cli, path, &doc, &err) == 0 && text_at(doc, "switched.person") != NULL)
+        printf("%s is still %s; to switch it on, run: %s\n", v->name, text_of(doc, "mode"),
+               SHELL("skein policy manual %s", v->name));
+    if (text_at(doc, "shadow.digest") != NULL)
         printf("version %.12s stays in shadow; to drop it: %s\n", text_at(doc, "shadow.digest"),
                SHELL("skein policy revert --shadow %s", v->name));
 }

@@ -7,7 +7,7 @@
 #include "proto/canon.h"
 
 /* Only the policy's own code declares the defaults, so it is loaded in the sandbox. */
-static json_t *values_of(const char *name, const json_t *record)
+static void add_values(json_t *policy, const char *name, const json_t *record)
 {
     const json_t *source = json_at(record, "active.source"), *declared;
     struct worker_request req = {.task = WORKER_CHECK,
@@ -18,13 +18,14 @@ static json_t *values_of(const char *name, const json_t *record)
     struct err err;
     const char *key;
     if (req.policy == NULL || worker_run(&req, &r, &err) < 0)
-        return NULL;
+        return;
+    json_object_set(policy, "goal", json_object_get(r.manifest, "goal"));
     json_t *values = json_object();
     json_object_foreach(json_object_get(r.manifest, "parameters"), key, declared)
         json_object_set(values, key, json_object_get(declared, "default"));
     json_object_update_existing(values, json_object_get(record, "configured_params"));
     json_object_update(values, json_object_get(json_object_get(record, "active"), "params"));
-    return values;
+    json_object_set_new(policy, "values", values);
 }
 
 void policy_values_add(const struct cli *cli, json_t *policies)
@@ -37,7 +38,7 @@ void policy_values_add(const struct cli *cli, json_t *policies)
         const char *name = text_or(policy, "name", "");
         struct err err;
         if (order_limits_record(cli, name, &record, &err) == 0)
-            json_object_set_new(policy, "values", values_of(name, record));
+            add_values(policy, name, record);
     }
 }
 

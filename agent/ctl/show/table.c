@@ -144,6 +144,17 @@ void table_add(struct table *t, const json_t *row)
     }
 }
 
+void table_show_one(FILE *to, const struct table_column *columns, size_t n, const json_t *row)
+{
+    int width = 0;
+    for (size_t i = 0; i < n; i++)
+        width = MAX(width, (int)strlen(columns[i].name));
+    for (size_t i = 0; i < n; i++) {
+        _cleanup_(freep) char *text = format_cell(&columns[i], row);
+        fprintf(to, "%-*s  %s\n", width, columns[i].name, text[0] != '\0' ? text : "-");
+    }
+}
+
 /* What the others leave of the terminal to the columns that wrap; 0: too little to read there. */
 static size_t room_to_wrap(const struct table *t)
 {

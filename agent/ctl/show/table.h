@@ -46,6 +46,9 @@ struct table_column {
 void table_show(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
                 bool wide);
 
+/* Prints one object with all columns, each on a line of its own. */
+void table_show_one(FILE *to, const struct table_column *columns, size_t n, const json_t *row);
+
 /* ---- line by line, for tables that are sorted, filtered or irregular ---- */
 
 /* Columns marked wide are left out unless wide. columns is borrowed. */

@@ -242,8 +242,9 @@ const char *text_state_color(const char *state)
     static const struct {
         const char *color, *states;
     } colors[] = {
-        {"green", " up running SUCCEEDED ROLLED_BACK "},
-        {"red", " offline crashed quarantine FAILED PARTIAL NEEDS_OPERATOR REJECTED error "},
+        {"green", " up running holds SUCCEEDED ROLLED_BACK "},
+        {"red",
+         " offline crashed violated quarantine FAILED PARTIAL NEEDS_OPERATOR REJECTED error "},
         {"yellow", " cordoned draining maintenance paused PENDING_APPROVAL APPROVED ONGOING "
                    "CANCELLING ROLLING_BACK PERMITTED RUNNING UNKNOWN warning "},
     };

@@ -94,6 +94,7 @@ static int body_of(const struct worker_result *result, struct evaluated *ret, st
     int rc = 0;
     ret->agreement = (unsigned)described(result->manifest, "agreement", 100);
     ret->hold = described(result->manifest, "hold_ms", (json_int_t)7 * 86400000);
+    ret->cooldown = described(result->manifest, "cooldown_ms", (json_int_t)365 * 86400000);
     if (result->health != NULL)
         rc = canon_dump(result->health, &ret->health, NULL, err);
     return rc < 0 ? rc : canon_dump(result->body, &ret->body, &ret->body_len, err);

@@ -5,6 +5,9 @@
 #include "planner/core/plan/predict.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "proto/json_read.h"
+
+#define RULES_NAMED 3 /* in a plan's reason */
 
 /* These pairs, as far as their VMs stay and nothing is said of them yet. */
 static void add_refused(struct evaluation *e, const struct pair *pairs, size_t n)
@@ -178,6 +181,29 @@ void evaluation_complete(struct evaluation *e)
     explain_nothing(e);
 }
 
+/* The policy's reason cannot name the violated rules, because only the planner finds them. */
+static void name_repaired_rules(json_t *body)
+{
+    _cleanup_(buf_done) struct buf names = {0};
+    const json_t *change;
+    size_t i, n = 0;
+    json_array_foreach(json_at(body, "predicted.rules"), i, change)
+    {
+        const char *effect = text_of(change, "effect");
+        if (strcmp(effect, "repairs") != 0 && strcmp(effect, "improves") != 0)
+            continue;
+        if (n++ < RULES_NAMED)
+            buf_addf(&names, "%s%s", n > 1 ? ", " : "", text_of(change, "rule"));
+    }
+    if (n > RULES_NAMED)
+        buf_addf(&names, " and %zu more", n - RULES_NAMED);
+    char reason[FIT_TEXT_MAX];
+    sandbox_text(reason, sizeof reason, "%s: repairs %s", text_of(body, "reason"),
+                 n > 0 ? names.data : "");
+    if (n > 0)
+        json_object_set_new(body, "reason", json_string(reason));
+}
+
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
 {
     evaluation_complete(e);
@@ -189,6 +215,8 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
                                  .seed = e->seed,
                                  .approvals = e->approvals};
     int rc = plan_body_new(e->model, e->result, &origin, ret, err);
+    if (rc == 0 && e->policy.goal == PLANNER_ENFORCE)
+        name_repaired_rules(*ret);
     if (rc == 0 && is_urgent(e)) /* the leader does not hold it back for the hourly bound */
         json_object_set_new(*ret, "urgent", json_true());
     if (rc == 0 && (e->objective.stop != NULL || e->objective.start != NULL))

@@ -43,19 +43,23 @@ def page(skein: str, manual: str) -> list[str]:
     blocks = ["`skein` is the command-line client of a Skein cluster.\n"
               "Run `skein COMMAND --help` to see the same text in a terminal.\n"
               "For more background on each command, run `man skein`."]
-    groups = re.findall(r"^([A-Z].*):\n((?:  [a-z].*\n)+)", help_of(skein, []), re.M)
+    groups = re.findall(r"^([A-Z].*):\n((?:  [a-z].*\n)+)", help_of(skein, ["help", "all"]), re.M)
     if not groups:
         raise SystemExit("reference: skein --help has no groups of commands")
     blocks.append(table(["Task", "Command", "Description"], [
         [title if i == 0 else "", f"[`{name}`](#skein-{name})", escape(summary)]
         for title, lines in groups for i, (name, summary) in enumerate(COMMAND_LINE.findall(lines))]))
+    blocks.insert(1, f"```text\n{help_of(skein, [])}```")
     signing = signing_options(skein)
     blocks += ["## Signing options",
                "These options apply to each command that lists `SIGNING OPTIONS` on this page.",
                f"```text\n{signing}```"]
     for title, lines in groups:
         blocks.append(f"## {title}")
-        for name, _ in COMMAND_LINE.findall(lines):
+        for name, summary in COMMAND_LINE.findall(lines):
+            if summary.startswith("Same as "):
+                blocks += [f"### skein {name}", f"{summary}."]
+                continue
             blocks += [block.replace(signing, "  SIGNING OPTIONS\n") for block in command(skein, name)]
     sections = mdoc.sections(manual)
     for name, title in MANUAL_SECTIONS.items():

@@ -18,7 +18,7 @@ static void test_status(void **unused _unused_)
                 "\"idle_reason\":\"plan 123456789abc waits for an approval\",\"last_plan\":null}");
     expect("status", 0,
            "cluster  dc1, seen from hv1;  health WARNING\n"
-           "planner  hv2 (term 4);  voters 2 of 3 up: hv1 hv2 hv3(down)\n"
+           "leader   hv2 (term 4);  voters 2 of 3 up: hv1 hv2 hv3(down)\n"
            "hosts    3 up;  VMs 12\n"
            "plans    1 PENDING_APPROVAL\n"
            "  warning  SKEIN_VOTER_DOWN: hv1 does not reach voter hv3\n"

@@ -1,0 +1,54 @@
+#include "agent/ctl/common/rename.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "proto/base/util.h"
+
+#define PROGRAM "skein "
+
+static struct {
+    const char *declared, *typed; /* NULL: the command runs under its declared name */
+} current;
+
+int rename_run(const char *declared, const char *typed, int (*run)(int argc, char **argv), int argc,
+               char **argv)
+{
+    current.declared = declared;
+    current.typed = typed;
+    int rc = run(argc, argv);
+    current.declared = current.typed = NULL;
+    return rc;
+}
+
+/* The length of the declared name if the text begins with it; otherwise 0. */
+static size_t match(const char *text)
+{
+    size_t n = current.declared != NULL ? strlen(current.declared) : 0;
+    if (n == 0 || strncmp(text, current.declared, n) != 0 || isalpha((unsigned char)text[n]))
+        return 0;
+    return n;
+}
+
+char *rename_text(const char *text)
+{
+    struct buf out = {0};
+    for (const char *at; (at = strstr(text, PROGRAM)) != NULL;) {
+        at += strlen(PROGRAM);
+        size_t n = match(at);
+        buf_addf(&out, "%.*s%s", (int)(at - text), text, n > 0 ? current.typed : "");
+        text = at + n;
+    }
+    buf_adds(&out, text);
+    return buf_take(&out);
+}
+
+const char *rename_command(const char *name)
+{
+    static char renamed[64];
+    size_t n = match(name);
+    if (n == 0)
+        return name;
+    snprintf(renamed, sizeof renamed, "%s%s", current.typed, name + n);
+    return renamed;
+}

@@ -1,0 +1,22 @@
+/* rename.h - one command under two names, such as "skein vms" and "skein vm list". The command is
+ * declared with its released name, and its help and usage errors show the name that was typed. */
+#ifndef SKEIN_AGENT_CTL_COMMON_RENAME_H
+#define SKEIN_AGENT_CTL_COMMON_RENAME_H
+
+/* Runs the command. Both names are without "skein ". */
+int rename_run(const char *declared, const char *typed, int (*run)(int argc, char **argv), int argc,
+               char **argv);
+
+/* Defines a function for a table of dispatch.h. */
+#define RENAMED(function, run, declared, typed)                                                    \
+    static int function(int argc, char **argv)                                                     \
+    {                                                                                              \
+        return rename_run(declared, typed, run, argc, argv);                                       \
+    }
+
+/* The text with the typed name after each "skein "; to be freed. */
+char *rename_text(const char *text);
+/* The same for a command's name, such as "roll start". Valid until the next call. */
+const char *rename_command(const char *name);
+
+#endif

@@ -1,0 +1,324 @@
+/* skein why: the decisive reason for the state of a VM, host, plan, policy or rule. */
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/subject.h"
+#include "agent/ctl/inspect/why.h"
+
+#define REASONS_MAX 9   /* the command is the tenth line */
+#define DETAILS_MAX 3   /* lines from one list, such as a plan's refusals */
+#define RECORDS_MAX 200 /* of the history that are searched */
+
+/* ---- the answer ---- */
+
+void why_say(struct why *w, const char *format, ...)
+{
+    char line[1024];
+    va_list ap;
+    va_start(ap, format);
+    vsnprintf(line, sizeof line, format, ap);
+    va_end(ap);
+    text_cut(line, sizeof line - 8);
+    if (json_array_size(w->lines) < REASONS_MAX)
+        json_array_append_new(w->lines, json_string(line));
+}
+
+void why_suggest(struct why *w, const char *command)
+{
+    if (w->command == NULL)
+        w->command = xstrdup(command);
+}
+
+/* Remedies have their command at the end, after a colon or in parentheses. */
+static void suggest_from(struct why *w, const char *remedy)
+{
+    const char *command = strstr(remedy, "(skein rule set ");
+    if (command == NULL)
+        command = strstr(remedy, ": skein ");
+    if (command == NULL || strstr(command, "skein why") != NULL)
+        return;
+    command = strstr(command, "skein ");
+    _cleanup_(freep) char *line = xasprintf("%.*s", (int)strcspn(command, ");,"), command);
+    why_suggest(w, line);
+}
+
+void why_findings(struct why *w, const char *about)
+{
+    const json_t *finding;
+    size_t i, n = 0;
+    json_array_foreach(json_at(w->status, "health"), i, finding)
+    {
+        if (strcmp(text_of(finding, "about"), about) != 0 || n++ >= DETAILS_MAX)
+            continue;
+        why_say(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
+        suggest_from(w, text_of(finding, "remedy"));
+    }
+}
+
+void why_refusal(struct why *w, const char *subject, const json_t *refusal)
+{
+    const char *relax = text_or(refusal, "relax.text", text_of(refusal, "relax"));
+    if (relax[0] == '\0')
+        why_say(w, "%s: %s", subject, text_of(refusal, "message"));
+    else
+        why_say(w, "%s: %s; possible if you %s", subject, text_of(refusal, "message"), relax);
+    suggest_from(w, relax);
+}
+
+static void say_refusals(struct why *w, const json_t *refusals)
+{
+    for (size_t i = 0; i < MIN(json_array_size(refusals), (size_t)DETAILS_MAX); i++) {
+        const json_t *one = json_array_get(refusals, i);
+        why_refusal(w, text_or(one, "vm", text_or(one, "host", "Refused")), one);
+    }
+}
+
+bool why_brakes(struct why *w)
+{
+    const json_t *freeze = json_array_get(json_at(w->status, "freezes"), 0);
+    const char *paused = text_at(w->policies, "paused.person");
+    if (freeze != NULL) {
+        why_say(w, "No migration starts, because %s has frozen the cluster until %s.",
+                text_of(freeze, "person"), text_of(freeze, "until"));
+        why_suggest(w, "skein unfreeze");
+    }
+    if (paused != NULL) {
+        why_say(w, "No policy acts, because %s paused the policies at %s.", paused,
+                text_of(w->policies, "paused.since"));
+        why_suggest(w, "skein policy resume");
+    }
+    return freeze != NULL || paused != NULL;
+}
+
+bool why_policy_is_on(const json_t *policy)
+{
+    return json_is_object(json_at(policy, "run"));
+}
+
+json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key, id);
+    _cleanup_json_ json_t *doc = NULL;
+    struct err ignored; /* the answer then lacks this line */
+    if (cli_call(w->cli, path, NULL, &doc, &ignored) < 0)
+        return NULL;
+    for (size_t i = json_array_size(json_at(doc, "records")); i-- > 0;) {
+        json_t *record = json_array_get(json_at(doc, "records"), i);
+        if (strcmp(text_of(record, "event"), event) == 0 &&
+            strcmp(text_of(record, "state"), "SUCCEEDED") == 0)
+            return json_incref(record);
+    }
+    return NULL;
+}
+
+/* ---- plans, policies and rules ---- */
+
+static void say_results(struct why *w, const json_t *plan)
+{
+    const json_t *result;
+    size_t i, n = 0;
+    json_array_foreach(json_at(plan, "results"), i, result)
+    {
+        if (strcmp(text_of(result, "state"), "SUCCEEDED") != 0 &&
+            text_of(result, "message")[0] != '\0' && n++ < DETAILS_MAX)
+            why_say(w, "Action %s is %s: %s", text_of(result, "action"), text_of(result, "state"),
+                    text_of(result, "message"));
+    }
+}
+
+static int why_plan(struct why *w, const char *word, struct err *err)
+{
+    _cleanup_json_ json_t *plan = NULL;
+    if (word[0] == '\0' || word[strspn(word, "0123456789abcdef")] != '\0' || strlen(word) > 64)
+        return err_set(err, ERR_NOT_FOUND, "there is no plan \"%.64s\"; try: skein plan list",
+                       word);
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", word);
+    if (cli_call(w->cli, path, NULL, &plan, err) < 0)
+        return -(int)err->code;
+    const char *id = text_of(plan, "id"), *policy = text_of(plan, "body.policy.name");
+    _cleanup_(freep) char *state = text_state_of(plan);
+    why_say(w, "Plan %s is %s", id, state);
+    why_say(w, "%s%s proposed it: %s", policy[0] != '\0' ? "Policy " : "",
+            policy[0] != '\0' ? policy : text_or(plan, "author", "The leader"),
+            text_of(plan, "body.reason"));
+    if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
+        why_brakes(w);
+    if (text_at(plan, "gate.message") != NULL)
+        why_say(w, "It waits: %s", text_at(plan, "gate.message"));
+    if (json_array_size(json_at(plan, "differs")) > 0)
+        why_say(w, "Changed since it was made: %s",
+                json_string_value(json_array_get(json_at(plan, "differs"), 0)));
+    if (strcmp(text_of(plan, "state"), "PENDING_APPROVAL") == 0)
+        why_suggest(w, SHELL("skein plan approve %s", id));
+    if (strcmp(text_of(plan, "state"), "PAUSED") == 0)
+        why_suggest(w, SHELL("skein plan resume %s", id));
+    say_results(w, plan);
+    say_refusals(w, json_at(plan, "body.refused"));
+    why_suggest(w, SHELL("skein plan show %s", id));
+    return 0;
+}
+
+/* Returns true if a plan of the policy waits for approval. */
+static bool say_waiting_plan(struct why *w, const char *policy)
+{
+    const json_t *plan = json_find(json_at(w->status, "waiting"), "policy", policy);
+    if (plan == NULL)
+        return false;
+    why_say(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
+    why_suggest(w, SHELL("skein plan approve %s", text_of(plan, "id")));
+    return true;
+}
+
+static void why_policy(struct why *w, const json_t *policy)
+{
+    const char *name = text_of(policy, "name"), *mode = text_or(policy, "mode", "on");
+    const json_t *run = json_at(policy, why_policy_is_on(policy) ? "run" : "shadow_run");
+    const char *reason = text_of(policy, "switched.reason");
+    if (text_at(policy, "switched.person") != NULL)
+        why_say(w, "Policy %s is %s, set by %s at %s%s%s", name, mode,
+                text_at(policy, "switched.person"), text_of(policy, "switched.since"),
+                reason[0] != '\0' ? ": " : "", reason);
+    else
+        why_say(w, "Policy %s is %s.", name, mode);
+    if (strcmp(mode, "off") == 0 || strcmp(mode, "shadow") == 0)
+        why_suggest(w, SHELL("skein policy manual %s", name));
+    why_brakes(w);
+    why_findings(w, name);
+    if (!say_waiting_plan(w, name) && text_at(run, "outcome") != NULL)
+        why_say(w, "Last evaluation: %s", text_at(run, "outcome"));
+    if (strcmp(text_of(policy, "state"), "resting") == 0)
+        why_say(w, "It is evaluated only while it is needed, for example by a drain.");
+    say_refusals(w, json_at(run, "refused"));
+    why_suggest(w, SHELL("skein policy show %s", name));
+}
+
+static void why_rule(struct why *w, const json_t *rule)
+{
+    const char *name = text_of(rule, "name"), *state = text_or(rule, "state", "unknown");
+    const json_t *repair = json_find(json_at(w->policies, "policies"), "name", "enforce_rules");
+    if (strcmp(state, "off") == 0) {
+        why_say(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
+                text_or(rule, "until", "further notice"));
+        why_suggest(w, SHELL("skein rule set %s --on", name));
+        return;
+    }
+    why_say(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"), text_of(rule, "rule.type"),
+            state, text_at(rule, "message") != NULL ? ": " : "", text_of(rule, "message"));
+    if (strcmp(state, "violated") == 0 && !why_brakes(w) && !say_waiting_plan(w, "enforce_rules")) {
+        if (why_policy_is_on(repair)) {
+            why_say(w, "Policy enforce_rules: %s",
+                    text_or(repair, "run.outcome", "not evaluated yet"));
+            say_refusals(w, json_at(repair, "run.refused"));
+        } else {
+            why_say(w, "Nothing repairs the rule, because policy enforce_rules is not on.");
+            why_suggest(w, "skein policy manual enforce_rules");
+        }
+    }
+    why_suggest(w, SHELL("skein rule show %s", name));
+}
+
+/* ---- the subject ---- */
+
+/* The name, if the word has this prefix or none of the five; otherwise NULL. */
+static const char *name_of_kind(const char *word, const char *prefix)
+{
+    static const char *const prefixes[] = {"vm/", "host/", "plan/", "policy/", "rule/"};
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (strncmp(word, prefixes[i], strlen(prefixes[i])) == 0)
+            return strcmp(prefixes[i], prefix) == 0 ? word + strlen(prefix) : NULL;
+    return word;
+}
+
+/* A word that is no host or VM. err already says so. */
+static int explain_other(struct why *w, const char *word, struct err *err)
+{
+    _cleanup_json_ json_t *rules = NULL;
+    const char *policy = name_of_kind(word, "policy/"), *rule = name_of_kind(word, "rule/");
+    const char *plan = name_of_kind(word, "plan/");
+    const json_t *found;
+    size_t len;
+    if (policy != NULL &&
+        (found = json_find(json_at(w->policies, "policies"), "name", policy)) != NULL) {
+        why_policy(w, found);
+        return 0;
+    }
+    if (policy != NULL && shipped_policy(policy, &len) != NULL) {
+        why_say(w, "Policy %s is off: it is shipped with Skein, but was never switched on.",
+                policy);
+        why_suggest(w, SHELL("skein policy shadow %s", policy));
+        return 0;
+    }
+    if (rule != NULL && cli_call(w->cli, "/v1/rules", NULL, &rules, err) < 0)
+        return -(int)err->code;
+    if (rule != NULL && (found = json_find(json_at(rules, "rules"), "name", rule)) != NULL) {
+        why_rule(w, found);
+        return 0;
+    }
+    struct err no_plan;
+    int rc = plan != NULL ? why_plan(w, plan, &no_plan) : -ERR_NOT_FOUND;
+    if (rc == -ERR_NOT_FOUND && strstr(err->msg, "did you mean") == NULL)
+        return err_set(err, ERR_NOT_FOUND,
+                       "there is no VM, host, plan, policy or rule \"%.64s\"; try: skein vm list",
+                       word);
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        *err = no_plan;
+    return rc;
+}
+
+static int explain(struct why *w, struct err *err)
+{
+    _cleanup_(subject_ref_done) struct subject_ref subject = {0};
+    const struct cli *cli = w->cli;
+    if (cli_call(cli, "/v1/policies", NULL, &w->policies, err) < 0 ||
+        cli_call(cli, "/v1/status", NULL, &w->status, err) < 0)
+        return -(int)err->code;
+    int rc = subject_find(cli, cli->operands[0], &subject, err);
+    if (cli->n_operands > 1 && rc == 0 && subject.is_host)
+        return err_set(err, ERR_INVALID, "%s is a host; name the VM first", subject.name);
+    if (rc == -ERR_NOT_FOUND && cli->n_operands == 1)
+        return explain_other(w, cli->operands[0], err);
+    if (rc < 0)
+        return rc;
+    if (subject.is_host)
+        return why_host(w, subject.id, err);
+    return why_vm(w, subject.id, cli->n_operands > 1 ? cli->operands[1] : NULL, err);
+}
+
+static void why_done(struct why *w)
+{
+    json_decref(w->status);
+    json_decref(w->policies);
+    json_decref(w->lines);
+    free(w->command);
+}
+
+CLI_PLAIN_COMMAND(
+    cmd_why, (.name = "why", .formats = CLI_JSON, .min = 1, .max = 2),
+    "usage: skein why [-o json] VM|HOST|PLAN|POLICY|RULE\n"
+    "       skein why [-o json] VM HOST\n\n"
+    "Explain in at most ten lines why a VM moved or does not move, why a host is awake, why a "
+    "plan\n"
+    "waits, why a policy proposes nothing, or why a rule is violated. The last line is a command\n"
+    "for the next step. With HOST, explain why the VM does not move to that host.\n\n"
+    "If two things have the same name, write vm/NAME, host/NAME, policy/NAME or rule/NAME. For "
+    "the\n"
+    "answer of every policy about every host, use skein policy explain.\n",
+    EXAMPLES("  skein why web1\n"
+             "  skein why web1 hv3\n"
+             "  skein why hv3\n"
+             "  skein why night_consolidation\n"))
+{
+    _cleanup_(why_done) struct why w = {.cli = cli, .lines = json_array()};
+    if (explain(&w, err) < 0)
+        return cli_failed(err);
+    _cleanup_json_ json_t *doc = json_pack("{s:O, s:s?}", "reasons", w.lines, "command", w.command);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(doc);
+        return 0;
+    }
+    text_tidy_json(&doc);
+    for (size_t i = 0; i < json_array_size(w.lines); i++)
+        puts(json_string_value(json_array_get(json_at(doc, "reasons"), i)));
+    printf("try: %s\n", text_or(doc, "command", "skein status"));
+    return 0;
+}

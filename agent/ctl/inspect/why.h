@@ -1,0 +1,36 @@
+/* why.h - the parts of skein why. Each part puts the decisive reason first. */
+#ifndef SKEIN_AGENT_CTL_INSPECT_WHY_H
+#define SKEIN_AGENT_CTL_INSPECT_WHY_H
+
+#include "agent/ctl/common/cli.h"
+#include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
+#include "proto/canon.h"
+
+struct why {
+    const struct cli *cli;
+    json_t *status, *policies; /* owned: GET /v1/status and GET /v1/policies */
+    json_t *lines;             /* owned */
+    char *command;             /* owned; the next step, or NULL */
+};
+
+/* Adds a line, unless the answer is full. */
+void why_say(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The first suggestion stays, because it belongs to the decisive reason. */
+void why_suggest(struct why *w, const char *command);
+/* Adds the health findings about this name, and suggests the command of the first remedy. */
+void why_findings(struct why *w, const char *about);
+/* Adds "SUBJECT: MESSAGE (possible if: RELAX)", and suggests a command that lifts the refusal. */
+void why_refusal(struct why *w, const char *subject, const json_t *refusal);
+/* Adds a freeze or a pause of the policies. Returns true if there is one. */
+bool why_brakes(struct why *w);
+/* Does the policy propose plans? policy is an item of w->policies. */
+bool why_policy_is_on(const json_t *policy);
+/* The newest successful record of the history with this event; a new reference, or NULL. */
+json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event);
+
+/* destination may be NULL. */
+int why_vm(struct why *w, const char *uuid, const char *destination, struct err *err);
+int why_host(struct why *w, const char *name, struct err *err);
+
+#endif

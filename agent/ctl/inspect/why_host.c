@@ -1,0 +1,109 @@
+/* why_host.c - why a host is in its state, and why a host that is up is awake. */
+#include "agent/ctl/common/standby.h"
+#include "agent/ctl/inspect/why.h"
+#include "agent/ctl/policy/policy_values.h"
+
+#define BLOCKED_NAMED 3 /* VMs that keep a drain from finishing */
+
+static void say_order(struct why *w, const char *name, const json_t *order)
+{
+    const json_t *plan = json_array_get(json_at(order, "plans"), 0), *blocked;
+    const char *reason = text_of(order, "reason");
+    size_t i;
+    why_say(w, "%s set it to %s at %s%s%s", text_of(order, "person"), text_of(order, "state"),
+            text_of(order, "since"), reason[0] != '\0' ? ": " : "", reason);
+    if (plan != NULL) {
+        why_say(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
+                text_of(plan, "state"));
+        why_suggest(w, SHELL("skein why %s", text_of(plan, "id")));
+    }
+    json_array_foreach(json_at(order, "blocked"), i, blocked)
+    {
+        if (i < BLOCKED_NAMED)
+            why_refusal(w, text_of(blocked, "vm"), blocked);
+    }
+    if (json_array_size(json_at(order, "blocked")) > 0)
+        why_suggest(w, SHELL("skein drain --dry-run %s", name));
+    why_suggest(w, SHELL("skein restore %s", name));
+}
+
+/* Returns the number of policies that are on and can put hosts into standby. */
+static int say_power_policies(struct why *w, const char *name)
+{
+    json_t *policies = json_at(w->policies, "policies");
+    const json_t *policy;
+    size_t i;
+    int n = 0;
+    policy_values_add(w->cli, policies);
+    json_array_foreach(policies, i, policy)
+    {
+        if (!why_policy_is_on(policy) || strcmp(text_of(policy, "goal"), "consolidate") != 0)
+            continue;
+        const json_t *refusal = json_find(json_at(policy, "run.refused"), "host", name);
+        n++;
+        why_say(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
+                text_or(policy, "run.outcome", "not evaluated yet"));
+        if (refusal != NULL && text_at(refusal, "vm") == NULL)
+            why_refusal(w, name, refusal);
+    }
+    return n;
+}
+
+static void say_awake(struct why *w, const char *name, const json_t *host)
+{
+    const char *obstacle = standby_obstacle(host);
+    if (obstacle != NULL) {
+        why_say(w, "It is awake because %s.", obstacle);
+        if (!flag_at(host, "voter") && flag_at(host, "power.standby_allowed") &&
+            !flag_at(host, "power.can_wake"))
+            why_suggest(w, SHELL("skein host drill %s", name));
+        return;
+    }
+    _cleanup_json_ json_t *woken = why_last_event(w, "host", name, "wake");
+    if (woken != NULL)
+        why_say(w, "It was woken at %.19sZ: %s", text_of(woken, "at"), text_of(woken, "reason"));
+    if (text_at(host, "power.needed_for") != NULL)
+        why_say(w, "It is needed for %s.", text_at(host, "power.needed_for"));
+    if (!why_brakes(w) && say_power_policies(w, name) == 0) {
+        why_say(w, "It is awake because no policy that saves power is on.");
+        why_suggest(w, "skein policy auto night_consolidation");
+    }
+}
+
+int why_host(struct why *w, const char *name, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = NULL, *orders = NULL;
+    char used[TEXT_SIZE], cores[TEXT_SIZE], memory[TEXT_SIZE], capacity[TEXT_SIZE];
+    if (cli_call(w->cli, "/v1/hosts", NULL, &hosts, err) < 0 ||
+        cli_call(w->cli, "/v1/maintenance", NULL, &orders, err) < 0)
+        return -(int)err->code;
+    const json_t *host = json_find(json_at(hosts, "hosts"), "name", name);
+    const json_t *order = json_find(json_at(orders, "hosts"), "host", name);
+    const char *state = text_or(host, "state", "unknown");
+    if (strcmp(state, "standby") == 0) {
+        _cleanup_json_ json_t *slept = why_last_event(w, "host", name, "standby");
+        why_say(w, "%s is in standby.", name);
+        if (slept != NULL)
+            why_say(w, "It entered standby at %.19sZ: %s", text_of(slept, "at"),
+                    text_of(slept, "reason"));
+        why_suggest(w, SHELL("skein host wake %s", name));
+        return 0;
+    }
+
+    if (strcmp(state, "offline") == 0)
+        why_say(w, "%s is offline.", name);
+    else
+        why_say(w, "%s (%s) runs %lld VMs, which use %s of %s cores and have %s of %s memory.",
+                name, state, (long long)MAX(number_at(host, "vms"), (int64_t)0),
+                text_milli(milli_at(host, "cpu.used_cores"), used),
+                text_milli(milli_at(host, "cpu.cores"), cores),
+                text_mib(number_at(host, "memory.allocated_mib"), memory),
+                text_mib(number_at(host, "memory.capacity_mib"), capacity));
+    why_findings(w, name);
+    if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
+        say_order(w, name, order);
+    else if (strcmp(state, "up") == 0)
+        say_awake(w, name, host);
+    why_suggest(w, SHELL("skein host show %s", name));
+    return 0;
+}

@@ -1,0 +1,194 @@
+/* why_vm.c - why a VM moved, and why it does not move now. */
+#include "agent/ctl/inspect/why.h"
+#include "agent/ctl/policy/cmd_policy.h"
+
+#define HOSTS_NAMED 2 /* refusals of single hosts */
+
+struct subject {
+    const json_t *vm;
+    const char *name, *uuid;
+    const char *argument;    /* for commands */
+    const char *destination; /* or NULL */
+};
+
+static void say_place(struct why *w, const struct subject *s)
+{
+    _cleanup_json_ json_t *moved = why_last_event(w, "vm", s->uuid, "migrate");
+    const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
+    why_say(w, "%s is on %s (%s).", s->name, text_or(s->vm, "host", "no known host"), state);
+    if (moved != NULL)
+        why_say(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
+                text_of(moved, "at"), text_of(moved, "reason"));
+}
+
+/* The VM's action in this plan; a new reference, or NULL. */
+static json_t *action_in(const struct why *w, const char *id, const char *uuid)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
+    _cleanup_json_ json_t *plan = NULL;
+    struct err ignored;
+    json_t *action = NULL;
+    cli_call(w->cli, path, NULL, &plan, &ignored);
+    const json_t *steps = json_at(plan, "body.steps");
+    for (size_t i = 0; action == NULL && i < json_array_size(steps); i++)
+        action = json_find(json_at(json_array_get(steps, i), "actions"), "uuid", uuid);
+    return json_incref(action);
+}
+
+/* Returns true if the VM is part of a plan that has not ended. */
+static bool say_plan(struct why *w, const struct subject *s)
+{
+    static const char *const lists[] = {"running", "waiting"};
+    const json_t *plan;
+    size_t i;
+    for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
+        json_array_foreach(json_at(w->status, lists[k]), i, plan)
+        {
+            const char *id = text_of(plan, "id");
+            _cleanup_json_ json_t *action = action_in(w, id, s->uuid);
+            if (action == NULL)
+                continue;
+            why_say(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
+                    text_to(action, "?"), text_of(plan, "reason"));
+            if (json_array_size(json_at(w->status, "freezes")) > 0)
+                why_brakes(w);
+            if (strcmp(lists[k], "waiting") == 0)
+                why_suggest(w, SHELL("skein plan approve %s", id));
+            why_suggest(w, SHELL("skein why %s", id));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A cooldown belongs to one policy, which names it if the cooldown matters. */
+static bool say_holds(struct why *w, const struct subject *s, const json_t *holds)
+{
+    const json_t *hold;
+    bool held = false;
+    size_t i;
+    json_array_foreach(json_at(holds, "all"), i, hold)
+    {
+        const char *source = text_of(hold, "source"), *reason = text_of(hold, "reason");
+        if (strcmp(text_of(hold, "uuid"), s->uuid) != 0 || strcmp(source, "cooldown") == 0)
+            continue;
+        held = true;
+        why_say(w, "It is held (%s) until %s%s%s", text_or(hold, "person", source),
+                text_or(hold, "until", "the backup ends"), reason[0] != '\0' ? ": " : "", reason);
+        if (strcmp(source, "backup") != 0)
+            why_suggest(w, SHELL("skein vm release %s", s->argument));
+    }
+    return held;
+}
+
+static bool is_about_waiting(const json_t *refusal)
+{
+    const char *code = text_of(refusal, "code");
+    return strcmp(code, "HOLD") == 0 || strcmp(code, "BACK_OFF") == 0;
+}
+
+/* Returns the number of hosts that could take the VM apart from its holds, or a negative code. */
+static int say_hosts(struct why *w, const struct subject *s, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/places", s->uuid);
+    _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
+    json_t *place;
+    int possible = 0, asked = 0;
+    size_t i;
+    if (cli_call(w->cli, path, NULL, &doc, err) < 0)
+        return -(int)err->code;
+    json_array_foreach(json_at(doc, "places"), i, place)
+    {
+        if (s->destination != NULL && strcmp(text_of(place, "host"), s->destination) != 0)
+            continue;
+        asked++;
+        if (text_at(place, "code") == NULL || is_about_waiting(place))
+            possible++;
+        else if (json_find(refusals, "code", text_at(place, "code")) == NULL)
+            json_array_append(refusals, place);
+    }
+    if (asked == 0 && s->destination != NULL)
+        return err_set(err, ERR_NOT_FOUND, "\"%.64s\" is no other host; try: skein host list",
+                       s->destination);
+    if (possible == 0 && s->destination == NULL)
+        why_say(w, "It cannot move, because none of the %d other hosts can take it.", asked);
+    for (i = 0; possible == 0 && i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED); i++) {
+        place = json_array_get(refusals, i);
+        _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
+        why_refusal(w, subject, place);
+    }
+    return possible;
+}
+
+/* What each policy does with the VM. Policies that are not triggered come last. */
+static int say_policies(struct why *w, const struct subject *s, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    const json_t *item;
+    size_t i;
+    if (json_array_size(json_at(w->status, "policies")) == 0) {
+        why_say(w, "It does not move, because no policy is on.");
+        why_suggest(w, "skein policy list");
+        return 0;
+    }
+    if (policy_explain_vm(w->cli, s->uuid, s->destination, &doc, err) < 0)
+        return -(int)err->code;
+    json_array_foreach(json_at(doc, "answers"), i, item)
+    {
+        if (s->destination != NULL && text_at(item, "code") != NULL)
+            why_refusal(w, text_of(item, "by"), item);
+    }
+    for (int idle = 0; idle < 2; idle++) {
+        json_array_foreach(json_at(doc, "policies"), i, item)
+        {
+            const char *outcome = text_of(item, "outcome"), *name = text_of(item, "name");
+            if ((strncmp(outcome, "not triggered", 13) == 0) != idle)
+                continue;
+            if (text_at(item, "to") != NULL)
+                why_say(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"), outcome);
+            else
+                why_say(w, "Policy %s leaves it there: %s", name, outcome);
+            if (strstr(outcome, "COOLDOWN") != NULL)
+                why_suggest(w, SHELL("skein vm release %s", s->argument));
+        }
+    }
+    return 0;
+}
+
+int why_vm(struct why *w, const char *uuid, const char *destination, struct err *err)
+{
+    _cleanup_json_ json_t *vms = NULL, *holds = NULL;
+    if (cli_call(w->cli, "/v1/vms", NULL, &vms, err) < 0 ||
+        cli_call(w->cli, "/v1/holds", NULL, &holds, err) < 0)
+        return -(int)err->code;
+    const json_t *vm = json_find(json_at(vms, "vms"), "uuid", uuid);
+    const char *name = text_or(vm, "name", uuid);
+    const struct subject s = {vm, name, uuid, shell_vm(name, uuid), destination};
+    say_place(w, &s);
+    if (say_plan(w, &s))
+        return 0;
+    if (text_at(vm, "availability") != NULL) {
+        why_findings(w, text_of(vm, "host"));
+        why_suggest(w, "skein ha status");
+        return 0;
+    }
+    if (strcmp(text_of(vm, "state"), "stopped") == 0) {
+        why_say(w, "Policies do not move a VM that is shut off.");
+        why_suggest(w, SHELL("skein vm start %s", s.argument));
+        return 0;
+    }
+
+    int possible = say_hosts(w, &s, err);
+    if (possible < 0)
+        return possible;
+    bool stopped = say_holds(w, &s, holds);
+    stopped = why_brakes(w) || stopped;
+    if (possible == 0)
+        why_suggest(w, SHELL("skein doctor %s", s.argument));
+    else if (!stopped && say_policies(w, &s, err) < 0)
+        return -(int)err->code;
+    if (destination != NULL)
+        why_suggest(w, SHELL("skein migrate %s %s", s.argument, destination));
+    why_suggest(w, SHELL("skein migrate %s", s.argument));
+    return 0;
+}

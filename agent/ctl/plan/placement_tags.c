@@ -1,0 +1,24 @@
+/* placement_tags.c - the option --tag of skein vm place and skein vm start. */
+#include "agent/ctl/plan/placement.h"
+#include "planner/core/model/tag_key.h"
+#include "planner/core/model/tag_list.h"
+#include "proto/canon.h"
+
+int placement_put_tags(json_t *request, const char *const *lists, struct err *err)
+{
+    _cleanup_json_ json_t *tags = json_object();
+    if (*lists == NULL)
+        return 0;
+    for (; *lists != NULL; lists++)
+        if (tag_list_read_values(*lists, tags, err) < 0)
+            return err_wrap(err, "--tag");
+    const char *key;
+    json_t *value;
+    json_object_foreach(tags, key, value)
+    {
+        if (tag_check(key, json_string_value(value), err) < 0)
+            return err_wrap(err, "--tag");
+    }
+    json_object_update_missing(tags, json_object_get(request, "tags"));
+    return json_object_set(request, "tags", tags);
+}
