@@ -89,6 +89,31 @@ bool survive_may_run(const struct survive *x, int vm, int host)
     return ask(m, vm, at, host, &a->there[host]);
 }
 
+/* The state and the load of the other hosts do not count, because they change. */
+static bool has_other_host(const struct survive *x, int vm)
+{
+    const struct model *m = x->l->m;
+    const struct model_vm *v = &m->vms[vm];
+    for (int h = 0; h < m->n_hosts; h++) {
+        int64_t memory = host_memory_for_vms_mib(&m->hosts[h]);
+        bool too_small = memory != QUANTITY_UNKNOWN && demand(x, vm, LOWER_MEMORY) > memory;
+        if (h != v->home && !too_small &&
+            (x->rules == NULL || restart_rules_allow_host(x->rules, vm, h)) &&
+            fit_next(m, vm, v->home, h, true, &(struct fit_at){0}, NULL) == FIT_OK)
+            return true;
+    }
+    return false;
+}
+
+bool survive_is_tied(const struct survive *x, int vm)
+{
+    if (x->tied == NULL || x->l->m->vms[vm].home == MODEL_NONE)
+        return false;
+    if (x->tied[vm] == 0)
+        x->tied[vm] = (uint8_t)(1 + !has_other_host(x, vm));
+    return x->tied[vm] == 2;
+}
+
 static bool peers_allow(const struct survive *x, int vm, int host)
 {
     if (x->rules == NULL)
@@ -265,15 +290,21 @@ static void sort_hosts(struct survive *x)
     x->sorted = true;
 }
 
-static void list_lost(struct survive *x, const int *lost, int n_lost)
+static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_tied)
 {
     sort_hosts(x);
     x->n_vms = 0;
     for (int i = 0; i < n_lost; i++)
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
-            x->vms[x->n_vms++] = v;
+            if (with_tied || !survive_is_tied(x, v))
+                x->vms[x->n_vms++] = v;
     if (x->n_vms > 0)
         qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, by_size, x);
+}
+
+static void list_lost(struct survive *x, const int *lost, int n_lost)
+{
+    list_vms(x, lost, n_lost, false);
 }
 
 /* Bits of the ways in `asked` that suffice; for a step it is enough to know of one that does not.
@@ -435,6 +466,14 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
+bool survive_may_leave_out(const struct model *m)
+{
+    for (int h = 0; h < m->n_hosts; h++)
+        if (m->hosts[h].can_wake == TRI_YES)
+            return true;
+    return false;
+}
+
 static struct survive *look_with(struct lower *l, const struct state *s, int k, bool with_rules,
                                  bool by_class)
 {
@@ -460,6 +499,8 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .took = xcalloc(hosts, sizeof(int)),
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
+    if (survive_may_leave_out(l->m))
+        x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
     else
@@ -535,10 +576,10 @@ void survive_free(struct survive *x)
     if (x == NULL)
         return;
     restart_rules_free(x->rules);
-    void *const owned[] = {x->left,    x->up,      x->lost,   x->order,     x->seen_at, x->head,
-                           x->next,    x->changed, x->margin, x->restarted, x->by_size, x->vms,
-                           x->near,    x->placed,  x->used,   x->took,      x->chosen,  x->worst,
-                           x->answers, x->answer,  x};
+    void *const owned[] = {
+        x->left,   x->up,        x->lost,    x->order,  x->seen_at, x->head,   x->next, x->changed,
+        x->margin, x->restarted, x->by_size, x->vms,    x->near,    x->placed, x->used, x->took,
+        x->chosen, x->worst,     x->answers, x->answer, x->tied,    x};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
 }
@@ -574,6 +615,16 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked)
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked)
 {
     return most(l, s, asked, true);
+}
+
+bool survive_leaves_out(struct lower *l, const struct state *s, int k)
+{
+    struct survive *x = look(l, s, k, true);
+    bool any = false;
+    for (int v = 0; v < s->in->n_vms && !any; v++)
+        any = s->at[v] >= 0 && survive_is_tied(x, v);
+    survive_free(x);
+    return any;
 }
 
 /* ---- what is missing ---- */
@@ -681,7 +732,7 @@ bool survive_without(struct survive *x, int host)
 int survive_restart(struct survive *x, int host, struct planner_move *ret)
 {
     x->lost[host] = true;
-    list_lost(x, &host, 1);
+    list_vms(x, &host, 1, true);
     for (int i = 0; i < x->n_vms; i++) {
         int h = x->placed[i] = choose(x, x->vms[i], MOST_LEFT);
         ret[i] = (struct planner_move){x->vms[i], h < 0 ? MODEL_NONE : h};

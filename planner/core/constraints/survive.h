@@ -3,7 +3,11 @@
  * memory, vCPUs, huge pages and compatibility, and within the must rules (survive_rules.h)? Room
  * promised to moves under way is not counted. A yes is proved by a packing; packing is hard, so
  * that a search with a bound says what counts: the checker has the same one, in code of its own,
- * and comes to the same answer. */
+ * and comes to the same answer.
+ *
+ * A VM is tied if no other host could run it, even if that host were up and empty. If any host can
+ * enter standby, the reserve leaves tied VMs out, because keeping hosts awake does not help them.
+ * The checker counts all VMs, and then finds no reserve to enforce. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 
@@ -24,6 +28,10 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
 
 /* The same, counting only losses after which the must rules hold. Users are told this number. */
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
+
+/* Would the reserve leave out a tied VM, and does it? */
+bool survive_may_leave_out(const struct model *m);
+bool survive_leaves_out(struct lower *l, const struct state *s, int k);
 
 /* Is it still? Every simple way of packing that sufficed at the beginning must suffice, too:
  * whoever judges by one of them alone agrees. */

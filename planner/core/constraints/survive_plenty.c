@@ -136,7 +136,8 @@ bool survive_is_plenty(const struct survive *x)
         p.lost[r] = (struct heap){.on = &on[r * hosts], .most = &most[r * (size_t)x->k]};
     bool ok = true;
     for (int i = 0; ok && i < x->s->in->n_vms; i++)
-        ok = x->s->at[x->by_size[i]] < 0 || always_fits(&p, x->by_size[i]);
+        ok = x->s->at[x->by_size[i]] < 0 || always_fits(&p, x->by_size[i]) ||
+             survive_is_tied(x, x->by_size[i]);
     free(on);
     free(most);
     free(p.lost);

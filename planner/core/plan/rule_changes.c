@@ -114,12 +114,14 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     bool any_must = false;
     for (int i = 0; i < m->n_rules; i++)
         any_must |= m->rules[i].must;
-    if (!any_must || r->n_plus_kept == 0)
+    if (r->n_plus_kept == 0 || (!any_must && !survive_may_leave_out(m)))
         return r->n_plus_kept;
     _cleanup_(placement_done) struct placement p;
     placement_init(&p, m);
-    int64_t with_rules = survive_most_with_rules(p.l, p.s, r->n_plus_kept);
-    bool rules_limit =
-        with_rules < r->n_plus_kept && with_rules < survive_most(p.l, p.s, r->n_plus_kept);
-    return rules_limit ? with_rules : r->n_plus_kept;
+    int64_t kept = r->n_plus_kept;
+    int64_t with_rules = any_must ? survive_most_with_rules(p.l, p.s, kept) : kept;
+    if (with_rules < kept && with_rules < survive_most(p.l, p.s, kept))
+        kept = with_rules;
+    /* A plan does not promise a reserve that covers only some of the VMs. */
+    return kept > 0 && survive_leaves_out(p.l, p.s, (int)kept) ? 0 : kept;
 }
