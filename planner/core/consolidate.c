@@ -3,7 +3,7 @@
  * donors.h proposes sets of hosts to empty. Their VMs are packed largest first, each on the host
  * where it leaves the least room. If a VM fits nowhere, other VMs make room for it (room.h). If
  * that fails too, its host stays in use. The set that frees the most hosts wins, and among equals
- * the set that needs the fewest moves. */
+ * the set that needs the fewest moves for the power that it saves. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -268,7 +268,8 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
 
 struct outcome {
     int *at;
-    int freed, moves;
+    int freed;
+    double moves; /* less the moves that the idle power of the freed hosts is worth */
 };
 
 /* Pack one set, and keep the result if it is the best so far. Returns whether every host that the
@@ -280,12 +281,17 @@ static bool attempt(struct packing *p, const bool *chosen, bool reserve, struct 
     for (int h = 0; h < p->in->n_hosts; h++)
         planned += p->emptied[h];
     pack(p);
-    for (int h = 0; h < p->in->n_hosts; h++)
-        freed += p->emptied[h];
-    if (freed > best->freed || (freed == best->freed && p->s->n_moved < best->moves)) {
+    double moves = p->s->n_moved;
+    for (const struct donor *d = p->donors->by_moves; d < p->donors->by_moves + p->donors->n; d++) {
+        if (!p->emptied[d->host])
+            continue;
+        freed++;
+        moves += d->moves - d->n_vms;
+    }
+    if (freed > best->freed || (freed == best->freed && moves < best->moves - 0.001)) {
         memcpy(best->at, p->s->at, (size_t)p->in->n_vms * sizeof *best->at);
         best->freed = freed;
-        best->moves = p->s->n_moved;
+        best->moves = moves;
     }
     state_assign(p->s, p->in->initial);
     return freed == planned && planned > 0;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/refine/refine.h"
 #include "proto/base/util.h"
 
 static size_t cell(const struct instance *in, int host, int r)
@@ -58,7 +59,7 @@ static int by_size(const void *a, const void *b)
     return by_moves(a, b);
 }
 
-/* Idle power counts per core, and only if it is known of every donor. */
+/* Idle power counts only if it is known of every donor. */
 static void weigh_by_power(struct donors *d)
 {
     const struct model_host *hosts = d->x->l->m->hosts;
@@ -66,8 +67,8 @@ static void weigh_by_power(struct donors *d)
         if (host_watts_at(&hosts[d->by_moves[i].host], 0) <= 0)
             return;
     for (int i = 0; i < d->n; i++) {
-        const struct model_host *h = &hosts[d->by_moves[i].host];
-        d->by_moves[i].moves *= (double)h->cores / (double)host_watts_at(h, 0);
+        double watts = (double)host_watts_at(&hosts[d->by_moves[i].host], 0) / 1000;
+        d->by_moves[i].moves -= watts / PLANNER_WATTS_PER_MOVE;
     }
 }
 

@@ -10,7 +10,7 @@ struct donor {
     int host, n_vms;
     int64_t cost; /* of moving all its VMs */
     double size;  /* its capacity of the scarcest resource */
-    double moves; /* its VMs, weighted so that a host with a high idle power counts fewer */
+    double moves; /* its VMs, less the moves that its idle power is worth */
 };
 
 struct donors {

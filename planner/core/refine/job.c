@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/refine/refine.h"
 #include "proto/base/util.h"
 
 /* Up to so many pairs of VMs and hosts every VM is a unit; beyond, those that the plan moves and
@@ -196,23 +197,29 @@ static void find_needs(struct job *j, int *asked)
     }
 }
 
-/* Where nobody says what hosts are worth, their number counts, and a little what they draw. */
+/* Unless a weight says what a watt is worth, a host counts with the idle power that it draws above
+ * the thriftiest host. A host without VMs counts as the hungriest. */
 static void find_worths(struct job *j)
 {
     const struct lower *l = j->l;
-    bool by_curves = l->weights.host_used == 0 && l->weights.watt == 0;
-    milli most = 0;
+    bool by_curves = l->weights.watt == 0;
+    milli least = INT64_MAX, most = 0;
     for (int h = 0; h < l->in.n_hosts; h++) {
         int64_t unused;
         bool stays = j->s->n_on[h] > 0 && !lower_may_empty(l, h, &unused);
-        milli watts = host_watts_at(&l->m->hosts[h], 0);
         j->worth[h] = stays ? 0 : lower_empty_worth(l, h);
-        by_curves = by_curves && (stays || j->s->n_on[h] == 0 || watts > 0);
+        if (stays || j->s->n_on[h] == 0)
+            continue;
+        milli watts = host_watts_at(&l->m->hosts[h], 0);
+        by_curves = by_curves && watts > 0;
+        least = MIN(least, watts);
         most = MAX(most, watts);
     }
     for (int h = 0; by_curves && most > 0 && h < l->in.n_hosts; h++) {
         milli watts = j->s->n_on[h] > 0 ? host_watts_at(&l->m->hosts[h], 0) : most;
-        j->worth[h] += sat_mul(j->worth[h] / 10, MAX(watts, (milli)0)) / most;
+        if (j->worth[h] > 0)
+            j->worth[h] = sat_add(j->worth[h], sat_mul(l->weights.move, watts - least) /
+                                                   (1000 * PLANNER_WATTS_PER_MOVE));
     }
 }
 

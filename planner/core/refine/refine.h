@@ -8,6 +8,9 @@
 
 #include "planner/core/plan/sequence.h"
 
+/* In packing, a host that draws this much more when idle is worth one more migration. */
+#define PLANNER_WATTS_PER_MOVE 10
+
 struct refine_conf {
     int64_t n_plus;    /* as for sequence_make() */
     msec elapsed_ms;   /* the same */
