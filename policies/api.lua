@@ -19,8 +19,9 @@
 ---@field choices? any[] the allowed values of the type "choice"
 
 ---@class skein.Window
----@field from string the start time, such as "22:00"
----@field to string the end time, such as "06:00"; a time before `from` is on the next day
+---@field during? string several windows instead of `from`, `to` and `days`, such as "22:00-06:00; sat-sun 00:00-24:00"
+---@field from? string the start time, such as "22:00"
+---@field to? string the end time, such as "06:00"; a time before `from` is on the next day
 ---@field days? string the days on which the window opens, such as "mon-fri,sun"
 ---@field zone? string a time zone, such as "Europe/Berlin" or "+02:00" (default: "UTC")
 
@@ -115,7 +116,7 @@ function print(...) end
 ---@field params table<string, any>
 ---@field hosts skein.Hosts all hosts, sorted by name
 ---@field vms skein.Vms all VMs
----@field window { open: boolean, ends_in?: seconds, starts_in?: seconds }
+---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds, ended_ago?: seconds } `ended_ago` is set for one day after a window
 ---@field utc skein.Date
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
 ---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users
@@ -151,6 +152,7 @@ function Context:refuse(what, verdict) end
 
 ---Return whether the remaining hosts could run all VMs after any `n` hosts fail.
 ---The check includes memory, vCPUs, huge pages and compatibility.
+---If any host can enter standby, the check leaves out the VMs that no other host could run.
 ---@param n? integer up to 7; default: limits.n_plus
 ---@return boolean
 function Context:survives(n) end

@@ -168,7 +168,7 @@ end
 
 -- ---- schedule: windows of the day, by weekday, in local time
 
-local WINDOW_FIELDS <const> = { "from", "to", "days", "zone" }
+local WINDOW_FIELDS <const> = { "from", "to", "days", "during", "zone" }
 
 local function minute_of(text, what, level)
     local h, m = tostring(text):match("^(%d%d?):(%d%d)$")
@@ -180,20 +180,18 @@ local function minute_of(text, what, level)
     return h * 60 + m
 end
 
--- "mon-fri,sun" -> { [1] = true, ... }
+-- Returns a bit for each day of a text such as "mon-fri,sun", starting with Monday.
 local function days_of(text, level)
-    local set = {}
     if text == nil then text = "mon-sun" end
     if type(text) ~= "string" then error("schedule: days must be text like \"mon-fri\"", level + 1) end
     local bits = native.days(text)
     if not bits then
         error(("schedule: days must be like \"mon-fri,sun\", not '%s'"):format(text), level + 1)
     end
-    for d = 1, 7 do set[d] = bits >> (d - 1) & 1 == 1 or nil end
-    return set
+    return bits
 end
 
-local function parse_window(w, level)
+local function add_windows(windows, w, level)
     if type(w) ~= "table" then error("schedule: a window is { from = \"22:00\", to = \"06:00\" }", level + 1) end
     for k in native.pairs(w) do
         if not contains(WINDOW_FIELDS, k) then
@@ -205,8 +203,18 @@ local function parse_window(w, level)
         error(("schedule: zone '%s' is not known (a name such as \"Europe/Berlin\", \"UTC\", \"+02:00\")")
               :format(tostring(zone)), level + 1)
     end
-    return { from = minute_of(w.from, "from", level + 1), to = minute_of(w.to, "to", level + 1),
-             days = days_of(w.days, level + 1), zone = zone }
+    if w.during == nil then
+        windows[#windows + 1] = { from = minute_of(w.from, "from", level + 1), to = minute_of(w.to, "to", level + 1),
+                                  days = days_of(w.days, level + 1), zone = zone }
+        return
+    end
+    if w.from or w.to or w.days then error("schedule: give either during, or from, to and days", level + 1) end
+    local list = type(w.during) == "string" and native.windows(w.during)
+    if not list or #list == 0 then
+        error(("schedule: windows must be like \"22:00-06:00; sat-sun 00:00-24:00\", with the time zone in `zone`, not '%s'")
+              :format(tostring(w.during)), level + 1)
+    end
+    for _, one in ipairs(list) do windows[#windows + 1] = { days = one[1], from = one[2], to = one[3], zone = zone } end
 end
 
 local function parse_schedule(s, level)
@@ -214,7 +222,7 @@ local function parse_schedule(s, level)
     if type(s) ~= "table" then error("schedule must be a table", level + 1) end
     if s[1] == nil then s = { s } end
     local windows = {}
-    for i, w in ipairs(s) do windows[i] = parse_window(w, level + 1) end
+    for _, w in ipairs(s) do add_windows(windows, w, level + 1) end
     return windows
 end
 
@@ -238,7 +246,7 @@ local function openings(windows, now)
         local today = (now + native.zone_offset(w.zone, now)) // DAY
         for day = today - 2, today + 8 do
             local from = day * DAY + w.from * 60
-            if w.days[(day + 3) % 7 + 1] then -- 1970-01-01: a Thursday
+            if w.days >> (day + 3) % 7 & 1 == 1 then -- 1970-01-01: a Thursday
                 local opens, ends = moment(w.zone, from), moment(w.zone, from + length * 60)
                 if opens < ends then out[#out + 1] = { opens, ends } end
             end
@@ -248,15 +256,16 @@ local function openings(windows, now)
     return out
 end
 
--- { open, ends_in, starts_in } in seconds; nil where that has no meaning. No schedule: always open. Where one window
+-- { open, ends_in, starts_in, ended_ago } in seconds; nil where that has no meaning. No schedule: always open. Where one window
 -- follows the other, it ends with the last.
 local function window_at(windows, now)
     if not windows then return { open = true } end
-    local ends, starts = now, nil
+    local ends, starts, ended = now, nil, nil
     for _, w in ipairs(openings(windows, now)) do
+        if w[2] <= now and now - w[2] < DAY then ended = math.max(ended or w[2], w[2]) end
         if w[1] <= ends then ends = math.max(ends, w[2]) else starts = starts or w[1] end
     end
-    if ends == now then return { open = false, starts_in = starts and starts - now } end
+    if ends == now then return { open = false, starts_in = starts and starts - now, ended_ago = ended and now - ended } end
     return { open = true, ends_in = ends - now < 7 * DAY and ends - now or nil }
 end
 

@@ -180,7 +180,7 @@ const char *const api_utc_fields[] = {"year",   "month",   "day",  "hour", "minu
                                       "second", "weekday", "text", NULL};
 const char *const api_limits_fields[] = {"total", "inflow_per_host", "outflow_per_host", "n_plus",
                                          NULL};
-const char *const api_window_fields[] = {"open", "ends_in", "starts_in", NULL};
+const char *const api_window_fields[] = {"open", "ends_in", "starts_in", "ended_ago", NULL};
 
 /* As a clock shows it that is so many seconds ahead of UTC; `text` stays the time in UTC. */
 static void l_push_date(lua_State *L, msec utc, int64_t offset_s)

@@ -78,6 +78,33 @@ static int l_native_days(lua_State *L)
     return 1;
 }
 
+/* Returns a list of { days, from, to } as in struct window, or nil if the text is not a list of
+ * windows without time zones. */
+static int l_native_windows(lua_State *L)
+{
+    const char *list = luaL_checkstring(L, 1);
+    lua_newtable(L);
+    for (lua_Integer n = 1; list[strspn(list, " ;")] != '\0'; n++) {
+        struct window window;
+        size_t len = window_length(list);
+        char *text = window_normalise(lua_pushlstring(L, list, len));
+        bool ok = window_parse(text, &window, &(struct err){0}) == 0 && !window.has_zone;
+        free(text);
+        if (!ok)
+            return 0;
+        lua_pop(L, 1);
+        lua_createtable(L, 3, 0);
+        const lua_Integer values[] = {window.days, window.from, window.to};
+        for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
+            lua_pushinteger(L, values[i]);
+            lua_rawseti(L, -2, (lua_Integer)i + 1);
+        }
+        lua_rawseti(L, -2, n);
+        list += len + (list[len] != '\0');
+    }
+    return 1;
+}
+
 static int l_zone_offset(lua_State *L)
 {
     int64_t seconds;
@@ -220,11 +247,15 @@ static int l_prelude(lua_State *L)
     struct policy *p = lua_touserdata(L, 3);
     lua_pushvalue(L, 1);
     lua_newtable(L);
-    static const luaL_Reg natives[] = {
-        {"nearest", l_native_nearest},  {"freeze", l_native_freeze},
-        {"zone_offset", l_zone_offset}, {"check_hook", l_check_hook},
-        {"framed", l_native_framed},    {"seconds", l_native_seconds},
-        {"days", l_native_days},        {NULL, NULL}};
+    static const luaL_Reg natives[] = {{"nearest", l_native_nearest},
+                                       {"freeze", l_native_freeze},
+                                       {"zone_offset", l_zone_offset},
+                                       {"check_hook", l_check_hook},
+                                       {"framed", l_native_framed},
+                                       {"seconds", l_native_seconds},
+                                       {"days", l_native_days},
+                                       {"windows", l_native_windows},
+                                       {NULL, NULL}};
     luaL_setfuncs(L, natives, 0);
     lua_pushlightuserdata(L, p);
     lua_pushcclosure(L, l_settings, 1);
