@@ -268,6 +268,8 @@ static void pass(struct replay *r, double seconds)
         sum->joules += host->watts * seconds;
         sum->asked += host->asked * seconds;
         sum->unmet += missing * seconds;
+        if (host->power == FLEET_STANDBY)
+            sum->standby_s += seconds;
         if (host->n_vms > 0) {
             sum->active_s += seconds;
             sum->overloaded_s += missing > 0 ? seconds : 0;

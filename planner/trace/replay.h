@@ -52,7 +52,10 @@ struct replay_totals {
     long migrations, pingpongs, excursions;    /* excursions: times a processor passed its limit */
     double moved_mib;                          /* memory size of the VMs that moved */
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
-    long vms_gone;                             /* that CloudSim takes for completed */
+    double standby_s;                          /* of hosts */
+    long wakes;
+    int most_power_changes; /* of one host within a day, counted from midnight UTC */
+    long vms_gone;          /* that CloudSim takes for completed */
 };
 
 const struct replay_totals *replay_totals(const struct replay *r);

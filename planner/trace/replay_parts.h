@@ -21,6 +21,8 @@ struct fleet_host {
     double cores, curve[CURVE_POINTS];
     bool has_curve;
     msec wake_ms;
+    int64_t power_day; /* days since 1970 on which its power state last changed */
+    int power_changes; /* on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
     double celsius_before, trend; /* at the sample before; degrees a minute since, NAN: not known */
     /* As last counted. */

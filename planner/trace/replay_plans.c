@@ -79,15 +79,26 @@ static bool is_admitted(const struct replay *r, const struct fleet_act *a)
            committed_mib(r, a->to) + vm->memory_mib <= to->capacity_mib;
 }
 
+static void change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
+{
+    if (h->power_day != r->now / DAY)
+        h->power_changes = 0;
+    h->power_day = r->now / DAY;
+    h->power_changes++;
+    h->power = power;
+    r->totals.wakes += power == FLEET_WAKING;
+    r->totals.most_power_changes = MAX(r->totals.most_power_changes, h->power_changes);
+}
+
 static void act_begin(struct replay *r, struct fleet_act *a)
 {
     if (r->t->cloudsim && a->type == PLAN_MIGRATE) /* however many share the link */
         a->takes = (msec)planetlab_vm(a->vm, r->t->n_vms)->mb * PLANETLAB_MS_PER_MB;
     a->ends = r->now + a->takes;
     if (a->type == PLAN_STANDBY)
-        r->hosts[a->to].power = FLEET_STANDBY;
+        change_power(r, &r->hosts[a->to], FLEET_STANDBY);
     else if (a->type == PLAN_WAKE)
-        r->hosts[a->to].power = FLEET_WAKING;
+        change_power(r, &r->hosts[a->to], FLEET_WAKING);
     else
         r->vms[a->vm].moving = true;
 }

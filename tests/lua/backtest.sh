@@ -44,6 +44,22 @@ rm "$tmp/priced/2.json" "$tmp/priced/3.json"
 backtest cheap "$tmp/priced.lua" --trace "$tmp/priced"
 is cheap .migrations 0
 
+# An hour of a night on five hosts, of which one votes. Two hosts carry the VMs and the reserve, until the load wakes a third.
+mkdir "$tmp/night"
+for i in 0 1 2 3; do
+    jq -n --argjson i "$i" '{schema: "skein.snapshot/1", taken_at: (1763773200 + 900 * $i | todate),
+        hosts: [range(5) | {name: "h\(.)", state: "up", voter: (. == 0), cpu: {cores: 10, overcommit: 4, used_cores: 0},
+                memory: {total_mib: 65536}, migration_mbps: 10000,
+                power: {can_wake: true, standby_allowed: true, wake_seconds: 60, curve_watts: [range(11) | 104 + 10 * .]}}],
+        vms: [range(3) | {name: "vm\(.)", host: "h\(. % 2)", state: "running", vcpus: 8, memory_mib: 1024,
+                          cpu_used_cores: (if $i < 3 then 1 else 6 end)}]}' >"$tmp/night/$i.json"
+done
+backtest night night_consolidation --trace "$tmp/night"
+is night '[.standby_host_hours, .standby_bound_host_hours, .wake_ups, .most_power_changes] | map(. * 100 | round) | @text' '[275,275,100,200]'
+is night .no_moves.standby_host_hours 0
+[[ $("$skein" policy backtest night_consolidation --trace "$tmp/night") == *"standby for 2.8 of at most 2.8 host-hours"* ]] ||
+    fail "the text does not compare the standby with its bound"
+
 # Several policies: a is drained from the second sample on, and a guard with a parameter steers an optimiser.
 mkdir "$tmp/drain"
 for i in 0 1 2 3; do

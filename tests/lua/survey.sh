@@ -18,6 +18,7 @@ advise night
 same_moves night night consolidation
 is night '.balance.moves | length' 0
 is night '.night.hosts | length > 0 and all(. > "hv00002")' true # the first three vote
+is night '.night | .host_hours == 8 * (.hosts | length) and .kwh == .watts * 8 / 1000 and .bound >= .wake_ups and .bound <= 5' true
 
 # Hosts without agents name no voters, and do not say whether they can wake.
 jq '.hosts[] |= del(.voter, .power)' "$tmp/night.snapshot" >"$tmp/bare.snapshot"

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/standby_bound.h"
 #include "planner/trace/lr_mmt.h"
 #include "planner/trace/picture.h"
 #include "proto/canon.h"
@@ -87,14 +88,40 @@ static json_t *figures(const struct replay *r)
     const struct replay_totals *s = replay_totals(r);
     double kwh = s->joules / 3.6e6, slatah = share(s->overloaded_s, s->active_s);
     double pdm = share(s->unmet_moving, s->asked), slav = slatah / 100 * pdm / 100;
-    return json_pack("{s:f, s:I, s:f, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:f, s:f, s:f, s:o}",
-                     "kwh", kwh, "migrations", (json_int_t)s->migrations, "slatah_pct", slatah,
-                     "pdm_pct", pdm, "slav", slav, "esv", slav * kwh, "unmet_pct",
-                     share(s->unmet + s->unmet_moving, s->asked), "active_host_hours",
-                     s->active_s / 3600, "pingpongs", (json_int_t)s->pingpongs,
-                     "temperature_excursions", (json_int_t)s->excursions, "gib_moved",
-                     s->moved_mib / 1024, "overloaded_minutes", s->overloaded_s / 60,
-                     "overheated_minutes", s->overheated_s / 60, "busiest_host", busiest_host(r));
+    json_t *all = json_pack(
+        "{s:f, s:I, s:f, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:f, s:f, s:f, s:o}", "kwh", kwh,
+        "migrations", (json_int_t)s->migrations, "slatah_pct", slatah, "pdm_pct", pdm, "slav", slav,
+        "esv", slav * kwh, "unmet_pct", share(s->unmet + s->unmet_moving, s->asked),
+        "active_host_hours", s->active_s / 3600, "pingpongs", (json_int_t)s->pingpongs,
+        "temperature_excursions", (json_int_t)s->excursions, "gib_moved", s->moved_mib / 1024,
+        "overloaded_minutes", s->overloaded_s / 60, "overheated_minutes", s->overheated_s / 60,
+        "busiest_host", busiest_host(r));
+    json_object_update_new(all, json_pack("{s:f, s:I, s:i}", "standby_host_hours",
+                                          s->standby_s / 3600, "wake_ups", (json_int_t)s->wakes,
+                                          "most_power_changes", s->most_power_changes));
+    return all;
+}
+
+/* The host hours in standby that the load permits, with the hosts and VMs of the first snapshot. */
+static int add_standby_bound(const struct trace *t, const struct replay *r, json_t *results,
+                             struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    int n;
+    const struct replay_row *rows = replay_rows(r, &n);
+    double hours = 0;
+    _cleanup_json_ json_t *first = json_copy(t->base);
+    json_object_set_new(first, "taken_at", time_json(t->at[0]));
+    if (canon_dump(first, &text, &len, err) < 0 || model_parse(text, len, &m, err) < 0)
+        return -(int)err->code;
+    for (int i = 0; i < n; i++) {
+        msec lasts = i + 1 < n ? rows[i + 1].at - rows[i].at : t->last;
+        hours += standby_bound(m, (milli)(1000 * rows[i].asked)) * (double)lasts / 3600000;
+    }
+    json_object_set_new(results, "standby_bound_host_hours", json_real(hours));
+    return 0;
 }
 
 static double cpu_seconds(void)
@@ -125,6 +152,9 @@ static const struct measure {
     {"overheated_minutes", "overheated (host-minutes)", 0},
     {"kwh", "energy (kWh)", 2},
     {"active_host_hours", "hosts in use (host-hours)", 1},
+    {"standby_host_hours", "in standby (host-hours)", 1},
+    {"wake_ups", "wake-ups", 0},
+    {"most_power_changes", "most power changes of a host/day", 0},
     {"slatah_pct", "SLATAH (% of time overloaded)", 2},
     {"pdm_pct", "PDM (% lost to migrations)", 3},
     {"esv", "ESV (energy x SLATAH x PDM)", -2},
@@ -154,6 +184,17 @@ static void print_measures(const json_t *results)
         printf("\nThe busiest host was %s, with a CPU demand of %.0f %% at %s.\n",
                text_at(results, "busiest_host.name"),
                value_at(results, "busiest_host.peak_cpu_pct"), text_at(results, "busiest_host.at"));
+}
+
+static void print_saving(const json_t *results)
+{
+    double hours = value_at(results, "standby_host_hours");
+    double bound = value_at(results, "standby_bound_host_hours");
+    if (bound > 0)
+        printf("Hosts were in standby for %.1f of at most %.1f host-hours (%.0f %%), and the moves "
+               "saved %.2f kWh.\n",
+               hours, bound, share(hours, bound),
+               value_at(results, "no_moves.kwh") - value_at(results, "kwh"));
 }
 
 static void print_lists(const json_t *results)
@@ -197,6 +238,7 @@ static void print_text(const struct trace *t, const json_t *results)
     printf("%s: %d hosts, %d VMs, %d samples\n", text_or(results, "day", "?"), t->n_hosts, t->n_vms,
            t->n_samples);
     print_measures(results);
+    print_saving(results);
     if (json_at(results, "lr_mmt") != NULL) {
         print_ratios(results, json_at(results, "lr_mmt"));
         printf("CloudSim removes a VM that is idle in two samples in a row: %.0f of %d VMs on this "
@@ -259,6 +301,8 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
                   b->n_policies > 1 ? " and others" : "", day, value_at(results, "kwh"),
                   replay_totals(r)->migrations);
     int rc = o->svg != NULL ? write_picture(o->svg, title, r, err) : 0;
+    if (rc == 0)
+        rc = add_standby_bound(t, r, results, err);
     if (rc == 0 && o->cloudsim)
         rc = live_lr_mmt(t, &lr_mmt, err);
     if (rc < 0)

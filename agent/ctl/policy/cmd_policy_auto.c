@@ -1,6 +1,7 @@
 /* skein policy auto, manual: the automation level of a policy. The level "auto" is a standing order
  * that lasts until it is revoked. */
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
@@ -159,6 +160,16 @@ static void print_level(const json_t *command, const json_t *orders)
     }
 }
 
+static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
+{
+    if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
+        return;
+    _cleanup_(model_freep) struct model *m = standby_ask_model(cli);
+    _cleanup_(freep) char *why = m != NULL ? standby_why_none(m) : NULL;
+    if (why != NULL)
+        fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
+}
+
 static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
 {
     const char *name = cli->operands[0];
@@ -206,6 +217,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     } else {
         print_level(command, orders);
     }
+    warn_if_none_sleeps(cli, name);
     return 0;
 }
 

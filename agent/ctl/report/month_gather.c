@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/report/month_hosts.h"
 #include "agent/ctl/report/month_plans.h"
@@ -136,6 +137,9 @@ static void take_kept_readings(struct gathering *g, const char *path)
     }
     while (getline(&line, &size, f) > 0) {
         _cleanup_json_ json_t *reading = json_loads(line, 0, NULL);
+        int64_t bound = number_at(reading, "standby_bound");
+        if (bound >= 0 && bound <= INT32_MAX)
+            month_hosts_bound(g->hosts, time_at(reading, "at"), (int)bound);
         if (time_at(reading, "at") >= 0)
             month_hosts_reading(g->hosts, time_at(reading, "at"), json_at(reading, "hosts"));
         else
@@ -171,6 +175,9 @@ static void take_recorded(struct gathering *g, const char *path)
             continue;
         _cleanup_json_ json_t *snapshot = json_loadb(r.text, r.text_len, 0, NULL);
         month_hosts_reading(g->hosts, r.at, json_object_get(snapshot, "hosts"));
+        _cleanup_(model_freep) struct model *m = NULL;
+        if (model_parse(r.text, r.text_len, &m, &(struct err){0}) == 0)
+            month_hosts_bound(g->hosts, r.at, standby_bound(m, QUANTITY_UNKNOWN));
         due = r.at + RECORDED_EVERY;
     }
     if (rc < 0)
@@ -220,6 +227,10 @@ static int keep_reading(const struct cli *cli, const char *folder, msec now, str
         return -(int)err->code;
     reading = json_pack("{s:o, s:o}", "at", canon_time((uint64_t)now), "hosts",
                         month_hosts_essence(json_object_get(present, "hosts")));
+    _cleanup_(model_freep) struct model *m = standby_ask_model(cli);
+    if (m != NULL)
+        json_object_set_new(reading, "standby_bound",
+                            json_integer(standby_bound(m, QUANTITY_UNKNOWN)));
     _cleanup_(freep) char *text = json_dumps(reading, JSON_COMPACT | JSON_REAL_PRECISION(9));
     FILE *f = fopen(path, "a+e");
     if (f == NULL)

@@ -25,10 +25,18 @@ struct host {
     size_t n, cap;
     milli curve_watts, least_watts; /* idle by its newest curve; the lowest that was measured */
     msec curve_at;
+    int wake_ups; /* in this month */
     bool present; /* something is known of it in this month */
 };
 
+struct bound {
+    msec at;
+    int hosts;
+};
+
 struct month_hosts {
+    struct bound *bounds;
+    size_t n_bounds, cap_bounds;
     struct month month;
     json_t *places; /* name -> index in hosts */
     struct host *hosts;
@@ -53,6 +61,7 @@ void month_hosts_free(struct month_hosts *m)
         free(m->hosts[i].moments);
     }
     free(m->hosts);
+    free(m->bounds);
     json_decref(m->places);
     free(m);
 }
@@ -127,6 +136,14 @@ void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
     }
 }
 
+void month_hosts_bound(struct month_hosts *m, msec at, int hosts)
+{
+    if (!month_has(&m->month, at))
+        return;
+    ARRAY_RESERVE(m->bounds, m->cap_bounds, m->n_bounds + 1);
+    m->bounds[m->n_bounds++] = (struct bound){at, hosts};
+}
+
 void month_hosts_plan(struct month_hosts *m, const json_t *report)
 {
     const json_t *action;
@@ -143,6 +160,7 @@ void month_hosts_plan(struct month_hosts *m, const json_t *report)
             struct host *h = host_of(m, text_or(action, "vm", "?"));
             note(h, time_at(action, "started_at"), WOKEN);
             note(h, time_at(action, "ended_at"), SEEN_AWAKE);
+            h->wake_ups += month_has(&m->month, time_at(action, "started_at"));
         } else if (text_is_move(action) && text_at(action, "to") != NULL) {
             note(host_of(m, text_at(action, "to")), time_at(action, "ended_at"), SEEN_AWAKE);
         }
@@ -227,6 +245,7 @@ static int64_t watt_hours(milli watts, msec time)
 struct savings {
     msec asleep, without_watts;
     int64_t watt_hours;
+    int wake_ups;
 };
 
 static json_t *host_json(const struct month *month, const struct host *h, struct savings *all)
@@ -245,24 +264,45 @@ static json_t *host_json(const struct month *month, const struct host *h, struct
                                               known(watt_hours(idle, d->asleep))));
     }
     all->asleep += asleep;
+    all->wake_ups += h->wake_ups;
     if (idle == QUANTITY_UNKNOWN)
         all->without_watts += asleep;
     else
         all->watt_hours = sat_add(all->watt_hours, watt_hours(idle, asleep));
-    return json_pack("{s:s, s:o, s:o, s:o, s:o}", "name", h->name, "idle_watts", known(idle),
-                     "standby_hours", hours(asleep), "saved_kwh", known(watt_hours(idle, asleep)),
-                     "days", days);
+    return json_pack("{s:s, s:i, s:o, s:o, s:o, s:o}", "name", h->name, "wake_ups", h->wake_ups,
+                     "idle_watts", known(idle), "standby_hours", hours(asleep), "saved_kwh",
+                     known(watt_hours(idle, asleep)), "days", days);
 }
 
 static json_t *saved_json(const struct savings *all, msec span)
 {
     bool unknown = all->asleep > 0 && all->without_watts == all->asleep;
-    return json_pack("{s:o, s:o, s:o, s:o}", "host_hours", hours(all->asleep), "kwh",
-                     unknown ? json_null() : canon_milli(all->watt_hours), "mean_watts",
-                     unknown || span <= 0
-                         ? json_null()
-                         : canon_milli(sat_mul(all->watt_hours, 1000 * MONTH_HOUR_MS) / span),
-                     "hours_without_watts", hours(all->without_watts));
+    return json_pack(
+        "{s:i, s:o, s:o, s:o, s:o}", "wake_ups", all->wake_ups, "host_hours", hours(all->asleep),
+        "kwh", unknown ? json_null() : canon_milli(all->watt_hours), "mean_watts",
+        unknown || span <= 0 ? json_null()
+                             : canon_milli(sat_mul(all->watt_hours, 1000 * MONTH_HOUR_MS) / span),
+        "hours_without_watts", hours(all->without_watts));
+}
+
+static int bound_by_time(const void *a, const void *b)
+{
+    const struct bound *x = a, *y = b;
+    return (x->at > y->at) - (x->at < y->at);
+}
+
+static void add_bound(struct month_hosts *m, json_t *saved)
+{
+    msec possible = 0, covered = 0;
+    if (m->n_bounds > 0)
+        qsort(m->bounds, m->n_bounds, sizeof *m->bounds, bound_by_time);
+    for (size_t i = 0; i + 1 < m->n_bounds; i++) {
+        msec lasts = MIN(m->bounds[i + 1].at - m->bounds[i].at, (msec)READING_MS);
+        possible += lasts * m->bounds[i].hosts;
+        covered += lasts;
+    }
+    json_object_set_new(saved, "bound_host_hours", covered > 0 ? hours(possible) : json_null());
+    json_object_set_new(saved, "bound_covers_hours", hours(covered));
 }
 
 static int by_name(const void *a, const void *b)
@@ -288,4 +328,5 @@ void month_hosts_sum(struct month_hosts *m, msec now, json_t *doc)
     json_object_set_new(doc, "hosts", hosts);
     json_object_set_new(doc, "days_read", json_integer(read));
     json_object_set_new(doc, "saved", saved_json(&all, MIN(now, m->month.end) - m->month.begin));
+    add_bound(m, json_object_get(doc, "saved"));
 }

@@ -237,6 +237,12 @@ static void put_saved(FILE *to, const json_t *doc)
     milli most = 0;
     size_t i;
     fputs("<h2>Host hours and energy saved</h2>\n", to);
+    if (milli_at(doc, "saved.bound_host_hours") > 0) {
+        fprintf(to, "<p>The load permitted at most %s host hours in standby",
+                with_unit(milli_at(doc, "saved.bound_host_hours"), "", a));
+        fprintf(to, " in the %s with readings.</p>\n",
+                with_unit(milli_at(doc, "saved.bound_covers_hours"), " hours", a));
+    }
     json_array_foreach(hosts, i, h)
     {
         most = MAX(most, milli_at(h, "standby_hours"));
@@ -246,6 +252,7 @@ static void put_saved(FILE *to, const json_t *doc)
         return;
     }
     fputs("<div class=\"wide\"><table>\n<thead><tr><th>Host</th><th class=\"n\">On standby</th>"
+          "<th class=\"n\">Wake-ups</th>"
           "<th class=\"n\">Idle power</th><th class=\"n\">Saved</th><th></th></tr></thead>\n"
           "<tbody>\n",
           to);
@@ -256,6 +263,7 @@ static void put_saved(FILE *to, const json_t *doc)
         fputs("<tr>", to);
         page_cell(to, text_or(h, "name", "?"));
         page_figure(to, with_unit(milli_at(h, "standby_hours"), " h", a), "");
+        page_figure(to, text_number(number_at(h, "wake_ups"), a), "");
         page_figure(to, with_unit(milli_at(h, "idle_watts"), " W", a), "");
         page_figure(to, with_unit(milli_at(h, "saved_kwh"), " kWh", a), "");
         put_bar(to, milli_at(h, "standby_hours"), most);

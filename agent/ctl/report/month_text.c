@@ -49,7 +49,14 @@ void month_text(FILE *to, const json_t *o)
         fprintf(to, "saved     %s host hours", text_milli(milli_at(o, "saved.host_hours"), a));
         if (milli_at(o, "saved.kwh") != QUANTITY_UNKNOWN)
             fprintf(to, ", about %s kWh", text_milli(milli_at(o, "saved.kwh"), a));
-        fputc('\n', to);
+        long long wakes = number_at(o, "saved.wake_ups");
+        fprintf(to, ", with %lld wake-up%s\n", wakes, wakes == 1 ? "" : "s");
+    }
+    if (milli_at(o, "saved.bound_host_hours") > 0) {
+        fprintf(to, "bound     at most %s host hours",
+                text_milli(milli_at(o, "saved.bound_host_hours"), a));
+        fprintf(to, " in the %s hours with readings\n",
+                text_milli(milli_at(o, "saved.bound_covers_hours"), a));
     }
     if (text_at(o, "forgotten_before") != NULL)
         fprintf(to,

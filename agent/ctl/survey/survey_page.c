@@ -6,7 +6,6 @@
 #include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
 
-#define NIGHT_HOURS 8
 #define MOVES_UNFOLDED 12
 
 static const char style[] =
@@ -124,10 +123,11 @@ static void put_night(FILE *to, const struct survey *s)
             "night</strong>. "
             "The estimate assumes %d hours at the current load, and that a host in standby saves "
             "its idle power",
-            (long long)watts, text_milli(watts * NIGHT_HOURS, text), NIGHT_HOURS);
+            (long long)watts, text_milli(watts * SURVEY_NIGHT_HOURS, text), SURVEY_NIGHT_HOURS);
     if (json_is_true(json_at(night, "assumed")))
         fprintf(to, " (%d&nbsp;W if not measured)", SURVEY_IDLE_WATTS);
-    fputs(".</p>\n", to);
+    _cleanup_(freep) char *hours = survey_night_hours(night);
+    fprintf(to, ". %s</p>\n", hours);
     put_moves(to, s, night);
 }
 

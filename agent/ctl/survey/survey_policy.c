@@ -4,6 +4,7 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/lower.h"
+#include "planner/core/standby_bound.h"
 #include "planner/worker/plan/planning.h"
 #include "planner/worker/worker.h"
 #include "proto/base/util.h"
@@ -176,6 +177,10 @@ static void add_savings(const struct model *m, const json_t *body, json_t *night
             json_array_append_new(names, json_string(m->hosts[host].name));
         }
     }
+    json_int_t n = (json_int_t)json_array_size(names);
+    json_object_update_new(night, json_pack("{s:I, s:I, s:o}", "host_hours", n * SURVEY_NIGHT_HOURS,
+                                            "wake_ups", n, "kwh",
+                                            canon_milli(watts * SURVEY_NIGHT_HOURS)));
     json_object_update_new(night, json_pack("{s:o, s:I, s:b}", "hosts", names, "watts",
                                             (json_int_t)watts, "assumed", assumed));
 }
@@ -189,6 +194,7 @@ int survey_night(const struct survey_input *in, json_t **ret, struct err *err)
         return rc;
     add_savings(in->model, body, night);
     json_object_set_new(night, "voters", json_integer(voters));
+    json_object_set_new(night, "bound", json_integer(standby_bound(in->model, QUANTITY_UNKNOWN)));
     if (json_array_size(json_object_get(night, "hosts")) ==
         0) /* its moves relieve overloaded hosts */
         json_object_update_new(night, json_pack("{s:[], s:i, s:o}", "moves", "ms", 0, "after",

@@ -11,6 +11,7 @@
 #include "planner/core/plan_request.h"
 
 /* Of a host whose power curve is not known. The survey says if it uses this. */
+#define SURVEY_NIGHT_HOURS 8
 #define SURVEY_IDLE_WATTS 120
 /* This many hosts are assumed to become voters if the snapshot names none. */
 #define SURVEY_VOTERS 3
@@ -29,8 +30,9 @@ int survey_policy(const char *path, const struct survey_input *in, json_t **ret,
 int survey_balance(const struct survey_input *in, json_t **ret, struct err *err);
 
 /* The plan of the shipped policy consolidation, with "hosts" (those that enter standby), "watts",
- * "assumed" (SURVEY_IDLE_WATTS was used) and "voters" (their number). Sets what the model does not
- * know about voters and standby to what an installation would have. */
+ * "assumed" (SURVEY_IDLE_WATTS was used) "voters" (their number) and "bound" (standby_bound.h).
+ * "host_hours", "kwh" and "wake_ups" are those of one night after which all hosts wake. Sets what
+ * the model does not know about voters and standby to what an installation would have. */
 int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
 
 /* Plans with the shipped policy maintenance_drain; for advice_hooks.plan. */

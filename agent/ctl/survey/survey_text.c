@@ -258,6 +258,18 @@ char *survey_no_standby(const json_t *advice)
     return xstrdup("At this load, no host could enter standby.");
 }
 
+char *survey_night_hours(const json_t *night)
+{
+    char kwh[TEXT_SIZE];
+    int64_t wakes = number_at(night, "wake_ups");
+    return xasprintf("A night of %d hours saves %lld of at most %lld host hours and %s kWh, with "
+                     "up to %lld wake-up%s.",
+                     SURVEY_NIGHT_HOURS, (long long)number_at(night, "host_hours"),
+                     (long long)MAX(number_at(night, "bound"), wakes) * SURVEY_NIGHT_HOURS,
+                     text_milli(milli_at(night, "kwh"), kwh), (long long)wakes,
+                     plural((size_t)wakes));
+}
+
 static void say_night(const json_t *advice, json_t *to)
 {
     const json_t *night = json_object_get(advice, "night"), *asleep = json_at(night, "hosts");
@@ -274,6 +286,7 @@ static void say_night(const json_t *advice, json_t *to)
             "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
             names, n, plural(n), (long long)number_at(night, "watts"),
             json_is_true(json_object_get(night, "assumed")) ? assumed : ""));
+    say(to, survey_night_hours(night));
 }
 
 static void say_works(const json_t *hosts, json_t *to)

@@ -99,6 +99,21 @@ static void sleep_is_cut_at_days_and_months(void **state _unused_)
     assert_int_equal(milli_at(doc, "saved.host_hours"), 16000);
     assert_int_equal(milli_at(doc, "saved.kwh"), 1440);
     assert_int_equal(milli_at(doc, "saved.mean_watts"), 2000);
+    assert_int_equal(number_at(doc, "saved.wake_ups"), 2);
+    assert_true(json_is_null(json_at(doc, "saved.bound_host_hours")));
+}
+
+static void the_bound_covers_only_the_time_with_readings(void **state _unused_)
+{
+    struct month month = november();
+    struct month_hosts *m = month_hosts_new(&month);
+    month_hosts_bound(m, at("2026-11-02T00:15:00Z"), 4);
+    month_hosts_bound(m, at("2026-11-02T00:00:00Z"), 2);
+    month_hosts_bound(m, at("2026-11-09T00:00:00Z"), 9);
+    month_hosts_bound(m, at("2026-12-01T00:00:00Z"), 9);
+    _cleanup_json_ json_t *doc = sum(m);
+    assert_int_equal(milli_at(doc, "saved.bound_host_hours"), 1500);
+    assert_int_equal(milli_at(doc, "saved.bound_covers_hours"), 500);
 }
 
 static void what_nobody_saw_is_not_counted(void **state _unused_)
@@ -211,6 +226,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(months_are_named),
         cmocka_unit_test(sleep_is_cut_at_days_and_months),
+        cmocka_unit_test(the_bound_covers_only_the_time_with_readings),
         cmocka_unit_test(what_nobody_saw_is_not_counted),
         cmocka_unit_test(a_day_has_its_highest_heat),
         cmocka_unit_test(moves_are_counted_by_reason_and_cause),

@@ -1,0 +1,48 @@
+#include "agent/ctl/common/saving.h"
+
+#include "proto/base/shell.h"
+#include "proto/canon.h"
+
+struct model *standby_ask_model(const struct cli *cli)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    _cleanup_(freep) char *text = NULL;
+    struct model *m = NULL;
+    struct err ignored;
+    size_t len;
+    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, &ignored) < 0 ||
+        canon_dump(snapshot, &text, &len, &ignored) < 0 || model_parse(text, len, &m, &ignored) < 0)
+        return NULL;
+    return m;
+}
+
+char *standby_why_none(const struct model *m)
+{
+    static const char *const causes[STANDBY_OBSTACLES] = {
+        [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
+        [STANDBY_OUT_OF_SERVICE] = "not in service",
+        [STANDBY_VOTER] = "voters, which always stay awake",
+        [STANDBY_NOT_ALLOWED] = "without power.driver in agent.conf, or with standby set to never",
+        [STANDBY_UNTESTED] = "without a wake test",
+    };
+    int counts[STANDBY_OBSTACLES] = {0};
+    const char *first[STANDBY_OBSTACLES] = {NULL};
+    if (standby_bound(m, 0) > 0) /* the CPU load may fall at night */
+        return NULL;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        enum standby_obstacle obstacle = standby_obstacle_of(h);
+        if (counts[obstacle]++ == 0)
+            first[obstacle] = h->name;
+    }
+    struct buf text = {0};
+    buf_adds(&text, "no host can enter standby:");
+    for (int i = 0; i < STANDBY_OBSTACLES; i++) {
+        if (counts[i] > 0)
+            buf_addf(&text, "\n  %s: %s", causes[i], first[i]);
+        if (counts[i] > 1)
+            buf_addf(&text, " and %d more", counts[i] - 1);
+        if (counts[i] > 0 && i == STANDBY_UNTESTED)
+            buf_addf(&text, "; drain the host, then run: %s", SHELL("skein drill %s", first[i]));
+    }
+    return buf_take(&text);
+}

@@ -1,0 +1,14 @@
+/* saving.h - how many hosts of the cluster could be in standby. */
+#ifndef SKEIN_AGENT_CTL_COMMON_SAVING_H
+#define SKEIN_AGENT_CTL_COMMON_SAVING_H
+
+#include "agent/ctl/common/cli.h"
+#include "planner/core/standby_bound.h"
+
+/* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
+struct model *standby_ask_model(const struct cli *cli);
+
+/* Returns why no host can enter standby, with the remedies, or NULL if a host can. To be freed. */
+char *standby_why_none(const struct model *m);
+
+#endif

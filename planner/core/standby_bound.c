@@ -1,0 +1,112 @@
+#include "planner/core/standby_bound.h"
+
+#include "planner/core/constraints/lower.h"
+#include "proto/base/util.h"
+
+#define MEMORY_PCT 90
+#define CPU_PCT 85
+
+enum standby_obstacle standby_obstacle_of(const struct model_host *h)
+{
+    const char *tag = model_tag(&h->tags, "standby");
+    if (h->state != HOST_UP && h->state != HOST_STANDBY)
+        return STANDBY_OUT_OF_SERVICE;
+    if (h->voter == TRI_YES)
+        return STANDBY_VOTER;
+    if (h->standby_allowed != TRI_YES || (tag != NULL && strcmp(tag, "never") == 0))
+        return STANDBY_NOT_ALLOWED;
+    return h->can_wake == TRI_YES ? STANDBY_POSSIBLE : STANDBY_UNTESTED;
+}
+
+static int64_t allocated_mib(const struct model *m, const struct model_host *h)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]))
+            sum = sat_add(sum, known_or_zero(m->vms[h->vms[i]].memory_mib));
+    return sum;
+}
+
+enum resource { PACKED_MEMORY, PACKED_CPU, MEMORY, VCPUS };
+
+static int64_t capacity(const struct model *m, const struct model_host *h, enum resource r)
+{
+    int64_t memory = known_or_zero(host_memory_for_vms_mib(h));
+    switch (r) {
+    case PACKED_MEMORY: /* a host that is above the limit keeps its VMs */
+        return MAX(sat_mul(memory, MEMORY_PCT) / 100, allocated_mib(m, h));
+    case PACKED_CPU:
+        return sat_mul(known_or_zero(h->cores), CPU_PCT) / 100;
+    case MEMORY:
+        return memory;
+    case VCPUS:
+        break;
+    }
+    return known_or_zero(host_vcpus(h));
+}
+
+struct share {
+    int64_t capacity;
+    bool may_sleep;
+};
+
+static int largest_first(const void *a, const void *b)
+{
+    const struct share *x = a, *y = b;
+    return (x->capacity < y->capacity) - (x->capacity > y->capacity);
+}
+
+/* The capacity that is left after the largest `losses` hosts fail, if only the largest `awake` of
+ * the hosts that may sleep are awake. */
+static int64_t capacity_left(const struct share *sorted, int n, int awake, int64_t losses)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < n; i++) {
+        if (sorted[i].may_sleep && awake-- <= 0)
+            continue;
+        if (losses-- <= 0)
+            sum = sat_add(sum, sorted[i].capacity);
+    }
+    return sum;
+}
+
+static int most_asleep(const struct model *m, enum resource r, int64_t demand, int64_t losses)
+{
+    _cleanup_(freep) struct share *shares = xcalloc((size_t)m->n_hosts + 1, sizeof *shares);
+    int n = 0, sleepers = 0;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        enum standby_obstacle obstacle = standby_obstacle_of(h);
+        if (obstacle != STANDBY_OUT_OF_SERVICE)
+            shares[n++] = (struct share){capacity(m, h, r), obstacle == STANDBY_POSSIBLE};
+        sleepers += obstacle == STANDBY_POSSIBLE;
+    }
+    qsort(shares, (size_t)n, sizeof *shares, largest_first);
+    int low = 0, high = sleepers;
+    while (low < high) {
+        int awake = low + (high - low) / 2;
+        if (capacity_left(shares, n, awake, losses) >= demand)
+            high = awake;
+        else
+            low = awake + 1;
+    }
+    return sleepers - low;
+}
+
+int standby_bound(const struct model *m, milli used_cores)
+{
+    int64_t memory = 0, vcpus = 0, cores = 0, losses = MAX(m->limits.n_plus, (int64_t)1);
+    for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
+        if (!vm_takes_resources(vm))
+            continue;
+        memory = sat_add(memory, known_or_zero(vm->memory_mib));
+        vcpus = sat_add(vcpus, known_or_zero(vm->vcpus));
+        cores = sat_add(cores, known_or_zero(vm->cpu_used_cores));
+    }
+    if (used_cores != QUANTITY_UNKNOWN)
+        cores = used_cores;
+    int packed =
+        MIN(most_asleep(m, PACKED_MEMORY, memory, 0), most_asleep(m, PACKED_CPU, cores, 0));
+    int reserved =
+        MIN(most_asleep(m, MEMORY, memory, losses), most_asleep(m, VCPUS, vcpus, losses));
+    return MIN(packed, reserved);
+}
