@@ -1,17 +1,24 @@
--- night_consolidation: within its window, packs VMs onto fewer hosts; those that then stand empty go on
--- standby. All are woken and the load is spread again before the day's load usually comes, as the fleet's week
--- shows (c:usual), and before the window ends, whichever is first. Where no week is known yet it is the window's
--- end alone: let it end when the day's load begins. Load that rises at night wakes hosts at once.
+-- night_consolidation: during its windows, packs the VMs onto fewer hosts and puts the empty hosts into standby.
+-- At any hour, it relieves the hosts that are overloaded, or that the learned week (c:usual) will overload soon, and
+-- restores the N+1 reserve. The planner wakes only the hosts that this requires. With `wake_all`, all hosts wake and the
+-- VMs are spread before the window ends or the day's load comes.
+
+local COOLDOWN <const> = 7200 -- seconds
 
 local P = policy {
     name = "night_consolidation", api = 1, goal = "consolidate", class = "optimise",
-    cooldown = "2h",
+    cooldown = COOLDOWN,
     description = "packs VMs onto fewer hosts at night",
-    schedule = function(p) return { from = p.from, to = p.to, days = p.days, zone = p.zone } end,
+    schedule = function(p)
+        if p.windows ~= "" then return { during = p.windows, zone = p.zone } end
+        return { from = p.from, to = p.to, days = p.days, zone = p.zone }
+    end,
     params = {
         from = { type = "string", default = "22:00", doc = "start of the night, in local time" },
         to = { type = "string", default = "05:30", doc = "end of the night, in local time" },
         days = { type = "string", default = "mon-sun", doc = "days on which a night starts, like mon-fri,sun" },
+        windows = { type = "string", default = "",
+                    doc = "several windows instead of from, to and days, like 22:00-05:30; sat-sun 00:00-24:00" },
         zone = { type = "string", default = "UTC", doc = "time zone, like Europe/Berlin or +02:00" },
         cpu_target = { type = "percent", default = 70, min = 20, max = 95,
                        doc = "CPU use of a host after packing, at most" },
@@ -29,14 +36,16 @@ local P = policy {
                         doc = "a plan that empties fewer hosts is not worth its moves" },
         last_start = { type = "duration", default = "90m", min = "0s", max = "6h",
                        doc = "nothing is packed this close to the window's end" },
+        wake_all = { type = "boolean", default = false,
+                     doc = "wake all hosts and spread the VMs before the window ends or the day's load comes" },
         wake_before = { type = "duration", default = "45m", min = "0s", max = "6h",
-                        doc = "hosts are woken and load is spread this long before the day's load, or the window's end" },
+                        doc = "hosts wake this long before the load that needs them, and with wake_all before the window's end" },
         look_ahead = { type = "duration", default = "2h", min = "0s", max = "12h",
                        doc = "packed hosts carry what usually comes within this time, others wake for it" },
         wake_above = { type = "percent", default = 85, min = 30, max = 100,
-                       doc = "CPU use of a host above which others are woken at any hour" },
+                       doc = "CPU use above which a host gives VMs to other hosts, which are woken if necessary" },
         spread = { type = "percent", default = 5, min = 1, max = 50,
-                   doc = "mean deviation of CPU use that is left when load was spread" },
+                   doc = "with wake_all: mean deviation of CPU use that is left after spreading" },
         max_moves = { type = "integer", default = 40, min = 1, max = 1000,
                       doc = "moves of one plan at most" },
         replica_tag = { type = "string", default = "ha",
@@ -45,7 +54,17 @@ local P = policy {
     needs = { "host.cpu.util" },
 }
 
--- Hosts on standby; not those that people keep there.
+local DAY <const> = 86400
+local SLOT <const> = 1800       -- c:usual() knows half-hours
+local CATCH_UP <const> = 3600   -- seconds after a window in which wake_all still applies
+local NO_RETURN <const> = 21600 -- seconds in which a VM does not return to the host that it left
+local HORIZON <const> = 43200   -- seconds of standby that count towards a plan's saving
+local GROWS <const> = 1.1       -- the usual load varies by less than this factor at any hour
+local RISES <const> = 1.25      -- a night's load rises and falls by less than this factor
+local NIGHT <const> = 0.6       -- a week whose lowest load is above this share of its highest has no nights
+local IDLE_SHARE <const> = 0.05 -- of its vCPUs, which an idle VM counts as using when a rise is shared out
+
+-- The hosts in standby that this policy may wake.
 local function asleep(c)
     return c.hosts:where(function(h)
         return h.state == "standby" and h.power.can_wake and h.tags["standby"] ~= "keep"
@@ -54,19 +73,21 @@ end
 
 local function up(c) return c.hosts:where{ state = "up" } end
 
-local function strained(c)
-    return up(c):where(function(h) return (h.cpu.util or 0) > c.params.wake_above end)
+local function stays_awake(host)
+    return host.voter or host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
 end
 
 local function ends_within(c, time)
     return c.window.open and c.window.ends_in ~= nil and c.window.ends_in <= time
 end
 
--- ---- what the week teaches
+-- The CPU use to which a relief brings its sources and destinations. Packing stays below it and a relief starts above
+-- it, so that neither undoes the other.
+local function relieved(p) return math.min((p.cpu_target + p.wake_above) / 2, p.wake_above) end
 
-local SLOT <const> = 1800 -- c:usual() knows half-hours
+-- ---- the forecast
 
--- How many times what is used now usually comes within the time: at least 1, and 1 where it is not known.
+-- The factor by which the load usually grows within the time. It is at least 1, and 1 if the week is not known.
 local function growth(c, time)
     local now, most = c:usual(), 0
     if not now or now <= 0 then return 1 end
@@ -74,22 +95,59 @@ local function growth(c, time)
     return math.max(most / now, 1)
 end
 
-local DAY <const> = 86400
-local CATCH_UP <const> = 60 -- minutes after the window in which all hosts are still woken
-local GROWS <const> = 1.1  -- by less than this a load that is usual differs at any hour
-local RISES <const> = 1.25 -- by less than this a night's load rises and falls again
-local NIGHT <const> = 0.6  -- a week whose least is more than this part of its most has no nights
-
--- Does the load begin to rise to more than the hosts that are awake can do well? That is halfway between what they
--- are packed to and what is strain.
-local function day_comes(c)
-    if growth(c, c.params.wake_before) <= GROWS then return false end
-    local used, cores = up(c):sum("cpu.used"), up(c):sum("cpu.cores")
-    local most = (c.params.cpu_target + c.params.wake_above) / 2
-    return used and cores and used * growth(c, c.params.look_ahead) > cores * most / 100
+-- The cores by which a load of `used` cores will rise within the time. Load above the usual does not grow with it.
+local function rise(c, used, time)
+    local factor = growth(c, time)
+    if factor <= GROWS then return 0 end
+    return math.min(used, c:usual()) * (factor - 1)
 end
 
--- Is it too late to pack: does the load rise soon, or is it in the upper half of a week that has days and nights?
+-- A VM's part of a rise is proportional to its load, but limited by its idle vCPUs.
+local function weight(vm)
+    local used = vm.state == "running" and vm.cpu.used
+    if not used or not vm.vcpus then return used or 0 end
+    return math.max(math.min(used + IDLE_SHARE * vm.vcpus, vm.vcpus - used), 0)
+end
+
+local weights = {} -- the sum for each host, by name
+local function host_weight(host)
+    weights[host.name] = weights[host.name] or host.vms:sum(weight)
+    return weights[host.name]
+end
+
+local function is_saturated(host) return (host.cpu.util or 0) >= 98 end
+
+-- The demand of a saturated host's VMs, as a multiple of the CPU time that they get.
+local function wanting(host)
+    if not is_saturated(host) then return 1 end
+    return 100 / (100 - math.min(host.cpu.psi or 0, 50))
+end
+
+-- Returns functions that give the highest demand of a VM and of a host within the time, in cores.
+local function forecast(c, time)
+    local hosts = up(c)
+    local more = rise(c, hosts:sum(function(h) return h.cpu.used or 0 end), time)
+    local share = more > 0 and more / math.max(hosts:sum(host_weight), 1) or 0
+    local function of_host(host)
+        if host.state == "standby" then return 0 end
+        return host.cpu.util and host.cpu.used * wanting(host) + (share > 0 and share * host_weight(host) or 0)
+    end
+    return {
+        rises = more > 0,
+        vm = function(vm) return vm.cpu.used and vm.cpu.used * wanting(vm.host) + (share > 0 and share * weight(vm) or 0) end,
+        host = of_host,
+        room = function(host, percent)
+            local load = host.cpu.cores and of_host(host)
+            return load and host.cpu.cores * percent / 100 - load
+        end,
+    }
+end
+
+-- ---- the phases: each function returns the reason if its phase applies
+
+local strained, ahead -- the hosts to relieve, and the forecast for look_ahead
+
+-- Is it too late to pack? The load rises soon, or is in the upper half of a week that has days and nights.
 local function soon_day(c)
     if growth(c, c.params.last_start) > RISES then return true end
     local least, most = c:usual_range()
@@ -97,87 +155,154 @@ local function soon_day(c)
     return now and least < NIGHT * most and now > (least + most) / 2
 end
 
--- Later in the day, hosts in standby may be the work of `consolidation`, and waking them would undo it.
-local function just_ended(c)
-    local now, hour, minute = c:date(c.params.zone), c.params.to:match("(%d+):(%d+)")
-    return (now.hour * 60 + now.minute - hour * 60 - minute) % 1440 <= CATCH_UP
+-- With wake_all: does the load start to rise beyond the capacity of the hosts that are awake?
+local function day_comes(c)
+    if growth(c, c.params.wake_before) <= GROWS then return false end
+    local used, cores = up(c):sum("cpu.used"), up(c):sum("cpu.cores")
+    return used and cores and used * growth(c, c.params.look_ahead) > cores * relieved(c.params) / 100
 end
 
--- "morning": everything wakes and spreads; "strain": some hosts wake, if any sleep, and load spreads; "night": packing; nil and why not.
+-- Later in the day, hosts in standby may be the work of `consolidation`, and waking them would undo it.
+local function morning(c, sleeping)
+    local p, window = c.params, c.window
+    if not p.wake_all or not window.open and (window.ended_ago or DAY) > CATCH_UP then return nil end
+    local ends = not window.open or ends_within(c, p.wake_before)
+    if not ends and not day_comes(c) then return nil end
+    if #sleeping > 0 then
+        return string.format(ends and "%d hosts are wanted by day" or "%d hosts are wanted: the day's load usually comes now",
+                             #sleeping)
+    end
+    local uneven = window.open and up(c):deviation("cpu.util")
+    return uneven and uneven > p.spread and string.format("CPU use differs by %.0f %% before the day", uneven)
+end
+
+-- A short burst is not worth a migration, unless it nearly saturates the host.
+local function is_overloaded(p, host)
+    local util = host.cpu.util or 0
+    if util <= p.wake_above then return false end
+    return util > (p.wake_above + 100) / 2 or (host:history("cpu.util"):avg("5m") or util) > p.wake_above
+end
+
+local function moved_within(c, vm, time) return vm.last_move ~= nil and c.now - vm.last_move < time end
+
+-- Outside the window, an overload in a cluster that was not packed is left to other policies.
+local function strain(c, sleeping)
+    local p, soon = c.params, forecast(c, c.params.wake_before)
+    strained = up(c):where(function(h)
+        return is_overloaded(p, h) or soon.rises and (soon.room(h, p.wake_above) or 0) < 0
+    end)
+    if #strained == 0 then return nil end
+    if #sleeping == 0 and not c.window.open and not c.vms:any(function(vm) return moved_within(c, vm, DAY) end) then
+        return nil
+    end
+    local now = strained:any(function(h) return is_overloaded(p, h) end)
+    return string.format("%s %sabove %d %% CPU%s%s", strained:names(), now and "" or "will be ", p.wake_above,
+                         (soon.rises or c.window.open and soon_day(c)) and " as the day's load comes" or "", #sleeping > 0 and " while others sleep" or "")
+end
+
+-- Could a migration help a strained host? If none can, the strain must not keep the other hosts from being packed.
+local function can_relieve(c, sleeping)
+    local function room(host) return ahead.room(host, relieved(c.params)) or 0 end
+    local most = math.max(up(c):max(room) or 0, sleeping:max(room) or 0)
+    local function can_leave(vm)
+        local load = vm.state == "running" and ahead.vm(vm)
+        if not load or load > most or load < vm.host.cpu.cores / 1000 then return false end
+        if moved_within(c, vm, COOLDOWN) then return true end -- a relief overrides the cooldown
+        -- Without a reserve, only a host in standby may have enough memory.
+        return vm.movable and (c.params.n_plus == 0 or #vm:destinations{ n_plus = false } > 0)
+    end
+    return strained:any(function(h) return h.vms:any(can_leave) end)
+end
+
+-- Returns the reason to pack, or nil and the reason not to.
+local function night(c)
+    local p = c.params
+    if not c.window.open then return nil, "outside its window" end
+    if ends_within(c, math.max(p.last_start, p.wake_all and p.wake_before or 0)) then return nil, "the window ends soon" end
+    if p.wake_all and day_comes(c) then return nil, "the day's load usually comes now" end
+    if soon_day(c) then return nil, "the day's load usually comes soon" end
+    local used = up(c):where(function(h) return #h.vms > 0 end)
+    local idle = up(c):where(function(h) return #h.vms == 0 and h.power.can_wake and not stays_awake(h) end)
+    if #idle == 0 and used:all(stays_awake) then
+        return nil, "no host can be spared: each is a voter, must stay awake, or cannot be woken"
+    end
+    if #used <= 1 + p.n_plus and #idle == 0 then return nil, "no host can be spared" end
+    return string.format("night: %d hosts in use, %d empty", #used, #idle)
+end
+
+-- Returns the phase ("morning", "strain", "night", "reserve" or nil) and the reason.
+-- The planner restores the reserve in every phase, so "reserve" is needed only if no other phase applies.
 local function look(c)
     local sleeping = asleep(c)
-    local ends = not c.window.open or ends_within(c, c.params.wake_before)
-    local morning = ends or day_comes(c)
-    if #sleeping > 0 and morning and (c.window.open or just_ended(c)) then
-        return "morning", string.format(ends and "%d hosts are wanted by day"
-                                        or "%d hosts are wanted: the day's load usually comes now", #sleeping)
+    local to_wake = morning(c, sleeping)
+    if to_wake then return "morning", to_wake end
+    local to_relieve, to_pack, why_not = strain(c, sleeping), night(c)
+    if to_relieve or to_pack then ahead = forecast(c, math.max(c.params.look_ahead, c.params.wake_before)) end
+    if to_relieve and (not to_pack or can_relieve(c, sleeping)) then return "strain", to_relieve end
+    if to_pack then return "night", to_pack end
+    if #sleeping > 0 and not c:survives(c.params.n_plus) then
+        return "reserve", string.format("the N+%d reserve is lost while hosts sleep", c.params.n_plus)
     end
-    if #sleeping > 0 and #strained(c) > 0 then
-        return "strain", string.format("%s above %d %% CPU while others sleep", strained(c):names(),
-                                       c.params.wake_above)
-    end
-    if not c.window.open then -- the morning's spreading did not know the day's load
-        local filled = strained(c):where(function(h) return h.vms:any(function(vm) return c.now - (vm.last_move or 0) < DAY end) end)
-        if #filled == 0 then return nil, "outside its window" end
-        return "strain", string.format("%s above %d %% CPU after the night's moves", filled:names(), c.params.wake_above)
-    end
-    if morning then
-        local uneven = up(c):deviation("cpu.util")
-        if uneven and uneven > c.params.spread then
-            return "morning", string.format("CPU use differs by %.0f %% before the day", uneven)
-        end
-        return nil, ends and "the window ends soon" or "the day's load usually comes now"
-    end
-    if ends_within(c, c.params.last_start) then return nil, "the window ends soon" end
-    if not soon_day(c) then return "night" end
-    if #strained(c) > 0 then -- what was even enough at the night's load need not be at the day's
-        return "strain", string.format("%s above %d %% CPU as the day's load comes", strained(c):names(), c.params.wake_above)
-    end
-    return nil, "the day's load usually comes soon"
+    return nil, why_not
 end
 
-local phase, more -- what the trigger found; packed hosts must carry `more` times the present load
+-- ---- the hooks
 
-local function stays_awake(host)
-    return host.voter or host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
-end
+local phase
 
 function P.trigger(c)
     local why
     phase, why = look(c)
-    more = phase == "night" and growth(c, c.params.look_ahead) or 1
-    if phase ~= "night" then return phase ~= nil, why end
-    local used = up(c):where(function(h) return #h.vms > 0 end)
-    local idle = up(c):where(function(h) return #h.vms == 0 and h.power.can_wake and not stays_awake(h) end)
-    if #idle == 0 and used:all(stays_awake) then
-        return false, "no host can be spared: each is a voter, must stay awake, or cannot be woken"
-    end
-    if #used <= 1 + c.params.n_plus and #idle == 0 then return false, "no host can be spared" end
-    return true, string.format("night: %d hosts in use, %d empty", #used, #idle)
+    return phase ~= nil, why
 end
 
-function P.sources(c) return up(c) end
+function P.sources(c) return phase == "strain" and strained or up(c) end
 
-function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end
+-- The rule with a weight below 1 gives way if keeping it would cost a host.
+function P.rules(c)
+    return { { type = "anti-affinity", tag = c.params.replica_tag },
+             { type = "anti-affinity", tag = c.params.replica_tag, scope = "domain", weight = 0.5 } }
+end
 
--- What a VM took at its busiest of late, where that is known: packed hosts have less to spare.
-local function busiest(vm)
-    local used = vm.cpu.used
-    return used and math.max(used, vm:history("cpu.used"):p(95, "15m") or 0)
+-- Packed hosts have little to spare. A VM therefore counts with its recent peak, and a host keeps enough room to repeat
+-- its peak of the last hour without a relief.
+local function packing_limit(p)
+    return {
+        unit = "cores",
+        load = function(vm)
+            local used = vm.cpu.used
+            return used and ahead.vm(vm) + math.max((vm:history("cpu.used"):p(95, "15m") or 0) - used, 0)
+        end,
+        room = function(host)
+            local room, peak = ahead.room(host, p.cpu_target), host:history("cpu.util"):max("1h")
+            return room and peak and math.min(room, (p.wake_above - peak) * host.cpu.cores / 100) or room
+        end,
+    }
+end
+
+-- A saturated host cannot wait minutes for another to wake, so its relief may fill the running hosts further.
+local function relief(p)
+    local level = strained:any(is_saturated) and p.wake_above - 1 or relieved(p)
+    return {
+        unit = "cores",
+        load = function(vm) -- a nearly idle VM is not worth a move
+            local load = ahead.vm(vm)
+            return load and (load < (vm.host.cpu.cores or 0) / 1000 and 0 or load)
+        end,
+        room = function(host)
+            local room = ahead.room(host, level)
+            return room and math.max(room, 0)
+        end,
+        relief = function(host) return -ahead.room(host, level) end,
+    }
 end
 
 function P.objective(c)
-    local p, growing = c.params, more or 1
+    local p = c.params
     local function warmest(host) return math.min(p.temperature, (host.temp.cpu_max or math.huge) - p.temperature_margin) end
-    local cpu = phase ~= "night" and { of = "cpu", max = p.cpu_target } or {
-        unit = "cores",
-        load = function(vm) return vm.cpu.used and busiest(vm) * growing end,
-        room = function(host) return host.cpu.util and host.cpu.cores * p.cpu_target / 100 - host.cpu.used * growing end,
-    }
-    cpu.code, cpu.advice = "CPU_TARGET", "raise the parameter cpu_target"
     local o = {
-        n_plus = p.n_plus, deadline = phase ~= "strain" and c.window.ends_in or 0,
-        limits = { cpu, { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
+        n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN,
+        limits = { { of = "mem", max = p.memory_target, code = "MEMORY_TARGET", optional = true,
                      advice = "raise the parameter memory_target" },
                    { of = "temp", max = warmest, code = "NO_HEADROOM", optional = true,
                      advice = "change the parameters temperature and temperature_margin" } },
@@ -187,32 +312,42 @@ function P.objective(c)
                 and reject("RECOVERING", "%s was too hot in the last 10 minutes", host.name)
         end,
     }
+    if phase == "strain" then
+        o.goal, o.resource = "relieve", relief(p)
+        o.urgent = strained:where(function(h) return is_overloaded(p, h) end)
+        table.remove(o.limits, 1) -- memory_target is for packing: a full host is better than one more that is awake
+        o.host_tier = function(host) return host.cpu.util end
+        return o
+    end
+    local cpu = phase == "night" and packing_limit(p) or { of = "cpu", max = p.cpu_target }
+    cpu.code, cpu.advice = "CPU_TARGET", "raise the parameter cpu_target"
+    table.insert(o.limits, 1, cpu)
+    o.deadline = c.window.ends_in
     if phase == "night" then
-        o.max_moves, o.safety, o.awake, o.no_return = p.max_moves, p.cpu_target, c.hosts:where(stays_awake), duration("6h")
+        o.safety, o.awake = p.cpu_target, c.hosts:where(stays_awake)
+    elseif phase == "morning" then
+        o.goal, o.wake, o.max_moves, o.no_return = "balance", asleep(c), nil, nil
     else
-        local sleeping = asleep(c)
-        o.goal = "balance"
-        if phase == "strain" then -- only load above the target is worth a move
-            o.no_return, o.max_moves, o.weights = duration("6h"), p.max_moves, { move = 500, move_gib = 20 }
-            o.host_cost = { cpu = function(percent) return 100 * math.max(percent - p.cpu_target, 0) ^ 2 end }
-        end
-        o.wake = phase == "morning" and sleeping or sleeping:take(math.max(#strained(c), #sleeping // 4, 1))
+        o.goal, o.deadline = "secure", nil
     end
     return o
 end
 
 -- ---- is it worth the energy?
 
--- Seconds until the hosts that go to sleep now are wanted again; nil where that is not known.
-local function sleeps_for(c)
-    local now, wanted = c:usual(), c.window.ends_in
-    for time = 0, now and (wanted or 12 * 3600) or -1, SLOT // 2 do
-        if (c:usual(time) or 0) > RISES * now then
-            wanted = time
-            break
+-- Seconds until the hosts that the plan puts into standby are woken again.
+local function sleeps_for(c, plan)
+    local p, hosts = c.params, up(c)
+    local used = hosts:sum(function(h) return h.cpu.used or 0 end)
+    local cores = (hosts:sum("cpu.cores") or 0) - (plan.standby:sum("cpu.cores") or 0)
+    local now, longest = c:usual(), p.wake_all and c.window.ends_in or HORIZON
+    for time = 0, now and math.min(longest, HORIZON) or -1, SLOT // 2 do
+        local more = (c:usual(time) or 0) - now
+        if more > (RISES - 1) * now and (p.wake_all or used + more > cores * p.wake_above / 100) then
+            return time - p.wake_before
         end
     end
-    return wanted and wanted - c.params.wake_before
+    return longest - p.wake_before
 end
 
 -- What a move takes: 0.512 J for each MB carried and 20 J (Liu et al., HPDC 2011).
@@ -237,8 +372,7 @@ end
 -- elsewhere, and what moving, falling asleep and waking take (each transition what the host draws idle, for as long as it
 -- takes to wake); nil where not known.
 local function saves(c, plan)
-    local time, sum = sleeps_for(c), -joules_of(plan)
-    if not time then return nil end
+    local time, sum = sleeps_for(c, plan), -joules_of(plan)
     sum = sum - watts_more(plan) * math.max(time, 0)
     for _, host in ipairs(plan.standby) do
         local watts, wake = host.power.idle or host.power.watts, host.power.wake_seconds or 0
@@ -249,7 +383,7 @@ local function saves(c, plan)
 end
 
 function P.accept(c, plan)
-    if phase ~= "night" then return true end
+    if phase ~= "night" or #plan.wake > 0 then return true end
     if #plan.standby == 0 then
         if plan.hosts_freed >= c.params.least_freed then return true end
         return false, string.format("it would empty %d hosts", plan.hosts_freed)

@@ -102,22 +102,39 @@ test("the loss of any three of many hosts is thought of in time", function()
     expect.standby("h1")
 end)
 
-test("before the day they wake, and load is spread", function()
+local WAKE_ALL <const> = { wake_all = true }
+
+test("the end of the window wakes no host and moves no VM", function()
     sleeping("2026-11-22T05:00:00Z"):run()
+    expect.actions(0)
+    sleeping("2026-11-22T06:15:00Z"):run()
+    expect.actions(0)
+end)
+
+test("with wake_all they wake before the day, and load is spread", function()
+    sleeping("2026-11-22T05:00:00Z"):params(WAKE_ALL):run()
     expect.wake("h5")
     expect.wake("h6")
     expect.reason("wanted by day")
 end)
 
 test("and soon after it, if that was missed", function()
-    sleeping("2026-11-22T06:15:00Z"):run()
+    sleeping("2026-11-22T06:15:00Z"):params(WAKE_ALL):run()
     expect.wake("h5")
 end)
 
+-- h1 is at 94 % CPU, and each of the other running hosts has this load.
+local function busy(world, cores)
+    local hosts, vms = { h1 = { cpu = { used_cores = 15, overcommit = 4 } } }, {}
+    for _, vm in ipairs{ "vm1", "vm2", "vm9" } do vms[vm] = { vcpus = 8, cpu_used_cores = 5 } end
+    for i = 2, 4 do hosts["h" .. i] = { cpu = { used_cores = cores, overcommit = 4 } } end
+    return world:with{ hosts = hosts, vms = vms }
+end
+
 test("later in the day they wake only for load, since another policy may have put them in standby", function()
-    sleeping("2026-11-22T12:00:00Z"):run()
+    sleeping("2026-11-22T12:00:00Z"):params(WAKE_ALL):run()
     expect.sleeps("h5")
-    sleeping("2026-11-22T12:00:00Z"):with{ hosts = { h1 = { cpu = { used_cores = 15.5 } } } }:unchecked():run()
+    busy(sleeping("2026-11-22T12:00:00Z"), 12):unchecked():run()
     expect.wake("h5")
 end)
 
@@ -126,6 +143,39 @@ test("the window and its time zone are parameters", function()
     expect.reason("night: ")
     given("six-hosts"):at("2026-11-22T01:30:00Z"):params{ zone = "Asia/Tokyo" }:run()
     expect.reason("outside its window")
+end)
+
+test("several windows cover every night and the whole weekend", function()
+    local function at(time)
+        given("six-hosts"):at(time):params{ windows = "22:00-05:30; Saturday - Sunday 00:00-24:00" }:unchecked():run()
+    end
+    at("2026-11-22T12:00:00Z")
+    expect.reason("night: ")
+    at("2026-11-23T12:00:00Z")
+    expect.reason("outside its window")
+    at("2026-11-23T23:00:00Z")
+    expect.reason("night: ")
+end)
+
+test("a VM that cannot restart elsewhere does not keep the other hosts awake", function()
+    given("six-hosts"):with{ hosts = { h6 = { networks = { "uplink" } } }, vms = { vm11 = { networks = { "uplink" } } } }:run()
+    expect.stays("vm11")
+    expect.standby("h1")
+end)
+
+test("the hungry hosts are emptied although they have more VMs", function()
+    local snapshot = fleet(4, 2)
+    for i, host in ipairs(snapshot.hosts) do
+        local curve = {}
+        for k = 0, 10 do curve[k + 1] = (i == 4 and 400 or 100) + 10 * k end
+        host.power = { can_wake = true, standby_allowed = true, wake_seconds = 60, curve_watts = curve }
+        host.voter = i <= 2
+    end
+    snapshot.vms[5].host = "h4"
+    for _, vm in ipairs(snapshot.vms) do vm.memory_mib = snapshot.hosts[1].memory.total_mib * 0.28 // 1 | 0 end
+    given(snapshot):at("2026-11-22T01:30:00Z"):params{ n_plus = 0 }:run()
+    expect.standby("h4")
+    expect.awake("h3")
 end)
 
 test("voters are never emptied", function()
@@ -138,43 +188,83 @@ test("in the middle of the night they sleep on", function()
     expect.reason("night")
 end)
 
-test("load that rises wakes some", function()
-    sleeping("2026-11-22T02:00:00Z"):with{ hosts = { h1 = { cpu = { used_cores = 15.5 } } } }:run()
+test("load that rises wakes only the host that the plan uses", function()
+    busy(sleeping("2026-11-22T02:00:00Z"), 12):run()
     expect.wake("h5")
+    expect.sleeps("h6")
+    expect.moves(1)
     expect.reason("while others sleep")
 end)
 
+test("running hosts take the load before any host wakes, also from VMs in their cooldown", function()
+    local packed = { last_move = "2026-11-22T01:30:00Z" }
+    busy(sleeping("2026-11-22T02:00:00Z"), 3):with{ vms = { vm1 = packed, vm2 = packed, vm9 = packed } }:run()
+    expect.moves(1)
+    expect.actions(1)
+end)
+
+test("a short burst is not relieved", function()
+    busy(sleeping("2026-11-22T12:00:00Z"), 3):with{
+        hosts = { h1 = { cpu = { used_cores = 14 } } },
+        history = { every_s = 60, hosts = { h1 = { ["cpu.util"] = { 30, 30, 30, 30, 88 } } } },
+    }:unchecked():run()
+    expect.actions(0)
+end)
+
+test("a busy VM that no move can help wakes no host, and the others are still packed", function()
+    sleeping("2026-11-22T02:00:00Z"):with{
+        hosts = { h4 = { cpu = { used_cores = 15 } } },
+        vms = { vm7 = { vcpus = 16, cpu_used_cores = 15 }, vm8 = { host = "h3" }, vm12 = { host = "h2" } },
+    }:unchecked():run()
+    expect.sleeps("h5")
+    expect.reason("night: ")
+end)
+
 test("a host that people keep asleep is left alone", function()
-    sleeping("2026-11-22T05:00:00Z"):with{ hosts = { h5 = { tags = { standby = "keep" } } } }:unchecked():run()
+    sleeping("2026-11-22T05:00:00Z"):params(WAKE_ALL):with{ hosts = { h5 = { tags = { standby = "keep" } } } }:unchecked():run()
     expect.wake("h6")
     expect.sleeps("h5")
 end)
 
 -- A week whose load comes at four on weekdays and at ten on weekends; 2026-11-22 is a Sunday.
-local function week()
+local function week(by_day)
     local cores = {}
     for slot = 0, 7 * 48 - 1 do
         local hour, comes = slot % 48 / 2, slot >= 5 * 48 and 10 or 4
-        cores[slot + 1] = hour < comes and 4 or hour < 22 and 40 or 5
+        cores[slot + 1] = hour < comes and 4 or hour < 22 and (by_day or 40) or 5
     end
     return { history = { week = { every_s = 1800, used_cores = cores } } }
 end
 
 local function taught(at) return sleeping(at):with(week()) end
 
-test("before the load that usually comes they wake, though the window is open for long", function()
+test("a forecast that the running hosts can carry wakes no host", function()
     taught("2026-11-23T03:20:00Z"):run()
+    expect.sleeps("h5")
+end)
+
+test("the hosts that the forecast requires wake before the load comes, also outside the window", function()
+    local hosts, vms = {}, {}
+    for i = 1, 6 do hosts["h" .. i] = { cpu = { overcommit = 4 } } end
+    for i = 1, 12 do vms["vm" .. i] = { vcpus = 8 } end
+    sleeping("2026-11-23T03:20:00Z"):with(week(54)):with{ hosts = hosts, vms = vms }:params{ to = "02:00" }:run()
+    expect.wake("h5")
+    expect.reason("will be above 85 % CPU")
+end)
+
+test("with wake_all they wake before the load that usually comes, though the window is open for long", function()
+    taught("2026-11-23T03:20:00Z"):params(WAKE_ALL):run()
     expect.wake("h5")
     expect.reason("the day's load usually comes now")
 end)
 
 test("but not hours before", function()
-    taught("2026-11-23T02:00:00Z"):run()
+    taught("2026-11-23T02:00:00Z"):params(WAKE_ALL):run()
     expect.sleeps("h5")
 end)
 
 test("nor on a day on which it comes later", function()
-    taught("2026-11-22T03:20:00Z"):run()
+    taught("2026-11-22T03:20:00Z"):params(WAKE_ALL):run()
     expect.sleeps("h5")
     expect.reason("night")
 end)
@@ -212,7 +302,7 @@ test("a sleep that costs more than it saves is not worth it", function()
                                           curve_watts = { 100, 110, 120, 130, 140, 150, 160, 170, 180, 190, 200 } } }
         end
         return given("six-hosts"):at("2026-11-22T04:00:00Z"):with{ hosts = hosts }
-               :params{ last_start = 0, wake_before = "1h" }
+               :params{ last_start = 0, wake_before = "1h", wake_all = true }
     end
     short(1200):run()
     expect.no_moves()

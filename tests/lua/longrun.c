@@ -2,7 +2,7 @@
  *
  *   longrun balance FILE [DAYS [SEED]]   noisy load with a daily curve, at any hour
  *   longrun thermal FILE [SPOTS [SEED]]  hosts whose fans fail, one after the other
- *   longrun night FILE [NIGHTS [SEED]]   20 hosts, 200 VMs that do little at night
+ *   longrun night FILE [NIGHTS [SEED]]   20 hosts, 200 VMs that do little at night; wake_all
  *   longrun week FILE [NIGHTS [SEED]]    the same, and the day begins earlier on weekdays than the
  *                                        window ends: what a week without moves has taught
  *
@@ -145,6 +145,7 @@ struct life {
     const char *file;
     char *policy; /* owned */
     size_t policy_len;
+    const char *params; /* JSON, or NULL */
     int errors;
     char last_error[256];
 };
@@ -158,7 +159,8 @@ static int decide(struct life *life, struct replay *r, struct err *err)
                                  .limits = {.lua_ms = 20000}, /* the machine may be busy */
                                  .policy = life->policy,
                                  .policy_len = life->policy_len,
-                                 .policy_name = life->file};
+                                 .policy_name = life->file,
+                                 .params = life->params};
     int rc = replay_snapshot(r, &snapshot, &req.snapshot_len, err);
     if (rc < 0)
         return rc;
@@ -431,15 +433,6 @@ static void night_add(const struct replay *r, msec at, bool week, struct nights 
     sum->unsafe += !survives(r);
 }
 
-/* Let the policy's window end later. */
-static void widen_window(struct life *life)
-{
-    static const char was[] = "default = \"05:30\"", is[] = "default = \"" WEEK_WINDOW "\"";
-    char *at = strstr(life->policy, was);
-    REQUIRE(at != NULL && sizeof was == sizeof is);
-    memcpy(at, is, sizeof is - 1);
-}
-
 static int night(struct life *life, int nights, bool week, struct err *err)
 {
     int learn = week ? 7 : 0; /* days */
@@ -447,8 +440,7 @@ static int night(struct life *life, int nights, bool week, struct err *err)
         trace_of(NIGHT_HOSTS, NIGHT_VMS_PER_HOST, (learn + nights) * (int)(DAY / STEP));
     _cleanup_(replay_freep) struct replay *r = NULL, *idle = NULL;
     struct nights with = {0}, without = {0};
-    if (week)
-        widen_window(life);
+    life->params = week ? "{\"wake_all\":true,\"to\":\"" WEEK_WINDOW "\"}" : "{\"wake_all\":true}";
     load_nightly(t, week);
     int rc = replay_new(t, &r, err);
     if (rc == 0)

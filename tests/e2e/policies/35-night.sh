@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # One evening to the next morning with night_consolidation as it is shipped, and nobody at the keyboard: it packs, puts hosts on
-# standby, wakes them and spreads before the day, under its standing order alone. Then a host's fan fails.
+# standby, and wakes those that the morning's load needs, under its standing order alone. Then a host's fan fails.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
@@ -50,6 +50,10 @@ drilled() {
     local plan
     while read -r plan; do plan_is "$plan" SUCCEEDED </dev/null || return 1; done <"$WORK/drills"
 }
+# shellcheck disable=SC2046
+check "the automation says why no host can sleep" prints "without a wake test" skein policy auto night_consolidation $(as admin)
+# shellcheck disable=SC2046
+check "and is ended again" skein policy manual night_consolidation $(as admin)
 check "drills are asked for, and approved" drill
 check "each host sleeps and wakes" wait_until 60 drilled
 check "an order for drains" order maintenance_drain --moves-per-hour 200 --classes drain
@@ -91,10 +95,15 @@ everybody_knows() {
         "$(world | jq -c '[.hosts[] | select(.power == "standby") | .name] | sort')" ]
 }
 check "which everybody knows" wait_until 30 everybody_knows
-until_time 2026-11-23T04:40:00Z
-check "they wake for the day, and guests spread" wait_until 120 last_look 'all(.hosts[]; .power == "on" and .running > 0)'
-morning=$(world | jq -r .at)
+until_time 2026-11-23T05:30:00Z
+check "the end of the window wakes no host" last_look '[.hosts[] | select(.power == "standby")] | length >= 5'
 kill "$watcher"
+
+# ---- the morning: 90 cores need four hosts
+for i in $(seq 0 23); do sim ctl load "vm$i" 3.75; done
+carried() { world | jq -e '.hosts | ([.[] | select(.running > 0)] | length >= 4) and all(.used_cores / .cores <= 0.85)'; }
+check "hosts wake for the load, and take guests" wait_until 120 carried
+check "the others sleep on" eval 'world | jq -e "[.hosts[] | select(.power == \"standby\")] | length >= 4"'
 
 # What all hosts together slept, in percent of the window's hours, from 22:00 to 05:30.
 saved() {
@@ -103,11 +112,9 @@ saved() {
         100 * add / (27000 * $n) | round' "$WORK/night"
 }
 enough() { [ "$(saved)" -ge 40 ]; }
-in_time() { [[ $morning < 2026-11-23T05:30 ]]; }
 none_overloaded() { jq -se 'length > 20 and all(.[].hosts[]; .used < 0.95)' "$WORK/night"; }
 note "$(saved) % of the window's host hours were saved"
 check "at least 40 % of the window's host hours are saved" enough
-check "the day finds them awake: it is ${morning:11:5}" in_time
 check "no host was overloaded" none_overloaded
 check "nobody was taken for dead" lacks "member hv[0-9]* is dead" "$SIM_FOLDER"/clusters/*/hosts/*/agent.log
 
@@ -120,7 +127,7 @@ check "$hot, whose fan fails, is relieved" wait_until 60 relieved
 check "nothing is doubled or lost" all_guests_well
 
 # in the audits of those that planned
-for host in $(hosts_named); do sim skein "$host" audit list --limit 1000 -o json | jq -r '.entries[].record | "\(.event) \(.plan // "")"'; done >"$WORK/events"
+for host in "${voters[@]}"; do sim skein "$host" audit list --limit 1000 -o json | jq -r '.entries[].record | "\(.event) \(.plan // "")"'; done >"$WORK/events"
 check "the orders approved" grep -q '^plan\.approved_by_order' "$WORK/events"
 by_people() { [ "$(grep -c '^plan\.approved ' <(sort -u "$WORK/events"))" = "${#sleepers[@]}" ]; }
 check "people approved the drills alone" by_people
