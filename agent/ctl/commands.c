@@ -96,7 +96,7 @@ static const struct command commands[] = {
     {"setup", "Install and configure Skein on hosts", cmd_setup},
     {"context", "List or switch the clusters that this client uses", cmd_context},
     {"user", "Add, remove, renew or list users", cmd_user},
-    {"host", "Remove a host from the cluster", cmd_host},
+    {"host", "Wake a host, put it into standby, or remove it", cmd_host},
     {"init", "Create the root CAs and first admin of a new cluster", cmd_init},
     {"token", "Manage the tokens with which hosts join", cmd_token},
     {"join", "Join this host to a cluster with a token", cmd_join},

@@ -181,6 +181,7 @@ void node_conf_shared(struct node_conf *conf, const struct config *config)
     conf->limit_outflow = (unsigned)config->limits_outflow_per_host;
     conf->limit_per_hour = (unsigned)config->limits_moves_per_hour;
     conf->limit_gain = lround(config->limits_min_gain * 1000);
+    conf->limit_min_up_s = (unsigned)config->limits_min_up_s;
     conf->evaluate_every = (msec)config->policies_evaluate_interval_s * 1000;
     conf->policy_agreement = (unsigned)config->policies_agreement;
     conf->policy_hold = (msec)config->policies_hold_s * 1000;

@@ -7,6 +7,7 @@
 #include "planner/core/constraints/survive.h"
 #include "planner/core/place_priv.h"
 #include "planner/core/solve.h"
+#include "planner/core/wake.h"
 #include "proto/canon.h"
 
 /* Hosts that backtracking may examine, in addition to one pass for each VM. */
@@ -513,6 +514,57 @@ static void search(struct place_job *job, const struct place_policies *policies,
     json_object_set_new(answer, "n_plus", json_integer(MAX(q.n_plus, (int64_t)0)));
 }
 
+/* ---- hosts in standby ---- */
+
+struct waking {
+    struct place_job *job;
+    const struct place_policies *policies;
+    int home; /* of a shut-off VM, if that host is in standby; else MODEL_NONE */
+    int host; /* of the first VM with the chosen hosts awake; or MODEL_NONE */
+};
+
+/* Returns 0 if all VMs fit with these hosts awake, and 1 otherwise. */
+static int64_t try_woken(void *ctx, const bool *wake, int64_t accepted _unused_)
+{
+    struct waking *w = ctx;
+    struct place_job *job = w->job;
+    for (int h = 0; h < job->base->n_hosts; h++)
+        job->model->hosts[h].state = wake[h] || h == w->home ? HOST_UP : job->base->hosts[h].state;
+    place_job_forget_lowering(job);
+    size_t n_warnings = json_array_size(job->warnings);
+    _cleanup_(search_done) struct search q = {0};
+    search_init(&q, job, w->policies);
+    require_n_plus(&q);
+    while (json_array_size(job->warnings) > n_warnings)
+        json_array_remove(job->warnings, n_warnings);
+    lift(&q.x);
+    q.first = rank(&q, q.x.vms[0], false);
+    if (!place_from(&q, 0))
+        return 1;
+    w->host = q.best_path[0];
+    return 0;
+}
+
+/* Adds "wake" to a refusal if the VMs fit after hosts have woken. The definition of a shut-off VM
+ * is on its host, so that host wakes in any case. */
+static void offer_wake(struct place_job *job, const struct place_policies *policies, json_t *answer)
+{
+    const struct model *m = job->base;
+    struct waking w = {job, policies, MODEL_NONE, MODEL_NONE};
+    _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
+    if (job->kind == PLACE_START && wake_can(m, m->vms[job->existing].host))
+        w.home = m->vms[job->existing].host;
+    if ((w.home == MODEL_NONE || try_woken(&w, wake, 0) > 0) &&
+        wake_choose(m, 1, try_woken, &w, wake) > 0)
+        return;
+    json_t *names = json_array();
+    for (int h = 0; h < m->n_hosts; h++)
+        if (wake[h] || h == w.home)
+            json_array_append_new(names, json_string(m->hosts[h].name));
+    json_object_set_new(answer, "wake",
+                        json_pack("{s:o, s:s}", "hosts", names, "host", m->hosts[w.host].name));
+}
+
 json_t *place_run(struct place_job *job, const struct place_policies *policies)
 {
     static const char *const kinds[] = {[PLACE_NEW] = "new",
@@ -536,5 +588,7 @@ json_t *place_run(struct place_job *job, const struct place_policies *policies)
     json_array_extend(job->warnings, json_object_get(policies->terms, "warnings"));
     place_terms_add_rules(job, policies->terms);
     search(job, policies, answer);
+    if (json_is_null(json_object_get(answer, "host")))
+        offer_wake(job, policies, answer);
     return answer;
 }

@@ -89,7 +89,8 @@ struct place_policies {
 json_t *place_candidates(struct place_job *job, int *ret_vms);
 
 /* Returns the response of POST /v1/placements, a new reference. Its "host" is null if the VMs do
- * not fit. Call this function once for each job. */
+ * not fit. If they fit after hosts have woken, "wake" is {"hosts": [the hosts to wake], "host": the
+ * first VM's host then}. Call this function once for each job. */
 json_t *place_run(struct place_job *job, const struct place_policies *policies);
 
 #endif

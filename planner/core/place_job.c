@@ -446,7 +446,7 @@ struct lower *place_job_lower(struct place_job *job)
     return w->l;
 }
 
-static void free_lowering(struct place_job *job)
+void place_job_forget_lowering(struct place_job *job)
 {
     if (job->lowering == NULL)
         return;
@@ -457,7 +457,7 @@ static void free_lowering(struct place_job *job)
 
 void place_job_done(struct place_job *job)
 {
-    free_lowering(job);
+    place_job_forget_lowering(job);
     model_free(job->model);
     free(job->reserved_host);
     free(job->previous_host);

@@ -40,6 +40,14 @@ bool wake_can(const struct model *m, int host)
     return can_be_woken(m, &m->hosts[host]) && !has_standby_tag(&m->hosts[host], "keep");
 }
 
+bool wake_is_possible(const struct model *m)
+{
+    for (int h = 0; h < m->n_hosts; h++)
+        if (wake_can(m, h))
+            return true;
+    return false;
+}
+
 static milli idle_watts(const struct model_host *h)
 {
     milli watts = host_watts_at(h, 0);
@@ -147,6 +155,16 @@ int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial,
 
 /* ---- plans ---- */
 
+struct planner_action wake_action(const struct model *m, int host)
+{
+    return (struct planner_action){.type = PLAN_WAKE,
+                                   .vm = MODEL_NONE,
+                                   .from = MODEL_NONE,
+                                   .to = host,
+                                   .estimate.ms =
+                                       sat_mul(known_or_zero(m->hosts[host].wake_seconds), 1000)};
+}
+
 /* The model after r's migrations, with these hosts up. r may be NULL. */
 static struct model *with_woken(const struct model *m, const struct planner_result *r,
                                 const bool *wake)
@@ -176,8 +194,7 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
                     int host, struct planner_action *a)
 {
     if (h->needed_for != NULL && asked)
-        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s",
-                 strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for, h->name);
+        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s", wake_job_name(h), h->name);
     else if (asked)
         snprintf(a->reason, sizeof a->reason, "%s is wanted awake", h->name);
     else if (receives(r, host))
@@ -198,9 +215,7 @@ static void add_wakes(const struct model *m, const bool *wake, bool asked, struc
         if (!wake[h] || !can_be_woken(m, &m->hosts[h]))
             continue;
         struct planner_action *a = &all[n++];
-        *a = (struct planner_action){
-            .type = PLAN_WAKE, .vm = MODEL_NONE, .from = MODEL_NONE, .to = h};
-        a->estimate.ms = sat_mul(known_or_zero(m->hosts[h].wake_seconds), 1000);
+        *a = wake_action(m, h);
         longest = MAX(longest, a->estimate.ms);
         say_why(&m->hosts[h], asked, r, h, a);
     }
@@ -308,10 +323,9 @@ static void wake_for_reserve(struct waking *w)
 int wake_as_needed(const struct planner_problem *p, struct planner_result **r, struct err *err)
 {
     const struct model *m = p->model;
-    _cleanup_(freep) int *order = xcalloc((size_t)m->n_hosts + 1, sizeof *order);
     _cleanup_(freep) bool *woken = xcalloc((size_t)m->n_hosts + 1, sizeof *woken);
     struct waking w = {p, r, woken, err, 0};
-    if (wake_order(m, order) == 0)
+    if (!wake_is_possible(m))
         return 0;
     wake_choose(m, plan_shortfall(p, *r), try_plan, &w, woken);
     for (int h = 0; h < m->n_hosts && (*r)->n_plus <= 0; h++)
@@ -337,6 +351,11 @@ int wake_first(const struct planner_problem *p, struct planner_result **r, struc
 }
 
 /* ---- which hosts stay up ---- */
+
+const char *wake_job_name(const struct model_host *h)
+{
+    return strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for;
+}
 
 bool wake_keeps_up(const struct model *m, int host, msec now)
 {

@@ -13,6 +13,7 @@
 
 /* Is the host in standby, and may a job that needs capacity wake it? */
 bool wake_can(const struct model *m, int host);
+bool wake_is_possible(const struct model *m); /* for any host */
 
 /* Lists those hosts in ret ([n_hosts]), the lowest idle power first. Returns their number. */
 int wake_order(const struct model *m, int *ret);
@@ -28,6 +29,9 @@ int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial,
 
 /* ---- plans ---- */
 
+/* The action that wakes the host in the first step, without a reason. */
+struct planner_action wake_action(const struct model *m, int host);
+
 /* Replaces *r by a plan that first wakes hosts, if that places more VMs or restores N+k. */
 int wake_as_needed(const struct planner_problem *p, struct planner_result **r, struct err *err);
 
@@ -35,6 +39,9 @@ int wake_as_needed(const struct planner_problem *p, struct planner_result **r, s
 int wake_first(const struct planner_problem *p, struct planner_result **r, struct err *err);
 
 /* ---- which hosts stay up ---- */
+
+/* h->needed_for, which is not NULL, for a message. */
+const char *wake_job_name(const struct model_host *h);
 
 /* Has the host woken recently, does a job need it, or does its tag forbid standby? */
 bool wake_keeps_up(const struct model *m, int host, msec now);

@@ -30,6 +30,8 @@ static const struct {
     {"order", "'name':'sample', 'policy':'sample', 'policy_digest':'$SOURCE', 'moves_per_hour':1"},
     {"order-remove", "'order':'" SAMPLE_HASH "'"},
     {"drill", "'host':'$HOST'"},
+    {"wake", "'host':'$HOST'"},
+    {"standby", "'host':'$HOST'"},
     {"site-drain", "'site':'a', 'to_site':'b', 'hosts':['far1'], 'to_hosts':['far2']"},
     {"cordon", "'hosts':['$HOST']"},
     {"uncordon", "'hosts':['$HOST']"},

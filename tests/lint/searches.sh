@@ -5,9 +5,10 @@ set -eu
 cd "$(dirname "$0")/../.."
 
 # The kinds of planning_run(), and the evaluation of a policy, which only the worker's tasks start.
-function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c'
+function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
+    planner/worker/evaluate/wake.c'
 # The searches themselves.
-searches='planner/core/planner.c planner/core/power.c planner/core/place.c planner/core/site_waves.c'
+searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c'
 # Exception 1: a restart after a host failure must not depend on the worker.
 restarts='agent/core/fleet/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.

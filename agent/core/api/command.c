@@ -33,11 +33,18 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
 /* The command is what this path is for. */
 /* ---- checks that need a view of the whole fleet, which only the leader has ---- */
 
-static int check_drill(const struct api_context *c, const char *host, struct err *err)
+static int check_power(const struct api_context *c, enum gate_verb verb, const char *host,
+                       struct err *err)
 {
     const struct view_host *h = view_find(c->view, host);
     if (h == NULL && state_power(c->state, host) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
+    if (verb != GATE_DRILL &&
+        view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS, "this command",
+                             "wake the host with skein drill", err) < 0)
+        return -(int)err->code;
+    if (verb == GATE_WAKE)
+        return 0;
     if (step_votes(c->step->conf, host))
         return err_set(err, ERR_CONFLICT, "%s is a voter, and voters cannot enter standby", host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
@@ -171,8 +178,8 @@ static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
     const struct view_host *from;
-    if (vote->verb == GATE_DRILL)
-        return check_drill(c, vote->to, err);
+    if (gate_asks_for_power(vote->verb))
+        return check_power(c, vote->verb, vote->to, err);
     if (vote->verb == GATE_ORDER)
         return check_standing(c, &vote->order, err);
     if (vote->verb == GATE_APPROVE)

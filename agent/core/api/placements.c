@@ -10,9 +10,11 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"
 #include "agent/core/fleet/defined_twice.h"
+#include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement_model.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/place.h"
+#include "planner/core/wake.h"
 #include "proto/canon.h"
 
 #define QUEUE_MAX 256
@@ -221,6 +223,9 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         seconds = 0;
         json_object_set_new(answer, "plan", json_string(plan));
     }
+    json_t *wake = json_object_get(answer, "wake");
+    if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
+        leader_wake_for_placement(c->duty, c->step, c->state, wake);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {
         reserve(c, job, w->request, n, answer);
@@ -378,7 +383,9 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
     bool consults =
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
-    if (consults && !shortlist_begin(&w->shortlist, job)) {
+    /* The policies must also judge the hosts in standby, which are never on a shortlist. */
+    if (consults && (!shortlist_begin(&w->shortlist, job) ||
+                     (json_array_size(w->shortlist.hosts) == 0 && wake_is_possible(job->base)))) {
         place_job_done(job);
         w->needs_cluster = true;
     } else if (!consults || json_array_size(w->shortlist.hosts) == 0) {

@@ -94,6 +94,7 @@ struct node_conf {
     unsigned limit_total, limit_inflow, limit_outflow; /* migrations at once: fleet, host in, out */
     unsigned limit_per_hour; /* moves that nobody waits for; 0: by how many VMs run */
     milli limit_gain;        /* what they must save for what they cost */
+    unsigned limit_min_up_s; /* a woken host stays up this long */
     uint32_t limit_mib_s;    /* of all migrations that leave this host together; 0: none */
     msec observe_every, summary_every, detail_every, evaluate_every;
     /* What a policy wants becomes a plan only when it was wanted in so many evaluations in a row,

@@ -37,6 +37,7 @@ struct reservations {
     uint32_t serial;
     json_t *planned; /* see reservations_set_planned(); may be NULL */
     uint64_t planned_version;
+    json_t *wanted_hosts; /* {host: until}; may be NULL */
 };
 
 struct reservations *reservations_new(void)
@@ -75,7 +76,20 @@ void reservations_free(struct reservations *r)
     free(r->items);
     free(r->ended);
     json_decref(r->planned);
+    json_decref(r->wanted_hosts);
     free(r);
+}
+
+void reservations_want_host(struct reservations *r, const char *host, msec until)
+{
+    if (r->wanted_hosts == NULL)
+        r->wanted_hosts = json_object();
+    json_object_set_new(r->wanted_hosts, host, json_integer(until));
+}
+
+bool reservations_wants_host(const struct reservations *r, const char *host, msec now)
+{
+    return now < json_integer_value(json_object_get(r->wanted_hosts, host));
 }
 
 static bool is_current(const struct reservation *x, msec now)

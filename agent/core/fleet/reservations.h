@@ -77,6 +77,11 @@ json_t *reservations_describe(struct reservations *r, const struct view *view, s
 int reservations_release(struct reservations *r, const struct view *view, struct moment now,
                          const char *name, json_t **ret, struct err *err);
 
+/* A refused placement needs this host awake until that time. This is not replicated, because the
+ * client repeats its request. */
+void reservations_want_host(struct reservations *r, const char *host, msec until);
+bool reservations_wants_host(const struct reservations *r, const char *host, msec now);
+
 /* ---- replication ---- */
 
 /* In a new term, replaces the reservations with the stored ones. Within a term, regularly finds the

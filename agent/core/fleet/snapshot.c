@@ -454,6 +454,9 @@ static json_t *limits_part(const struct node_conf *conf)
                           (int)conf->limit_outflow, "n_plus", 0);
     put_number(o, "moves_per_hour", conf->limit_per_hour > 0, conf->limit_per_hour);
     put_milli(o, "min_gain", conf->limit_gain > 0, conf->limit_gain);
+    put_number(o, "min_up_seconds",
+               conf->limit_min_up_s > 0 && conf->limit_min_up_s != MODEL_MIN_UP_SECONDS,
+               conf->limit_min_up_s);
     return o;
 }
 

@@ -4,6 +4,7 @@
 
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 
@@ -116,6 +117,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
     leader_put_planned(view, state, purpose, doc);
+    leader_put_power(d, s, state, doc);
     if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
@@ -406,7 +408,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         struct question **shared)
 {
     take_version(d, s, e, state);
-    bool drains = anything_drains(state);
+    bool drains = anything_drains(state) || leader_roll_needs_wake(s, view, state);
     e->resting = (e->implicit && !drains) || leader_drain_policy_is_idle(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
     if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */

@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 #include "planner/core/model/shipped.h"
 
 struct reservations *leader_reservations(const struct leader *d)
@@ -105,6 +106,7 @@ static json_t *adapt(json_t *snapshot, const struct leader *d, const struct step
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
+    leader_put_power(d, s, state, snapshot);
     return snapshot;
 }
 

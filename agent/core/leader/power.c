@@ -3,8 +3,8 @@
  * since, is all there is to see. */
 #include <stdio.h>
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
 #define FAILED SKEIN__ACTION_STATE__ACTION_FAILED
@@ -60,13 +60,6 @@ const char *leader_waker(const struct drive *v)
     return NULL;
 }
 
-static bool sleeps(const struct drive *v)
-{
-    const struct view_host *h = view_find(v->view, v->i->move->to);
-    const struct view_host unseen = {.name = v->i->move->to};
-    return snapshot_sleeps(h != NULL ? h : &unseen, v->state, v->s);
-}
-
 static bool is_awake(const struct drive *v)
 {
     const struct view_host *h = view_find(v->view, v->i->move->to);
@@ -79,7 +72,7 @@ bool leader_power_is_due(const struct drive *v, const char **ret_why)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
     *ret_why = standby ? "the host is already in standby" : "the host is already awake";
-    return standby ? !sleeps(v) : !is_awake(v);
+    return standby ? !leader_host_sleeps(v->s, v->view, v->state, v->i->move->to) : !is_awake(v);
 }
 
 int leader_power_agreement(const struct drive *v)

@@ -159,8 +159,9 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
     if (request->rolls_back != NULL)
         return rollback_request(state, request);
     if (request->drill)
-        return json_pack("{s:s, s:s, s:[s], s:o*}", "kind", "drill", "class", "drill", "hosts",
-                         request->to, "reason", reason_of("", request->vote));
+        return json_pack("{s:s, s:s, s:[s], s:o*}", "kind", "drill", "class",
+                         request->vote->verdict, "hosts", request->to, "reason",
+                         reason_of("", request->vote));
     json_t *moves = json_array();
     add_move(moves, request->uuid, request->to);
     json_t *doc = moves_request("user", moves, reason_of("", request->vote));

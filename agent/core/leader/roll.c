@@ -5,6 +5,7 @@
 
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
 
@@ -227,8 +228,7 @@ static bool is_ours(const struct rolling *v, Skein__RollHost *h)
 /* One that is gone before its turn is a reason for care, too. False: it is away. */
 static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
 {
-    const struct view_host *host = view_find(v->view, h->host);
-    bool there = is_there(v, host) || (host != NULL && snapshot_sleeps(host, v->state, v->s));
+    bool there = is_there(v, view_find(v->view, h->host));
     snprintf(w->message, sizeof w->message, "%s",
              there ? "" : "the host's agent or hypervisor is not responding");
     if (there || v->held.code != ERR_OK)
@@ -236,6 +236,17 @@ static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct rol
     else if (v->s->now.mono - w->began >= v->terms->away)
         stop(v, h, false, "became unreachable before its update", w->message);
     return there;
+}
+
+/* The drain policy wakes the host (leader/needed.h). Returns false, because the roll waits. */
+static bool tend_sleeping(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
+{
+    snprintf(w->message, sizeof w->message, "the host is in standby, and is being woken");
+    if (v->held.code != ERR_OK)
+        w->began = v->s->now.mono;
+    else if (v->s->now.mono - w->began >= v->terms->away)
+        stop(v, h, false, "did not wake from standby; try", SHELL("skein host wake %s", h->host));
+    return false;
 }
 
 /* ---- who is next ---- */
@@ -378,6 +389,8 @@ static bool tend_host(const struct rolling *v, size_t i)
         return h->stage != ROLL_STAGE(DONE) || tend_done(v, h, w);
     if (h->failed || !is_ours(v, h))
         return false;
+    if (h->stage <= ROLL_STAGE(WAITS) && leader_host_sleeps(v->s, v->view, v->state, h->host))
+        return tend_sleeping(v, h, w);
     if (h->stage == ROLL_STAGE(WAITS))
         return tend_waiting(v, h, w);
     if (h->stage == ROLL_STAGE(ASKED))

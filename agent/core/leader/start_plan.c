@@ -4,15 +4,18 @@
 #include <stdio.h>
 
 #include "agent/core/leader/placement.h"
+#include "agent/core/orders/start_request.h"
 #include "planner/core/place.h"
 #include "planner/core/plan/plan_doc.h"
+#include "planner/core/wake.h"
 #include "proto/base/shell.h"
+#include "proto/json_read.h"
 
 /* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
- * format, a new reference. */
+ * format, and the names of the hosts that must wake first or NULL, as new references. */
 static int check_host(const struct leader *d, const struct step *s, const struct view *view,
                       const char *snapshot, size_t len, const json_t *placement, const char *uuid,
-                      const char *host, json_t **ret, struct err *err)
+                      const char *host, json_t **ret, json_t **ret_wake, struct err *err)
 {
     _cleanup_json_ json_t *request =
         placement != NULL ? json_deep_copy(placement) : json_pack("{s:s}", "vm", uuid);
@@ -33,7 +36,8 @@ static int check_host(const struct leader *d, const struct step *s, const struct
     }
     _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){0});
     const json_t *why = json_array_get(json_object_get(answer, "rejected"), 0);
-    if (why != NULL)
+    *ret_wake = json_incref(json_at(answer, "wake.hosts"));
+    if (why != NULL && *ret_wake == NULL)
         return err_set(err, ERR_CAPACITY, "%s: %s", json_string_value(json_object_get(why, "code")),
                        json_string_value(json_object_get(why, "message")));
     *ret = json_incref(json_array_get(job.vms, 0));
@@ -54,9 +58,21 @@ static void add_shut_off(json_t *snapshot, json_t *vm, const char *host)
     json_array_append_new(json_object_get(snapshot, "vms"), copy);
 }
 
+static void add_wakes(const struct model *m, const json_t *names, const struct model_vm *vm,
+                      struct planner_action *ret)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        int host = model_find_host(m, json_string_value(json_array_get(names, i)));
+        ret[i] = wake_action(m, host);
+        snprintf(ret[i].reason, sizeof ret[i].reason,
+                 "%s is in standby, and the start of %s needs it", m->hosts[host].name,
+                 vm_label(vm));
+    }
+}
+
 static int make_body(const struct model *m, const Skein__RequestRecord *request,
-                     const struct evaluation *e, const json_t *command, struct evaluated *ret,
-                     struct err *err)
+                     const struct evaluation *e, const json_t *command, const json_t *wake,
+                     struct evaluated *ret, struct err *err)
 {
     int vm = model_find_vm(m, request->uuid), to = model_find_host(m, request->to);
     if (vm == MODEL_NONE || to == MODEL_NONE)
@@ -64,20 +80,28 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
                        request->to);
     const struct model_vm *v = &m->vms[vm];
     json_t *source = json_object_get(command, "source");
-    int n = v->host != to ? 2 : 1;
-    struct planner_action actions[2] = {
-        {.type = PLAN_MIGRATE, .vm = vm, .from = v->host, .to = to, .how.mode = MIGRATE_OFFLINE},
-        {.type = PLAN_START, .vm = vm, .from = to, .to = to, .step = n - 1}};
-    snprintf(actions[0].reason, sizeof actions[0].reason,
-             "the definition moves to the host on which the VM starts");
-    snprintf(actions[1].reason, sizeof actions[1].reason,
+    int n = (int)json_array_size(wake), steps = n > 0;
+    _cleanup_(freep) struct planner_action *actions = xcalloc((size_t)n + 2, sizeof *actions);
+    add_wakes(m, wake, v, actions);
+    if (v->host != to)
+        actions[n++] = (struct planner_action){
+            .type = PLAN_MIGRATE,
+            .vm = vm,
+            .from = v->host,
+            .to = to,
+            .step = steps++,
+            .how.mode = MIGRATE_OFFLINE,
+            .reason = "the definition moves to the host on which the VM starts"};
+    actions[n] = (struct planner_action){
+        .type = PLAN_START, .vm = vm, .from = to, .to = to, .step = steps++};
+    snprintf(actions[n].reason, sizeof actions[n].reason,
              "%s with %" PRId64 " vCPU%s and %" PRId64 " MiB",
              source != NULL ? "define and start a new VM" : "start the VM", v->vcpus,
              v->vcpus == 1 ? "" : "s", v->memory_mib);
     _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
-    const struct planner_result result = {.actions = &actions[2 - n],
-                                          .n_actions = n,
-                                          .n_steps = n,
+    const struct planner_result result = {.actions = actions,
+                                          .n_actions = n + 1,
+                                          .n_steps = steps,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
@@ -89,7 +113,7 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
     int rc = plan_body_new(m, &result, &origin, &body, err);
     if (rc < 0)
         return rc;
-    json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)n - 1);
+    json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)steps - 1);
     json_t *start = json_array_get(json_object_get(step, "actions"), 0);
     if (source != NULL) {
         json_object_set(start, "definition", source);
@@ -125,7 +149,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
 {
     _cleanup_(trust_command_done) struct trust_command signed_request = {0};
     _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_json_ json_t *doc = NULL, *vm = NULL;
+    _cleanup_json_ json_t *doc = NULL, *vm = NULL, *wake = NULL;
     _cleanup_(freep) char *text = NULL;
     size_t len;
     int rc = command_open(d->conf->trust, d->conf->cluster_uuid, request->vote->envelope.data,
@@ -138,14 +162,18 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         return rc;
     json_object_del(doc, "reservations"); /* check_host() counts them, without the VM's own */
     if ((rc = dump_snapshot(doc, &text, &len, err)) < 0 ||
-        (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, err)) <
-            0)
+        (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, &wake,
+                         err)) < 0)
+        return rc;
+    if (wake != NULL && (rc = view_check_all_speak(view, d->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                                   "waking a host for a start",
+                                                   "wake the host with skein drill", err)) < 0)
         return rc;
     if (placement != NULL)
         add_shut_off(doc, vm, request->to);
     if ((rc = dump_snapshot(doc, &q->snapshot, &q->snapshot_len, err)) < 0 ||
         (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
-        (rc = make_body(m, request, e, signed_request.command, ret, err)) < 0)
+        (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
@@ -160,7 +188,7 @@ int leader_start_check(const struct drive *v, struct err *err)
 {
     const struct plan_move *move = v->i->move;
     _cleanup_(freep) char *snapshot = NULL;
-    _cleanup_json_ json_t *vm = NULL;
+    _cleanup_json_ json_t *vm = NULL, *wake = NULL;
     _cleanup_json_ json_t *body =
         json_loadb((const char *)v->p->put->body.data, v->p->put->body.len, 0, NULL);
     const json_t *step = json_array_get(json_object_get(body, "steps"), move->step);
@@ -169,6 +197,10 @@ int leader_start_check(const struct drive *v, struct err *err)
     int rc = leader_placement_snapshot(v->d, v->s, v->view, v->state, &snapshot, &len, err);
     if (rc < 0)
         return rc;
-    return check_host(v->d, v->s, v->view, snapshot, len, json_object_get(action, "placement"),
-                      move->uuid, move->to, &vm, err);
+    rc = check_host(v->d, v->s, v->view, snapshot, len, json_object_get(action, "placement"),
+                    move->uuid, move->to, &vm, &wake, err);
+    if (rc == 0 && wake != NULL)
+        return err_set(err, ERR_CAPACITY, "%s is in standby",
+                       json_string_value(json_array_get(wake, 0)));
+    return rc;
 }

@@ -13,6 +13,7 @@
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
 #include "agent/core/leader/start_plan.h"
 #include "planner/check/recheck.h"
 #include "planner/core/model/blocker.h"
@@ -470,6 +471,22 @@ static int check_definitions(const struct drive *v, struct err *err)
     return defined_twice_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
 }
 
+/* A host that another plan needs stays awake, and only one plan at a time wakes a host. */
+static bool waits_for_other_plan(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    struct err why;
+    if (m->type == PLAN_STANDBY && leader_check_standby(v->s, v->state, v->p, m->to, &why) < 0) {
+        hold_back(v, RECHECK_REFUSED, why.msg);
+        return true;
+    }
+    if (m->type != PLAN_WAKE || plan_item_live(v->i) ||
+        leader_check_wake(v->state, v->p, m->to, &why) == 0)
+        return false;
+    hold_back(v, RECHECK_WAIT, why.msg);
+    return true;
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -496,6 +513,8 @@ bool leader_validate(const struct drive *v)
         }
     }
     if (disturbs_backup(v) && (leader_action_busy(v) || waits_for_job(v)))
+        return false;
+    if (plan_move_is_power(m) && (leader_action_busy(v) || waits_for_other_plan(v)))
         return false;
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;

@@ -29,6 +29,9 @@
 #define SINCE_SETTINGS                                                                             \
     VIEW_SPEAKS_SETTINGS,                                                                          \
         "not all voters are known to support cluster settings; start or upgrade their agents"
+#define SINCE_POWER                                                                                \
+    VIEW_SPEAKS_POWER_REQUESTS, "not all voters are known to support this command; start or "      \
+                                "upgrade their agents, or wake the host with skein drill"
 #define SINCE_SITES                                                                                \
     VIEW_SPEAKS_SITES,                                                                             \
         "not all voters are known to support site drains; start or upgrade their agents"
@@ -57,7 +60,9 @@
       "plan digest ticket") \
     X(GATE_ROLLBACK, "rollback", "/v1/plans/*/rollback", BY_OPERATOR, SINCE_ALWAYS, \
       "plan digest ticket moves") \
-    X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, "host")
+    X(GATE_DRILL, "drill", "/v1/drills", BY_OPERATOR, SINCE_ALWAYS, "host") \
+    X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, "host") \
+    X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, "host")
 
 /* A site drain is a standing order, so it has no verb of its own. */
 #define GATE_COMMANDS(X) \

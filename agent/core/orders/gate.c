@@ -105,7 +105,7 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
         return order_read(command, &v->order, err);
     if (v->verb == GATE_MIGRATE)
         return read_request(command, v, err);
-    if (v->verb == GATE_DRILL)
+    if (gate_asks_for_power(v->verb))
         return command_text(command, "host", true, v->to, sizeof v->to, err);
     if (v->verb == GATE_ORDER_REMOVE)
         return command_text(command, "order", true, v->digest, sizeof v->digest, err);
@@ -172,12 +172,19 @@ bool gate_same_how(const char *parameters, const struct migration_choice *how)
     return migration_keeps_to(how, &asked);
 }
 
-bool gate_is_drill(const struct plan_body *body, const char *host)
+const char *gate_power_class(const char *verb)
 {
-    bool only = strcmp(body->class, "drill") == 0;
+    return strcmp(verb, gate_verb_name(GATE_DRILL)) == 0 ? "drill" : "user";
+}
+
+bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host)
+{
+    bool is_test = strcmp(verb, gate_verb_name(GATE_DRILL)) == 0;
+    bool ends_asleep = strcmp(verb, gate_verb_name(GATE_STANDBY)) == 0;
+    bool only = strcmp(body->class, gate_power_class(verb)) == 0 && (is_test || body->n_moves == 1);
     for (size_t i = 0; i < body->n_moves; i++)
         only = only && plan_move_is_power(&body->moves[i]) && strcmp(body->moves[i].to, host) == 0;
-    return only && body->moves[body->n_moves - 1].type == PLAN_WAKE;
+    return only && body->moves[body->n_moves - 1].type == (ends_asleep ? PLAN_STANDBY : PLAN_WAKE);
 }
 
 static size_t count_moves_of(const struct plan_body *body, const char *uuid)
@@ -212,16 +219,21 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
     struct err why;
     if (v->verb == GATE_ORDER)
         return order_covers(&v->order, body, wall, &why) == 0;
-    if (v->verb == GATE_DRILL)
-        return gate_is_drill(body, v->to);
+    if (gate_asks_for_power(v->verb))
+        return gate_is_power_plan(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
         return strcmp(body->class, "rollback") == 0;
     return strcmp(v->digest, body->digest) == 0 && strcmp(v->plan, body->id) == 0;
 }
 
+bool gate_asks_for_power(enum gate_verb verb)
+{
+    return verb == GATE_DRILL || verb == GATE_WAKE || verb == GATE_STANDBY;
+}
+
 bool gate_asks_for_plan(enum gate_verb verb)
 {
-    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || verb == GATE_DRILL;
+    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || gate_asks_for_power(verb);
 }
 
 /* Who asked for a plan of class "user", "rollback" or "drill"; NULL when nobody did. */

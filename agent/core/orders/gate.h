@@ -36,6 +36,7 @@
 #define GATE_PARAMETERS_MAX 512
 
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
+bool gate_asks_for_power(enum gate_verb v);   /* a wake test, a wake-up or a standby */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 
 #define GATE_GROUP_MAX 31 /* further VMs in one request for a migration */
@@ -125,8 +126,9 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err);
 
-/* Is it nothing but this host's sleep and wake, or its wake alone? */
-bool gate_is_drill(const struct plan_body *body, const char *host);
+/* Does the plan do only what the command "drill", "wake" or "standby" asks of this host? */
+bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host);
+const char *gate_power_class(const char *verb); /* of the plan that answers such a request */
 
 /* May moves of this plan begin at wall, by the rules' windows? begun: the plan has (whoever acts
  * cannot tell, and says yes). 0, or ERR_UNAVAILABLE, which passes with time. */

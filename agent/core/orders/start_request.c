@@ -47,9 +47,12 @@ bool start_request_is(const char *parameters)
 
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE])
 {
-    if (body->n_moves == 0 || body->n_moves > 2)
+    size_t wakes = 0;
+    while (wakes < body->n_moves && body->moves[wakes].type == PLAN_WAKE)
+        wakes++;
+    if (body->n_moves == wakes || body->n_moves > wakes + 2)
         return false;
-    const struct plan_move *first = &body->moves[0], *start = &body->moves[body->n_moves - 1];
+    const struct plan_move *first = &body->moves[wakes], *start = &body->moves[body->n_moves - 1];
     bool relocates = first->type == PLAN_MIGRATE && first->how.mode == MIGRATE_OFFLINE &&
                      first->how.accepted == 0 && first->step < start->step &&
                      strcmp(first->uuid, start->uuid) == 0 && strcmp(first->to, start->to) == 0 &&
@@ -58,6 +61,12 @@ bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SI
         return false;
     write_parameters(start->definition, ret);
     return true;
+}
+
+bool start_request_shares_wake(const struct plan_body *body, const struct plan_move *other)
+{
+    return strcmp(body->class, "user") == 0 && body->moves[0].type == PLAN_WAKE &&
+           plan_move_is_power(other);
 }
 
 bool start_request_concerns(const char *parameters, const struct plan_body *body)
@@ -69,7 +78,9 @@ bool start_request_matches(const char *parameters, const char *uuid, const char 
                            const struct plan_body *body)
 {
     char planned[START_PARAMETERS_SIZE];
-    return parameters != NULL && start_request_of(body, planned) &&
-           strcmp(parameters, planned) == 0 && strcmp(uuid, body->moves[0].uuid) == 0 &&
-           strcmp(to, body->moves[0].to) == 0;
+    if (parameters == NULL || !start_request_of(body, planned))
+        return false;
+    const struct plan_move *start = &body->moves[body->n_moves - 1];
+    return strcmp(parameters, planned) == 0 && strcmp(uuid, start->uuid) == 0 &&
+           strcmp(to, start->to) == 0;
 }

@@ -12,6 +12,8 @@
 #include "agent/core/plan/plan.h"
 
 #define VIEW_SPEAKS_START_REQUESTS 13 /* see agent/core/fleet/view.h */
+#define VIEW_SPEAKS_POWER_REQUESTS                                                                 \
+    14 /* the commands "wake" and "standby", starts that wake hosts */
 #define START_PARAMETERS_SIZE (HASH_HEX_SIZE + 16)
 
 /* Does the command have any member of a start request? */
@@ -22,8 +24,11 @@ int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], s
 bool start_request_is(const char *parameters);
 
 /* The parameters of the request that this plan answers. False if the plan is neither a single start
- * nor an offline migration followed by the start of that VM. */
+ * nor an offline migration followed by the start of that VM. Hosts may wake before either. */
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
+
+/* A user's plan that wakes a host may wait for this wake-up or standby of another plan. */
+bool start_request_shares_wake(const struct plan_body *body, const struct plan_move *other);
 
 /* If the request or the plan starts a VM: does the plan do exactly what was requested? */
 bool start_request_concerns(const char *parameters, const struct plan_body *body);

@@ -22,7 +22,8 @@ static int check_vms_free(const struct state *st, const struct plan *p, struct e
             continue;
         for (size_t k = 0; k < p->body->n_moves; k++)
             for (size_t j = 0; j < o->body->n_moves; j++)
-                if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]))
+                if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]) &&
+                    !start_request_shares_wake(p->body, &o->body->moves[j]))
                     return err_set(err, ERR_CONFLICT,
                                    "%s %s is already part of plan %s, which is %s",
                                    plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,
@@ -114,7 +115,7 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return err_set(err, ERR_EXPIRED, "the request of %s has expired", r->vote->person);
     if (r->rolls_back != NULL)
         return 0;
-    if (r->drill && gate_is_drill(p->body, r->to))
+    if (r->drill && gate_is_power_plan(r->vote->verdict, p->body, r->to))
         return 0;
     if (start_request_matches(r->parameters, r->uuid, r->to, p->body))
         return 0;
@@ -135,7 +136,9 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
 /* What class of plan answers this request. */
 static const char *class_for(const Skein__RequestRecord *r)
 {
-    return r->rolls_back != NULL ? "rollback" : r->drill ? "drill" : "user";
+    if (r->rolls_back != NULL)
+        return "rollback";
+    return r->drill ? gate_power_class(r->vote->verdict) : "user";
 }
 
 /* Such a class and a person's request belong together. */

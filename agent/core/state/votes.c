@@ -36,7 +36,7 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
     for (size_t i = 0; i < p->n_votes; i++) {
         const Skein__Vote *r = p->votes[i];
         struct gate_vote v = {.roles = r->roles, .expires_at = 0};
-        for (int verb = GATE_APPROVE; verb <= GATE_DRILL; verb++)
+        for (int verb = GATE_APPROVE; verb <= GATE_STANDBY; verb++)
             if (strcmp(r->verdict, gate_verb_name((enum gate_verb)verb)) == 0) {
                 v.verb = (enum gate_verb)verb;
                 v.expires_at =
@@ -49,11 +49,13 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
         bool other = r->plan != NULL && r->digest != NULL;
         set_text(v.plan, sizeof v.plan, other ? r->plan : p->body->id);
         set_text(v.digest, sizeof v.digest, other ? r->digest : p->body->digest);
-        set_text(v.uuid, sizeof v.uuid, p->body->moves[0].uuid);
-        set_text(v.to, sizeof v.to, p->body->moves[0].to);
+        bool starts = start_request_of(p->body, v.parameters);
+        const struct plan_move *subject = &p->body->moves[starts ? p->body->n_moves - 1 : 0];
+        set_text(v.uuid, sizeof v.uuid, subject->uuid);
+        set_text(v.to, sizeof v.to, subject->to);
         for (size_t k = 1; k < p->body->n_moves && v.n_with < GATE_GROUP_MAX; k++)
             set_text(v.with[v.n_with++], UUID_SIZE, p->body->moves[k].uuid);
-        if (!start_request_of(p->body, v.parameters))
+        if (!starts)
             set_how(&v, &p->body->moves[0].how);
         set_text(v.reason, sizeof v.reason, r->reason);
         set_text(v.ticket, sizeof v.ticket, r->ticket);
@@ -265,7 +267,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     r.to = (char *)v->to;
     r.parameters = v->parameters[0] != '\0' ? (char *)v->parameters : NULL;
     r.rolls_back = v->verb == GATE_ROLLBACK ? (char *)v->plan : NULL;
-    r.has_drill = r.drill = v->verb == GATE_DRILL;
+    r.has_drill = r.drill = gate_asks_for_power(v->verb);
     ARRAY_RESERVE(st->requests, st->cap_requests, st->n_requests + 1);
     st->requests[st->n_requests++] = (Skein__RequestRecord *)codec_copy(&r.base);
     skein__vote__free_unpacked(r.vote, NULL);
@@ -294,6 +296,8 @@ static bool vote_in_time(const struct plan *p, enum gate_verb verb)
     case GATE_ORDER_REMOVE:
     case GATE_ROLLBACK:
     case GATE_DRILL:
+    case GATE_WAKE:
+    case GATE_STANDBY:
         break;
     }
     return false;
@@ -334,7 +338,9 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
         bool same = strcmp(o->person, v->person) == 0 || strcmp(o->key, v->key) == 0;
         bool asked = strcmp(o->verdict, gate_verb_name(GATE_MIGRATE)) == 0 ||
                      strcmp(o->verdict, gate_verb_name(GATE_ROLLBACK)) == 0 ||
-                     strcmp(o->verdict, gate_verb_name(GATE_DRILL)) == 0;
+                     strcmp(o->verdict, gate_verb_name(GATE_DRILL)) == 0 ||
+                     strcmp(o->verdict, gate_verb_name(GATE_WAKE)) == 0 ||
+                     strcmp(o->verdict, gate_verb_name(GATE_STANDBY)) == 0;
         if (same && asked && alone)
             continue;
         if (same && asked)

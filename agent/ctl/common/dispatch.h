@@ -47,6 +47,8 @@ int cmd_user(int argc, char **argv);
 int cmd_host(int argc, char **argv);
 int cmd_setup(int argc, char **argv);
 int cmd_drill(int argc, char **argv);
+int cmd_host_wake(int argc, char **argv);
+int cmd_host_standby(int argc, char **argv);
 int cmd_console(int argc, char **argv);
 int cmd_survey(int argc, char **argv);
 int cmd_cordon(int argc, char **argv);

@@ -1,24 +1,21 @@
-/* skein drill HOST: a signed request that a host sleeps and wakes, which proves that it can. */
+/* skein host wake, skein host standby, and skein drill, which tests that a host can do both. */
 #include <stdio.h>
 #include <string.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
-static int request(const struct cli *cli, const struct sign_args *args, json_t **ret,
-                   struct err *err)
+static int request(const struct cli *cli, const struct signer *signer, const char *type,
+                   const char *route, json_t **ret, struct err *err)
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    int rc = sign_open(cli, args, &signer, err);
-    if (rc < 0)
-        return rc;
-    json_t *command = json_pack("{s:s, s:s}", "type", "drill", "host", cli->operands[0]);
+    json_t *command = json_pack("{s:s, s:s}", "type", type, "host", cli->operands[0]);
     if (command == NULL)
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
-    return sign_post(cli, signer, command, "/v1/drills", ret, err);
+    return sign_post(cli, signer, command, route, ret, err);
 }
 
 struct drill_args {
@@ -38,11 +35,57 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n"))
 {
+    _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
     int rc;
     if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (request(cli, &a.sign, &answer, err) < 0)
+    if (sign_open(cli, &a.sign, &signer, err) < 0 ||
+        request(cli, signer, "drill", "/v1/drills", &answer, err) < 0)
         return cli_failed(err);
     return wait_answered(cli, answer, true, &a.wait);
+}
+
+static int change_power(const struct cli *cli, const char *type, struct drill_args *a,
+                        struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *answer = NULL;
+    int rc;
+    if ((rc = wait_check(cli, &a->wait)) != 0 || (rc = sign_check(cli, &a->sign)) != 0)
+        return rc;
+    if (sign_open(cli, &a->sign, &signer, err) < 0 ||
+        request(cli, signer, type, "/v1/power", &answer, err) < 0)
+        return cli_failed(err);
+    struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
+    return self_approve_request(&approval, answer, &a->wait);
+}
+
+CLI_COMMAND(
+    cmd_host_wake, struct drill_args, a,
+    (.name = "host wake", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST\n\n"
+    "Wake a host that is in standby. Policies leave the host up for at least an hour\n"
+    "(limits.min_up_s). To keep the host up for good, give it the tag standby=never. Requires\n"
+    "the operator or admin role.\n\n" SELF_APPROVAL_HELP,
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein host wake --yes --wait hv4\n"))
+{
+    return change_power(cli, "wake", &a, err);
+}
+
+CLI_COMMAND(
+    cmd_host_standby, struct drill_args, a,
+    (.name = "host standby", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein host standby [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST\n\n"
+    "Put a host into standby. The host must run no VMs, must not be a voter, and must have\n"
+    "passed a wake test (skein drill). Skein wakes the host when its capacity is needed, unless\n"
+    "the host has the tag standby=keep. Requires the operator or admin "
+    "role.\n\n" SELF_APPROVAL_HELP,
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
+    EXAMPLES("  skein host standby --yes --wait hv4\n"))
+{
+    return change_power(cli, "standby", &a, err);
 }

@@ -95,7 +95,8 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
             (a->domain != NULL &&
              !failure_domain_within(text_or(host, "failure_domain", ""), a->domain)))
             continue;
-        if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0)
+        if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0 ||
+            strcmp(state, "standby") == 0)
             json_array_append(names, json_object_get(host, "name"));
         else
             fprintf(stderr, "skipping host %s, whose state is %s\n", name, state);
@@ -196,7 +197,8 @@ static CLI_COMMAND(
     "       skein roll start --dry-run [OPTION]... [HOST]...\n\n"
     "Start a rolling update to patch or reboot hosts. Each host in turn is drained, runs a\n"
     "program, and returns to service when it is healthy. The update stops if a host fails or\n"
-    "stays unreachable. Without HOST, it covers all hosts that are up or cordoned.\n\n"
+    "stays unreachable. Without HOST, it covers all hosts that are up, cordoned or in standby.\n"
+    "Hosts in standby are woken first.\n\n"
     "Requires the admin role, because your signature approves all the drains. For this command,\n"
     "the lifetime of the signature defaults to 1 day, or 8 days with --windows (at most 31 "
     "days).\n\n",

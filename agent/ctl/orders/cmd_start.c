@@ -41,8 +41,11 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
     if (json_string_length(source) > DEFINITION_MAX)
         return err_set(err, ERR_LIMIT, "the domain XML is larger than %u KiB",
                        DEFINITION_MAX >> 10);
-    if ((rc = placement_ask(cli, request, &answer, err)) < 0 ||
-        (rc = check_kind(answer, err)) < 0 || (rc = placement_check(answer, true, err)) < 0)
+    if ((rc = placement_ask(cli, request, &answer, err)) < 0 || (rc = check_kind(answer, err)) < 0)
+        return rc;
+    if (text_at(answer, "wake.host") != NULL) /* the plan wakes the hosts first */
+        json_object_set(answer, "host", json_at(answer, "wake.host"));
+    if ((rc = placement_check(answer, true, err)) < 0)
         return rc;
     const json_t *vm = xml != NULL ? placement : json_at(answer, "vm");
     *ret = json_pack("{s:s, s:b, s:s, s:s, s:s, s:O*, s:O*}", "type", "migrate", "start", true,
@@ -74,7 +77,8 @@ CLI_COMMAND(
     "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
     "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
     "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
-    "admin role.\n\n" SELF_APPROVAL_HELP,
+    "admin role. The plan first wakes the hosts in standby that the start "
+    "needs.\n\n" SELF_APPROVAL_HELP,
     OPTION("--xml FILE", a.file, "the libvirt domain XML of a new VM (-: standard input)"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),

@@ -1,6 +1,7 @@
 /* skein place: choose hosts for VMs. */
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
@@ -12,6 +13,7 @@
 #include "planner/core/place.h"
 #include "proto/base/file_read.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
@@ -245,6 +247,35 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
     return a->list ? reservations_command_list(cli) : reservations_command_release(cli, a->release);
 }
 
+/* Repeats the request while a policy with a standing order wakes the hosts that the VMs need. The
+ * policy proposes its plan in its next evaluation. */
+static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
+                           struct err *err)
+{
+    enum { POLL_S = 2, PROPOSAL_S = 75, APPROVAL_S = 10 };
+
+    for (int patience = PROPOSAL_S, round = 0;; patience -= POLL_S, round++) {
+        int rc = placement_ask(cli, request, ret, err);
+        if (rc < 0 || !json_is_true(json_at(*ret, "wake.automatic")))
+            return rc;
+        const char *state = text_at(*ret, "wake.plan_state");
+        if (text_is(state, "ONGOING"))
+            patience = APPROVAL_S;
+        else if (state != NULL)
+            patience = MIN(patience, (int)APPROVAL_S);
+        if (patience <= 0)
+            return 0;
+        _cleanup_json_ json_t *answer = TAKE_PTR(*ret);
+        text_tidy_json(&answer);
+        _cleanup_(freep) char *hosts = json_join(json_at(answer, "wake.hosts"), ", ");
+        if (round == 0)
+            fprintf(stderr,
+                    "No awake host has enough capacity. Waiting for %s to wake from standby.\n",
+                    hosts);
+        sleep(POLL_S);
+    }
+}
+
 CLI_COMMAND(
     cmd_place, struct place_args, a,
     (.name = "place", .formats = CLI_JSON | CLI_WIDE | CLI_NAME | CLI_URI, .max = 1),
@@ -330,6 +361,6 @@ CLI_COMMAND(
         return cli_usage(cli, "%s", err->msg);
     rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, has_at ? &at : NULL,
                                                     request, &answer, err)
-                            : placement_ask(cli, request, &answer, err);
+                            : ask_until_awake(cli, request, &answer, err);
     return rc < 0 || show(cli, &a, answer, err) < 0 ? cli_failed(err) : 0;
 }

@@ -177,6 +177,14 @@ static char *refusal_text(const json_t *answer)
         separator = ", ";
     }
     buf_adds(&text, json_object_size(counts) > 0 ? ")" : "");
+    const char *sleeper = json_string_value(json_array_get(json_at(answer, "wake.hosts"), 0));
+    _cleanup_(freep) char *sleepers = json_join(json_at(answer, "wake.hosts"), ", ");
+    if (text_at(answer, "wake.plan") != NULL)
+        buf_addf(&text, "; a plan to wake %s from standby has not finished; try: %s", sleepers,
+                 SHELL("skein plan show %s", text_at(answer, "wake.plan")));
+    else if (sleeper != NULL)
+        buf_addf(&text, "; it fits if you wake %s from standby; try: %s", sleepers,
+                 SHELL("skein host wake %s", sleeper));
     return buf_take(&text);
 }
 

@@ -469,6 +469,10 @@ static CLI_COMMAND(
 
 int cmd_host(int argc, char **argv)
 {
-    static const struct command commands[] = {{"remove", NULL, cmd_host_remove}};
+    static const struct command commands[] = {
+        {"wake", "Wake a host from standby", cmd_host_wake},
+        {"standby", "Put an empty host into standby", cmd_host_standby},
+        {"remove", "Remove a host from the cluster", cmd_host_remove},
+    };
     return commands_run("skein host", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

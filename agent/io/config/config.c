@@ -107,6 +107,7 @@ static const struct key keys[] = {
     INT("limits", "outflow_per_host", limits_outflow_per_host, 2, 1, 1000),
     INT("limits", "moves_per_hour", limits_moves_per_hour, 0, 0, 100000),
     NUMBER("limits", "min_gain", limits_min_gain, 0, 0, 100),
+    INT("limits", "min_up_s", limits_min_up_s, 3600, 1, 7 * 86400),
     INT("capacity", "reserved_mib", capacity_reserved_mib, 0, 0, 1e9),
     NUMBER("capacity", "cpu_overcommit", capacity_cpu_overcommit, 4, 0.1, 1000),
     NUMBER("capacity", "memory_overcommit", capacity_memory_overcommit, 1, 0.1, 1000),

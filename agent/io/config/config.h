@@ -75,6 +75,7 @@ struct config {
     int limits_total, limits_inflow_per_host, limits_outflow_per_host;
     int limits_moves_per_hour; /* 0: by how many VMs there are */
     double limits_min_gain;
+    int limits_min_up_s;
     int capacity_reserved_mib; /* memory that is not for VMs */
     double capacity_cpu_overcommit, capacity_memory_overcommit;
     int plans_lifetime_s; /* unapproved plans expire */

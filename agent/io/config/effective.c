@@ -51,6 +51,7 @@ static const struct shared {
     {"limits.outflow_per_host", COMPARED},
     {"limits.moves_per_hour", COMPARED},
     {"limits.min_gain", COMPARED},
+    {"limits.min_up_s", COMPARED},
     {"plans.lifetime_s", COMPARED},
     {"policies.evaluate_interval_s", COMPARED},
     {"policies.agreement", COMPARED},

@@ -398,5 +398,7 @@ int evaluation_run(struct evaluation *e, struct err *err)
     e->approvals = json_array();
     e->search_until = evaluation_clock() + e->req->limits.run_ms * SEARCH_SHARE_PCT / 100;
     int rc = evaluation_load(e, err);
-    return rc < 0 ? rc : evaluate(e, err);
+    if (rc < 0 || (rc = evaluate(e, err)) < 0)
+        return rc;
+    return evaluation_wake_for_job(e, err);
 }

@@ -44,4 +44,8 @@ int evaluation_propose_nothing(struct evaluation *e, const char *reason, struct 
 /* An error when the policy's time is over. */
 int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 
+/* Whatever its trigger says, a policy wakes the hosts that its job needs, also for the snapshot's
+ * N+k reserve. That plan replaces a packing, but not the migrations of a drain. */
+int evaluation_wake_for_job(struct evaluation *e, struct err *err);
+
 #endif

@@ -2,7 +2,10 @@
  * rollback and a wake test. */
 #include <stdio.h>
 
+#include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
+#include "proto/base/shell.h"
+#include "proto/base/texts.h"
 
 struct named_moves {
     const struct planning *p;
@@ -223,9 +226,51 @@ int planning_moves(const struct planning *p, json_t **ret, struct err *err)
     return move_live(&x, ret, err);
 }
 
-/* ---- the wake test ---- */
+/* ---- standby, wake-up and the wake test ---- */
 
-/* The host enters standby and wakes. A host that is in standby already only wakes. */
+/* Why a user cannot wake the host, or put it into standby; or NULL. To be freed. */
+static char *power_obstacle(const struct model_host *h, bool wakes)
+{
+    if (wakes && h->state == HOST_OFFLINE)
+        return xasprintf("%s is offline, and Skein wakes only hosts that it has put into standby",
+                         h->name);
+    if (wakes)
+        return h->state != HOST_STANDBY ? xasprintf("%s is already awake", h->name) : NULL;
+    if (h->state == HOST_STANDBY)
+        return xasprintf("%s is already in standby", h->name);
+    if (h->state == HOST_OFFLINE)
+        return xasprintf("%s is offline", h->name);
+    if (h->standby_allowed == TRI_NO)
+        return xasprintf("%s cannot enter standby, because its power.standby is \"never\"",
+                         h->name);
+    if (h->can_wake != TRI_YES)
+        return xasprintf("%s has not passed a wake test, so it might not wake again; try: %s",
+                         h->name, SHELL("skein drill %s", h->name));
+    if (h->needed_for != NULL)
+        return xasprintf("%s cannot enter standby, because a %s needs it; try: skein status",
+                         h->name, wake_job_name(h));
+    return NULL;
+}
+
+static int change_power(const struct planning *p, struct planner_action *action, json_t **ret,
+                        struct err *err)
+{
+    _cleanup_(freep) char *obstacle =
+        power_obstacle(&p->model->hosts[action->to], action->type == PLAN_WAKE);
+    if (obstacle != NULL) {
+        *ret = planning_nothing(obstacle);
+        return 0;
+    }
+    snprintf(action->reason, sizeof action->reason, "requested by a user");
+    struct plan_request request = *p->request;
+    struct planning as_user = *p;
+    request.class = "user";
+    as_user.request = &request;
+    return fixed_plan(&as_user, p->model, action, 1, ret, err);
+}
+
+/* The host enters standby and wakes. A host that is in standby already only wakes. A request of the
+ * class "wake" or "standby" asks for that action alone, and gets a plan of the class "user". */
 int planning_drill(const struct planning *p, json_t **ret, struct err *err)
 {
     if (json_array_size(p->request->hosts) != 1)
@@ -236,11 +281,13 @@ int planning_drill(const struct planning *p, json_t **ret, struct err *err)
     const struct model_host *h = &p->model->hosts[host];
     struct planner_action actions[2] = {
         {.type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host},
-        {.type = PLAN_WAKE, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host}};
+        wake_action(p->model, host)};
+    if (text_is(p->request->class, "standby"))
+        return change_power(p, &actions[0], ret, err);
+    if (text_is(p->request->class, "wake"))
+        return change_power(p, &actions[1], ret, err);
     snprintf(actions[0].reason, sizeof actions[0].reason, "does it sleep?");
     snprintf(actions[1].reason, sizeof actions[1].reason, "does it wake?");
-    if (h->wake_seconds != QUANTITY_UNKNOWN)
-        actions[1].estimate.ms = h->wake_seconds * 1000;
     if (h->state == HOST_STANDBY)
         return fixed_plan(p, p->model, &actions[1], 1, ret, err);
     actions[1].step = 1;

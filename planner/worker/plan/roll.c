@@ -256,6 +256,11 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
     struct plan_request request = *p->request;
     struct planning rest = *p;
     json_int_t moves = 0, ms = 0;
+    _cleanup_(model_freep) struct model *awake = planning_copy(p->model);
+    for (struct model_host *h = awake->hosts; h < awake->hosts + awake->n_hosts; h++)
+        if (h->state == HOST_STANDBY && plan_request_names(waiting, h->name))
+            h->state = HOST_UP; /* the roll wakes its hosts first */
+    rest.model = awake;
     request.waiting = waiting;
     rest.request = &request;
     for (;;) {

@@ -56,7 +56,38 @@ static void expect(const char *cluster, const char *request, const char *reserve
         buf_addf(&got, " %s=%s",
                  json_string_value(json_object_get(json_array_get(rejected, i), "host")),
                  json_string_value(json_object_get(json_array_get(rejected, i), "code")));
+    _cleanup_(freep) char *wake = json_dumps(json_object_get(answer, "wake"), JSON_COMPACT);
+    for (char *quote = wake; quote != NULL && (quote = strchr(quote, '"')) != NULL;)
+        *quote = '\'';
+    if (wake != NULL)
+        buf_addf(&got, " %s", wake);
     assert_string_equal(got.data, want);
+}
+
+static void test_a_refusal_names_the_hosts_to_wake(void **state)
+{
+    (void)state;
+#define ASLEEP(name, mib, watts)                                                                   \
+    "{'name':'" name "','state':'standby','cpu':{'cores':16},'memory':{'total_mib':" #mib "},"     \
+    "'power':{'can_wake':true,'curve_watts':[" #watts                                              \
+    ",500,500,500,500,500,500,500,500,500,500]}}"
+#define REFUSED "; a=MEMORY b=HOST_STATE c=HOST_STATE d=HOST_STATE"
+    const char *cluster = "'hosts':[" HOST("a", "") "," ASLEEP("b", 16000, 300) "," ASLEEP(
+        "c", 16000,
+        100) "," ASLEEP("d", 2000,
+                        50) "],"
+                            "'vms':[" VM("x", "a", 15000,
+                                         "") ",{'name':'off','host':'b','state':'stopped'," SMALL
+                                             "}]";
+    expect(cluster, "{" SMALL "}", NULL, "a; b=HOST_STATE c=HOST_STATE d=HOST_STATE");
+    expect(cluster, "{'vcpus':1,'memory_mib':9000}", NULL, REFUSED " {'hosts':['c'],'host':'c'}");
+    expect(cluster, "{'vcpus':1,'memory_mib':9000,'count':2}", NULL,
+           REFUSED " {'hosts':['b','c'],'host':'b'}");
+    expect(cluster, "{'vcpus':1,'memory_mib':17000}", NULL, REFUSED);
+    expect(cluster, "{'vm':'off','host':'a'}", NULL, "; a=SOURCE_STATE {'hosts':['b'],'host':'a'}");
+    expect(cluster, "{'vm':'off','host':'b'}", NULL, "; b=HOST_STATE {'hosts':['b'],'host':'b'}");
+#undef ASLEEP
+#undef REFUSED
 }
 
 static void test_a_copied_definition_is_not_the_original(void **state)
@@ -223,6 +254,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_copied_definition_is_not_the_original),
+        cmocka_unit_test(test_a_refusal_names_the_hosts_to_wake),
         cmocka_unit_test(test_rules_see_the_new_vm),
         cmocka_unit_test(test_group_rules_see_the_new_vm),
         cmocka_unit_test(test_spread_counts_the_new_vm),

@@ -1,0 +1,230 @@
+#include "agent/core/leader/needed.h"
+
+#include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/leader_priv.h"
+#include "proto/base/shell.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+
+/* A refused placement is expected to be repeated within this time. */
+#define PLACEMENT_MS (5 * 60000)
+/* After a failed wake-up, other hosts are woken instead for this long. */
+#define FAILED_WAKE_MS (15 * 60000)
+
+static bool is_open(const struct plan *p)
+{
+    return !plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_RECOMMENDED;
+}
+
+static bool is_due(const struct plan_item *item)
+{
+    return item->move->type != PLAN_STANDBY && !plan_action_ended(plan_item_state(item));
+}
+
+/* The source of a live migration cannot enter standby anyway. */
+static bool needs_source(const struct plan_move *m)
+{
+    return m->type == PLAN_MIGRATE && m->how.mode == MIGRATE_OFFLINE;
+}
+
+/* NULL unless a rolling update is making progress. */
+static const Skein__Roll *active_roll(const struct step *s, const struct state *state)
+{
+    struct err held;
+    if (roll_is_over(state_roll(state)) || state_roll_goes(state, s->now.wall, &held) < 0)
+        return NULL;
+    return state_roll(state);
+}
+
+static bool awaits_update(const Skein__RollHost *h)
+{
+    return h != NULL && h->stage < ROLL_STAGE(DONE) && !h->failed;
+}
+
+/* ---- snapshots ---- */
+
+/* powers: the "power" object of each host, by name. A later call overrides an earlier one. */
+static void mark(json_t *powers, const char *host, const char *job)
+{
+    json_t *power = json_object_get(powers, host);
+    if (power != NULL)
+        json_object_set_new(power, "needed_for", json_string(job));
+}
+
+static void mark_needs(const struct leader *d, const struct step *s, const struct state *state,
+                       json_t *powers)
+{
+    const Skein__Roll *roll = active_roll(s, state);
+    struct plan *const *plans;
+    const char *host;
+    json_t *power;
+    json_object_foreach(powers, host, power)
+    {
+        if (reservations_wants_host(d->reservations, host, s->now.mono))
+            mark(powers, host, "placement");
+    }
+    for (size_t i = state_plans(state, &plans); i-- > 0;)
+        for (size_t k = 0; is_open(plans[i]) && k < plans[i]->body->n_moves; k++) {
+            const struct plan_move *m = plans[i]->items[k].move;
+            /* A policy must propose its waiting wake-up again, or that plan is superseded. */
+            bool keeps_mark = m->type == PLAN_WAKE && plans[i]->body->policy[0] != '\0';
+            if (is_due(&plans[i]->items[k]) && !keeps_mark)
+                mark(powers, m->to, "plan");
+            if (is_due(&plans[i]->items[k]) && needs_source(m))
+                mark(powers, m->from, "plan");
+        }
+    for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
+        if (awaits_update(roll->hosts[i]))
+            mark(powers, roll->hosts[i]->host, "roll");
+}
+
+/* Takes the plans in the order of their age, so that each host's last wake-up counts. */
+static void mark_wakes(const struct step *s, const struct state *state, json_t *powers,
+                       json_t *failed)
+{
+    struct plan *const *plans;
+    size_t n = state_plans(state, &plans);
+    for (size_t i = 0; i < n; i++)
+        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
+            const struct plan_item *item = &plans[i]->items[k];
+            json_t *power =
+                item->move->type == PLAN_WAKE ? json_object_get(powers, item->move->to) : NULL;
+            if (power == NULL)
+                continue;
+            if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_FAILED &&
+                leader_lately(s, plans[i]->changed_at, FAILED_WAKE_MS))
+                json_object_set(failed, item->move->to, power);
+            if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+                continue;
+            json_object_del(failed, item->move->to);
+            if (plans[i]->body->moves[0].type == PLAN_STANDBY) /* a wake test */
+                json_object_del(power, "woken_at");
+            else
+                json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
+        }
+}
+
+void leader_put_power(const struct leader *d, const struct step *s, const struct state *state,
+                      json_t *snapshot)
+{
+    const json_t *hosts = json_object_get(snapshot, "hosts");
+    _cleanup_json_ json_t *powers = json_object(), *failed = json_object();
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i), *power = json_object_get(host, "power");
+        if (!json_is_true(json_object_get(power, "can_wake")))
+            continue;
+        json_object_set(powers, text_at(host, "name"), power);
+        json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
+    }
+    if (json_object_size(powers) == 0)
+        return;
+    mark_needs(d, s, state, powers);
+    mark_wakes(s, state, powers, failed);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i);
+        const char *name = text_at(host, "name");
+        bool is_closed = admin_host_state(state_admin(state), name) != SKEIN__HOST_STATE__HOST_UP &&
+                         !text_is(text_at(host, "power.needed_for"), "roll");
+        if (text_is(text_at(host, "state"), "standby") &&
+            (is_closed || json_object_get(failed, name) != NULL))
+            json_object_set_new(json_object_get(powers, name), "can_wake", json_false());
+    }
+}
+
+/* ---- single hosts ---- */
+
+int leader_check_standby(const struct step *s, const struct state *state, const struct plan *p,
+                         const char *host, struct err *err)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan *o = plans[i];
+        for (size_t k = 0; o != p && is_open(o) && k < o->body->n_moves; k++) {
+            const struct plan_move *m = o->items[k].move;
+            if (is_due(&o->items[k]) && m->type != PLAN_WAKE &&
+                (strcmp(m->to, host) == 0 || (needs_source(m) && strcmp(m->from, host) == 0)))
+                return err_set(err, ERR_CONFLICT,
+                               "%s stays awake, because plan %s needs it; try: %s", host,
+                               o->body->id, SHELL("skein plan show %s", o->body->id));
+        }
+    }
+    if (awaits_update(roll_host(active_roll(s, state), host)))
+        return err_set(err, ERR_CONFLICT, "%s stays awake, because the rolling update needs it",
+                       host);
+    return 0;
+}
+
+/* Of two plans that are about to act, the older one goes first. */
+int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
+                      struct err *err)
+{
+    struct plan *const *plans;
+    bool is_older = false;
+    for (size_t i = state_plans(state, &plans); i-- > 0;) {
+        const struct plan *o = plans[i];
+        is_older = is_older || o == p;
+        for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
+            const struct plan_item *item = &o->items[k];
+            bool is_next = is_older && o->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+                           item->move->step == plan_step(o) && is_due(item);
+            if (plan_move_is_power(item->move) && strcmp(item->move->to, host) == 0 &&
+                (plan_item_live(item) || is_next))
+                return err_set(err, ERR_UNAVAILABLE,
+                               "plan %s is still changing the power state of %s", o->body->id,
+                               host);
+        }
+    }
+    return 0;
+}
+
+/* The open plan that has yet to wake the host, preferably a running one; or NULL. */
+static const struct plan *plan_waking(const struct state *state, const char *host)
+{
+    struct plan *const *plans;
+    const struct plan *found = NULL;
+    for (size_t i = state_plans(state, &plans); i-- > 0;)
+        for (size_t k = 0; !plan_state_ended(plans[i]->state) && k < plans[i]->body->n_moves; k++) {
+            const struct plan_item *item = &plans[i]->items[k];
+            if (item->move->type != PLAN_WAKE || !is_due(item) || strcmp(item->move->to, host) != 0)
+                continue;
+            if (found == NULL || plan_state_running(plans[i]->state))
+                found = plans[i];
+        }
+    return found;
+}
+
+bool leader_roll_needs_wake(const struct step *s, const struct view *view,
+                            const struct state *state)
+{
+    const Skein__Roll *roll = active_roll(s, state);
+    for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
+        if (awaits_update(roll->hosts[i]) &&
+            leader_host_sleeps(s, view, state, roll->hosts[i]->host))
+            return true;
+    return false;
+}
+
+bool leader_host_sleeps(const struct step *s, const struct view *view, const struct state *state,
+                        const char *host)
+{
+    const struct view_host *h = view_find(view, host), unseen = {.name = host};
+    return snapshot_sleeps(h != NULL ? h : &unseen, state, s);
+}
+
+void leader_wake_for_placement(const struct leader *d, const struct step *s,
+                               const struct state *state, json_t *wake)
+{
+    const json_t *hosts = json_object_get(wake, "hosts");
+    Skein__Vote *const *orders;
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const char *host = json_string_value(json_array_get(hosts, i));
+        if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
+            continue;
+        reservations_want_host(d->reservations, host, s->now.mono + PLACEMENT_MS);
+        const struct plan *p = plan_waking(state, host);
+        if (p != NULL)
+            json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",
+                                                   plan_state_name(p->state)));
+    }
+    json_object_set_new(wake, "automatic", json_boolean(state_orders(state, &orders) > 0));
+}

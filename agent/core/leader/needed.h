@@ -1,0 +1,37 @@
+/* needed.h - the leader's part of the rule for power (planner/core/wake.h): the hosts that open
+ * plans, a rolling update and placements need awake. Pure.
+ *
+ * The leader only marks these hosts in its snapshots. The drain policy wakes a host for a rolling
+ * update, and a consolidating policy wakes a host for a placement, so each wake-up is approved like
+ * that policy's other plans. */
+#ifndef SKEIN_AGENT_CORE_LEADER_NEEDED_H
+#define SKEIN_AGENT_CORE_LEADER_NEEDED_H
+
+#include "agent/core/leader/leader.h"
+
+/* Sets "woken_at" and "needed_for" of the snapshot's hosts. Clears "can_wake" of a host in standby
+ * that could take no VMs, or whose last wake-up has just failed. */
+void leader_put_power(const struct leader *d, const struct step *s, const struct state *state,
+                      json_t *snapshot);
+
+/* ERR_CONFLICT if a plan other than p, or a rolling update, needs the host. */
+int leader_check_standby(const struct step *s, const struct state *state, const struct plan *p,
+                         const char *host, struct err *err);
+
+/* ERR_UNAVAILABLE while another plan is waking the host, or is putting it into standby. */
+int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
+                      struct err *err);
+
+bool leader_host_sleeps(const struct step *s, const struct view *view, const struct state *state,
+                        const char *host);
+
+/* Does a rolling update wait for a host in standby? */
+bool leader_roll_needs_wake(const struct step *s, const struct view *view,
+                            const struct state *state);
+
+/* wake: that member of a placement's response. Asks for its hosts to be woken, and adds "automatic"
+ * and, once a plan wakes the hosts, "plan" and "plan_state". */
+void leader_wake_for_placement(const struct leader *d, const struct step *s,
+                               const struct state *state, json_t *wake);
+
+#endif
