@@ -8,8 +8,9 @@ foreach(page ${pages})
     string(MAKE_C_IDENTIFIER ${name} id)
     set(out ${CMAKE_CURRENT_BINARY_DIR}/${id}.h)
     add_custom_command(OUTPUT ${out}
-        COMMAND ${CMAKE_COMMAND} -DIN=${page} -DOUT=${out} -DNAME=${id} -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
-        DEPENDS ${page} ${CMAKE_SOURCE_DIR}/proto/embed.cmake VERBATIM)
+        COMMAND sed -E -n -f ${CMAKE_CURRENT_SOURCE_DIR}/comments.sed -e "w ${name}" ${page}
+        COMMAND ${CMAKE_COMMAND} -DIN=${name} -DOUT=${out} -DNAME=${id} -P ${CMAKE_SOURCE_DIR}/proto/embed.cmake
+        DEPENDS ${page} comments.sed ${CMAKE_SOURCE_DIR}/proto/embed.cmake VERBATIM)
     list(APPEND headers ${out})
     string(APPEND table "#include \"agent/console/${id}.h\"\n")
     string(APPEND entries "    {\"/${name}\", \"${ending}\", ${id}, sizeof ${id}},\n")

@@ -64,10 +64,11 @@ await run({
     await go(operator, `#/host/${chosen('DRAINED')}`)
     await shows(operator, 'main', 'Drain host')
     await looks(operator, 'host')
+    await operator.click('text=Drain host')
     await operator.click('button.drain')
     await shows(operator, '#said', 'accepted')
     await go(operator, '#/work')
-    await operator.fill('input[name=reason]', '<b>storage</b>')
+    await operator.fill('[data-key=freeze] input[name=reason]', '<b>storage</b>')
     await go(approver, await operator.getAttribute('main li:has-text("pending approval") a[href^="#/plan/"]', 'href'))
     await sign(approver, 'approve', 'ongoing')
     await approver.waitForSelector('.steps progress')
@@ -114,7 +115,8 @@ await run({
   },
   /** The placement form ranks the hosts, and explains a refusal and a malformed tag. */
   async place() {
-    await operator.click('#nav a[href="#/place"]')
+    await operator.click('#nav a[href="#/vms"]')
+    await operator.click('text=Place a new VM')
     await operator.fill('input[name=vcpus]', '1')
     await operator.fill('input[name=memory_mib]', '512')
     await operator.click('text=Find a host')

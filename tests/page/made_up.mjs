@@ -1,7 +1,7 @@
 // Both pages on made-up fleets: what a test's cluster is too small, too young or too honest for. SKEIN is the program, FOLDER is for files.
 // The console's files are served by a stand-in for the agent. The step "figures" measures, and judges nothing.
 import { execFileSync } from 'node:child_process'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { digest, hex } from '../../agent/console/page/canon.js'
 import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
@@ -45,6 +45,8 @@ async function answersOf(n, seed) {
     [`/v1/vms/${fleet.vms.at(-4).uuid}/places`]: { places: [] },
     '/v1/history': { points },
     '/v1/timeline': { total: 1, records: [{ at: ago(2), event: 'migrate', vm: ODD_NAMES[0], uuid: 'u', host: null, to: 'hv1', state: 'SUCCEEDED', cause: 'manual', reason: 'migrated outside Skein' }] },
+    '/v1/placements': { ranking: [], rejected: [], warnings: [] },
+    '/v1/ha': { enabled: false, consent: null, hosts: [], vms: [], fencing: [] },
     '/v1/tags': { tags: [] },
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,
       hosts: ['done', 'working', 'waiting'].map((stage, i) => ({ host: `hv${i + 1}`, stage, failed: i === 1, moves: i < 2 ? 10 : 0, vms: i === 1 ? 0 : 15, message: '' })) } },
@@ -92,6 +94,12 @@ await new Promise((listens) => server.listen(0, '127.0.0.1', listens))
 async function openConsole() {
   const page = await open(`http://127.0.0.1:${server.address().port}/`)
   await page.waitForSelector('.host')
+  return page
+}
+
+async function openTable() {
+  const page = await open(`http://127.0.0.1:${server.address().port}/#/vms`)
+  await shows(page, '#found', '1 to 50 of 10,000 VMs')
   return page
 }
 
@@ -208,9 +216,30 @@ await run({
     await shows(page, 'main', /30 hosts, 300 VMs.*ask on the host hv1/)
     await looks(page, 'fleet without names')
     await page.close()
-    const sizes = await Promise.all((await readdir(FILES)).map(async (name) => (await readFile(new URL(name, FILES))).length))
-    const size = sizes.reduce((sum, one) => sum + one)
-    say(size < 200_000, `all files have ${size} bytes`)
+  },
+  /** The table of 10,000 VMs draws one page, and sorts, searches and selects among all of them. */
+  async table() {
+    answers = await answersOf(1000)
+    const page = await openTable()
+    say(await page.locator('tbody tr').count() === 50, 'one page of rows is drawn')
+    await page.click('thead >> text=Host')
+    await page.click('thead >> text=Host')
+    await shows(page, 'tbody tr:first-child', /build9993.*hv1000/)
+    await page.click('text=Next')
+    await shows(page, '#found', '51 to 100 of 10,000 VMs')
+    await page.fill('#search', 'MAIL hv99')
+    await shows(page, '#found', 'of 22 VMs')
+    await page.check('text=Select all 22')
+    await page.fill('#search', 'bold')
+    await shows(page, '.selection', '22 VMs selected, 22 of them hidden by the search')
+    await namesStayText(page)
+    await page.fill('#search', '')
+    await page.check('text=Select all 10000')
+    await page.click('text=Apply')
+    await shows(page, '#said', 'Select at most 100 VMs')
+    await looks(page, 'table of 10000')
+    quiet(page)
+    await page.close()
   },
   async survey() {
     for (const n of [3, process.env.SHOTS || process.env.SKEIN_TEST_FORM === 'nightly' ? 300 : 30]) {
@@ -282,6 +311,19 @@ await run({
     await measure('an update, with reading hosts and VMs', update)
     older = true
     await measure('the same from an older agent, which sends all that it has', update)
+    older = false
+    await go(page, '#/vms')
+    await shows(page, '#found', '10,000 VMs')
+    /** @param {string} selector @param {string} [text] is typed; without it, the element is clicked */
+    const use = (selector, text) => page.evaluate(([where, value]) => new Promise((done) => {
+      new PerformanceObserver((_, observer) => { observer.disconnect(); requestAnimationFrame(() => setTimeout(done)) }).observe({ type: 'measure' })
+      const element = document.querySelector(where)
+      if (value === undefined) element.click()
+      else Object.assign(element, { value }).dispatchEvent(new Event('input'))
+    }), [selector, text])
+    await measure('the table of 10,000 VMs: sorting', (round) => use(`thead th:nth-child(${1 + (round % 6)}) button`))
+    await measure('the table: selecting all', () => use('.toolbar [type=checkbox]'))
+    await measure('the table: a key in the search', (round) => use('#search', 'web1 shop'.slice(0, round + 1)))
     say(true, 'measured')
   },
 })

@@ -59,8 +59,11 @@ export async function call(path, body) {
   const text = await response.text().catch(unreachable)
   const answer = text === '' ? {} : path.startsWith('/v1/plans/') ? parseExactly(text) : JSON.parse(text)
   if (!response.ok) throw new Refused(response.status, answer.error?.code ?? 'FAILED', answer.error?.message ?? response.statusText)
-  return answer
+  return path === '/v1/previews' && answer.pending ? call(path, body) : answer
 }
+
+/** When to repeat a call that has just ended. @param {number} began @param {number} least milliseconds */
+const restUntil = (began, least) => performance.now() + Math.max(least, Math.min(60_000, 20 * (performance.now() - began)))
 
 /** @type {Map<string, {answer: Promise<any>, until: number}>} */
 const kept = new Map()
@@ -76,11 +79,35 @@ export function callSeldom(path, least = 0) {
   if (before && began < before.until) return before.answer
   for (const [other, { until }] of kept) if (until < began) kept.delete(other)
   const entry = { answer: call(path), until: Infinity }
-  const rest = () => { entry.until = performance.now() + Math.max(least, Math.min(60_000, 20 * (performance.now() - began))) }
+  const rest = () => { entry.until = restUntil(began, least) }
   entry.answer.then(rest, (error) => (error.code === 'LIMIT' ? rest() : kept.delete(path)))
   kept.set(path, entry)
   return entry.answer
 }
+
+/** @type {Map<string, {answer: any, until: number, outdated: boolean}>} */
+const behind = new Map()
+
+/**
+ * Like callSeldom, but the page does not wait. Returns the last response or Error, or undefined before the first one.
+ * @param {string} path @param {unknown} body @param {() => void} redraw is called when a response arrives @param {number} [least]
+ */
+export function callBehind(path, body, redraw, least = 5000) {
+  const request = `${path} ${JSON.stringify(body)}`
+  const entry = behind.get(request) ?? { answer: undefined, until: 0, outdated: false }
+  const began = performance.now()
+  behind.set(request, entry)
+  if (entry.until === Infinity || (began < entry.until && !entry.outdated)) return entry.answer
+  Object.assign(entry, { until: Infinity, outdated: false })
+  void call(path, body).catch((error) => error).then((answer) => {
+    Object.assign(entry, { answer, until: restUntil(began, least) })
+    redraw()
+  })
+  return entry.answer
+}
+
+/** The next page must not start with the responses of an earlier visit. */
+export const leavePage = () => behind.clear()
 
 /** A host's VMs with all that is known of them; older agents send those of every host. @param {string} host @returns {Promise<import('./types.js').Vm[]>} */
 export async function vmsOf(host) {
@@ -92,7 +119,10 @@ export async function vmsOf(host) {
 export const vmNames = () => callSeldom('/v1/vms?fields=name,uuid,host').then((answer) => answer.vms)
 
 /** Something has moved: what was kept is out of date. */
-export const forget = () => kept.clear()
+export function forget() {
+  kept.clear()
+  for (const entry of behind.values()) entry.outdated = true
+}
 
 /**
  * Calls `changed` whenever the fleet's logs say that something happened, until `signal` ends it. A stream that breaks begins anew.

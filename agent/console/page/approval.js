@@ -1,6 +1,7 @@
 /** The form that approves a plan: with a change ticket where gate rules ask for one, and for as long as the plan needs. */
 import { h } from './dom.js'
-import { send } from './parts.js'
+import { field, form } from './forms.js'
+import { signed } from './parts.js'
 import { HOUR } from './sign.js'
 
 const LIFETIMES = [{ label: '1 hour', ms: HOUR }, { label: '12 hours', ms: 12 * HOUR }, { label: '3 days', ms: 72 * HOUR }]
@@ -14,16 +15,11 @@ function lifetimes(makespan) {
 /** @param {import('./types.js').Plan} plan @param {import('./types.js').View} view @param {import('./dom.js').Child} reject its button */
 export function approval(plan, view, reject) {
   const wanted = plan.gate?.ticket // an approval without one cannot be given a second time
-  /** @param {Event} event */
-  const submit = (event) => {
-    event.preventDefault()
-    const form = new FormData(/** @type {HTMLFormElement} */ (event.target))
-    const ticket = String(form.get('ticket')).trim()
-    send(view, `/v1/plans/${plan.id}/approvals`, { type: 'approve', plan: plan.id, digest: plan.digest, rollback: false, ...(ticket && { ticket }) },
-      Number(form.get('lifetime') ?? HOUR))
-  }
-  return h('form', { submit },
-    h('label', {}, wanted ? `Ticket (must match ${wanted}) ` : 'Ticket (optional) ', h('input', { name: 'ticket', size: 12, required: Boolean(wanted), autocomplete: 'off' })),
+  /** @param {import('./forms.js').Entered} entered */
+  const approve = ({ text, number }) => signed(view, `/v1/plans/${plan.id}/approvals`,
+    { type: 'approve', plan: plan.id, digest: plan.digest, rollback: false, ticket: text('ticket') || undefined }, number('lifetime'))
+  return form(`approve ${plan.id}`, approve,
+    field(wanted ? `Ticket (must match ${wanted})` : 'Ticket (optional)', 'ticket', { size: 12, required: Boolean(wanted) }),
     view.session.signs === 'passkey' && lifetimes(plan.body.predicted?.makespan_ms ?? 0),
     h('p', {}, h('button', { id: `approve-${plan.id}`, class: 'approve' }, 'Approve'), reject))
 }

@@ -43,6 +43,7 @@ function setAttribute(element, name, before, value) {
   else if (name.startsWith('--')) /** @type {HTMLElement} */ (element).style.setProperty(name, String(value ?? ''))
   else if (value === null || value === undefined || value === false) element.removeAttribute(name)
   else element.setAttribute(name, value === true ? '' : String(value))
+  if (name === 'checked') /** @type {HTMLInputElement} */ (element).checked = Boolean(value) // after a click, the attribute has no effect
 }
 
 /** @param {Element} element @param {Pick<Part, 'attributes' | 'children'>} before @param {Part} part */
@@ -65,9 +66,9 @@ function update(element, before, part) {
   for (let extra = before.children.length - part.children.length; extra > 0; extra--) element.lastChild?.remove()
 }
 
-/** @param {Part | string} a @param {Part | string} b */
+/** An element is reused only for the same `id` and `data-key`. @param {Part | string} a @param {Part | string} b */
 function isSame(a, b) {
-  return typeof a === 'object' && typeof b === 'object' && a.tag === b.tag && a.attributes.id === b.attributes.id
+  return typeof a === 'object' && typeof b === 'object' && a.tag === b.tag && a.attributes.id === b.attributes.id && a.attributes['data-key'] === b.attributes['data-key']
 }
 
 const NOTHING = { attributes: {}, children: [] }

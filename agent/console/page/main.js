@@ -1,8 +1,11 @@
 /** Keeps the picture of the fleet up to date, and shows the page that the address names. */
-import { call, callSeldom, follow, forget, keep, Refused } from './api.js'
+import { alarmsPage } from './alarms.js'
+import { call, callSeldom, follow, forget, keep, leavePage, Refused } from './api.js'
 import { drawArrows } from './arrows.js'
 import { h, patch, tidy } from './dom.js'
+import { drainPage } from './drain.js'
 import { arrowsOf, FEW, fleetPage } from './fleet.js'
+import { haPage } from './ha.js'
 import { historyPage } from './history.js'
 import { hostPage } from './host.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
@@ -10,10 +13,14 @@ import { plansUnread, say } from './parts.js'
 import { placePage } from './place.js'
 import { planPage, plansPage } from './plan.js'
 import { policiesPage } from './policies.js'
+import { policyPage } from './policy.js'
+import { rulePage } from './rule.js'
 import { rulesPage } from './rules.js'
+import { settingsPage } from './settings.js'
 import { passkeyPage, signInPage } from './signin.js'
 import { drawStatus } from './status.js'
 import { vmPage } from './vm.js'
+import { vmsPage } from './vms.js'
 import { workPage } from './work.js'
 
 /** @typedef {import('./types.js').Fleet} Fleet @typedef {import('./types.js').View} View @typedef {import('./dom.js').Child} Child */
@@ -28,14 +35,21 @@ const OF_HOSTS = 'name,state,alive,failure_domain,vms,planner,voter,cpu.cores,cp
 /** Those without `below` stand in the menu. @type {Record<string, {title: string, below?: string, page: (view: View) => Child[] | Promise<Child[]>}>} */
 const pages = {
   fleet: { title: 'Fleet', page: fleetPage },
+  vms: { title: 'VMs', page: vmsPage },
   plans: { title: 'Plans', page: plansPage },
-  place: { title: 'Place', page: placePage },
-  history: { title: 'History', page: historyPage },
+  alarms: { title: 'Alarms', page: alarmsPage },
+  ha: { title: 'HA', page: haPage },
   policies: { title: 'Policies', page: policiesPage },
   rules: { title: 'Rules', page: rulesPage },
   work: { title: 'Operations', page: workPage },
+  history: { title: 'History', page: historyPage },
+  settings: { title: 'Settings', page: settingsPage },
   host: { title: 'Host', below: 'fleet', page: hostPage },
-  vm: { title: 'VM', below: 'fleet', page: vmPage },
+  drain: { title: 'Drain', below: 'work', page: drainPage },
+  vm: { title: 'VM', below: 'vms', page: vmPage },
+  place: { title: 'Place', below: 'vms', page: placePage },
+  policy: { title: 'Policy', below: 'policies', page: policyPage },
+  rule: { title: 'Rule', below: 'rules', page: rulePage },
   plan: { title: 'Plan', below: 'plans', page: planPage },
   passkey: { title: 'Passkey', below: '', page: (view) => passkeyPage(view.session) },
 }
@@ -87,13 +101,15 @@ async function readFleet() {
 
 /* ---- drawing ---- */
 
-/** @param {Fleet} now @param {string} current */
-function drawHeader({ status, plans }, current) {
-  const wait = plans.filter((plan) => plan.state === 'PENDING_APPROVAL').length
+/** @param {View} view @param {string} current */
+function drawHeader(view, current) {
+  const wait = view.fleet.plans.filter((plan) => plan.state === 'PENDING_APPROVAL').length
+  const alarms = view.fleet.status.health.filter((one) => one.severity !== 'info').length
+  /** @type {Record<string, Child>} */
+  const badges = { plans: wait > 0 && h('span', { class: 'badge wants' }, `${wait} to approve`), alarms: alarms > 0 && h('span', { class: 'badge bad' }, alarms) }
   patch('nav', Object.entries(pages).filter(([, { below }]) => below === undefined).map(([name, { title }]) =>
-    h('a', { href: `#/${name}`, 'aria-current': name === current && 'page' }, title,
-      name === 'plans' && wait > 0 && [' ', h('span', { class: 'badge wants' }, `${wait} to approve`)])))
-  drawStatus(status)
+    h('a', { href: `#/${name}`, 'aria-current': name === current && 'page' }, title, badges[name] && [' ', badges[name]])))
+  drawStatus(view, current === 'alarms')
 }
 
 function room() {
@@ -112,10 +128,11 @@ async function draw() {
   const { title, below, page } = /** @type {(typeof pages)[string]} */ (pages[name])
   const now = fleet
   if (now === undefined) return
-  const body = await Promise.resolve(page({ fleet: now, session, argument, room: room(), refresh: () => lookIn(0), redraw: () => void draw() }))
+  const view = { fleet: now, session, argument, room: room(), refresh: () => lookIn(0), redraw: () => void draw() }
+  const body = await Promise.resolve(page(view))
     .catch((error) => (error instanceof Refused ? [h('h1', {}, title), h('p', { class: 'warning' }, error.message)] : Promise.reject(error)))
   if (mine !== drawn) return
-  drawHeader(now, below ?? name)
+  drawHeader(view, below ?? name)
   patch('main', h('div', { id: `page-${name}${below ? `-${argument}` : ''}` }, body))
   drawArrows(arrowsOf(now))
   document.title = tidy(`${title} – ${now.status.cluster}`)
@@ -190,6 +207,7 @@ function go() {
     document.getElementById('main')?.focus({ preventScroll: true })
     scrollTo(0, 0)
     say('')
+    leavePage()
   }
   shown = next
   if (isOutside()) drawOutside()

@@ -1,12 +1,16 @@
 /** What several pages show alike. */
+import { call, forget } from './api.js'
 import { h, patch } from './dom.js'
-import { count, sentence, words } from './format.js'
+import { count, sentence, time, words } from './format.js'
 import { overheats } from './measures.js'
-import { order } from './sign.js'
+import { seal } from './sign.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View */
 
 const ROWS = 12 // of a long list that are shown unfolded
+const NAMED = 30 // hosts or VMs in one cell
+
+export const ACCEPTED = 'Signed, and accepted by the voters.'
 
 /** @param {string} name */
 export const hostAddress = (name) => `#/host/${encodeURIComponent(name)}`
@@ -20,6 +24,21 @@ export const vmLink = (name, uuid) => h('a', { href: `#/vm/${encodeURIComponent(
 /** @param {string} id @param {string} text */
 export const planLink = (id, text) => h('a', { href: `#/plan/${encodeURIComponent(id)}` }, text)
 
+/** A link that looks like a button; nothing if that page is open. @param {string} label @param {string} page @param {string} [argument] */
+export function pageButton(label, page, argument) {
+  const href = `#/${page}${argument ? `/${encodeURIComponent(argument)}` : ''}`
+  return href !== location.hash && h('span', { class: 'button' }, h('a', { href }, label))
+}
+
+/** @param {Child[]} links */
+export const listed = (links) => [...links.slice(0, NAMED).flatMap((link, i) => [i > 0 && ', ', link]), links.length > NAMED && ` and ${links.length - NAMED} more`]
+
+/** @param {{person: string, since: string, reason?: string | null}} command */
+export const signedBy = ({ person, since, reason }) => `${person}, ${time(since)}${reason ? `: ${reason}` : ''}`
+
+/** In place of a response of callBehind that is pending or has failed. @param {Error | undefined} error */
+export const unready = (error) => (error ? h('p', { class: 'warning' }, sentence(error.message)) : h('p', {}, 'Loading …'))
+
 /** An agent's sentence, in which the plans that it names are links. @param {string | null | undefined} text */
 export const withPlans = (text) => sentence(text).split(/(?<=\bplan )([0-9a-f]{12})\b/).map((part, i) => (i % 2 ? planLink(part, part) : part))
 
@@ -32,7 +51,8 @@ export const tileInWords = (tile) =>
 
 /** @type {[string, RegExp][]} */
 const TONES = [
-  ['good', /^automatic$/],
+  ['good', /^(enabled|protected|holds)$/],
+  ['bad', /^(error|warning|alert|violated|at risk)$/],
   ['wants', /^(pending approval|ongoing|approved|draining|working|rolling back)$/],
   ['good', /^(succeeded|done|up|running|ok)$/],
   ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|down|broken|fails|errors|suspended|too hot)$/],
@@ -55,11 +75,15 @@ export function table(titles, rows) {
       (i === 0 ? h('th', { scope: 'row' }, cell) : h('td', { 'data-title': titles[i] }, cell)))))))
 }
 
-/** The same with all but the first rows folded away. @param {string[]} titles @param {(Child | Child[])[][]} rows @param {string} thing */
-export function longTable(titles, rows, thing) {
-  if (rows.length <= 2 * ROWS) return table(titles, rows)
-  return h('div', {}, table(titles, rows.slice(0, ROWS)),
-    h('details', {}, h('summary', {}, count(rows.length - ROWS, `more ${thing}`)), table(titles, rows.slice(ROWS))))
+/**
+ * The same with all but the first rows folded away.
+ * @param {string[]} titles @param {(Child | Child[])[][]} rows @param {string} thing @param {number} [important] further rows that stay unfolded
+ */
+export function longTable(titles, rows, thing, important = 0) {
+  const shown = important + ROWS
+  if (rows.length <= shown + ROWS) return table(titles, rows)
+  return h('div', {}, table(titles, rows.slice(0, shown)),
+    h('details', {}, h('summary', {}, count(rows.length - shown, `more ${thing}`)), table(titles, rows.slice(shown))))
 }
 
 /** @param {Child | Child[]} title @param {...(Child | Child[])} children */
@@ -90,21 +114,36 @@ export async function attempt(work) {
 }
 
 /**
- * Sign a command and hand it in. A plan that comes of it is shown.
+ * Signs a command and hands it in. Returns the agent's response.
  * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime]
  */
-export function send(view, path, command, lifetime) {
-  void attempt(async () => {
-    say('Waiting for your signature …')
-    const answer = await order(path, command, view.session, lifetime)
-    if (answer.request) location.hash = `#/plan/${answer.plan}`
-    view.refresh()
-    return 'Signed, and accepted by the voters.'
-  })
+export async function submit(view, path, command, lifetime) {
+  if (view.session.signs === 'passkey') say('Waiting for your signature …')
+  const answer = await call(path, await seal(command, view.session, lifetime))
+  forget()
+  view.refresh()
+  return answer
 }
 
-/** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command */
-export function orderButton(view, label, path, command) {
-  const id = `${command.type}-${command.plan ?? command.to ?? command.hosts ?? command.freeze ?? command.skip}` // under a finger it never turns into another button
-  return h('button', { type: 'button', id, class: command.type, click: () => send(view, path, command) }, label)
+/**
+ * The same, and opens the plan that the command creates. Returns the message for the user.
+ * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime]
+ */
+export async function signed(view, path, command, lifetime) {
+  say('Signing …')
+  const answer = await submit(view, path, command, lifetime)
+  if (answer.request) location.hash = `#/plan/${answer.plan}`
+  return ACCEPTED
 }
+
+/**
+ * A redraw never turns the button into one with another key while a finger is on it.
+ * @param {string} label @param {string} key its first word is the button's class @param {() => Promise<string>} work @param {string} [question] is asked first
+ */
+export function actionButton(label, key, work, question) {
+  return h('button', { type: 'button', 'data-key': key, class: key.split(' ')[0], click: () => void ((!question || confirm(question)) && attempt(work)) }, label)
+}
+
+/** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command @param {string} [question] */
+export const orderButton = (view, label, path, command, question) =>
+  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command), question)

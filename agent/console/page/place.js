@@ -2,7 +2,8 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { sentence } from './format.js'
-import { attempt, card, hostLink, longTable } from './parts.js'
+import { field, form, tagsIn } from './forms.js'
+import { card, hostLink, longTable } from './parts.js'
 
 /**
  * @typedef {object} Placement
@@ -11,33 +12,16 @@ import { attempt, card, hostLink, longTable } from './parts.js'
  * @property {string} [message]
  * @property {string[]} warnings
  * @property {{host: string, cpu_percent: number, memory_percent: number, drawback?: string}[]} ranking
- * @property {{host: string, code: string, message: string}[]} rejected
+ * @property {{host: string, code: string, message: string, relax?: string}[]} rejected
  */
 
 /** The last result stays while the page is redrawn. @type {Placement | undefined} */
 let result
 
-/** "role=db, ha=shop" @param {string} text */
-function tagsOf(text) {
-  return Object.fromEntries(text.split(',').map((tag) => tag.trim()).filter((tag) => tag !== '').map((tag) => {
-    const at = tag.indexOf('=')
-    if (at < 1) throw new Error(`The tag "${tag}" must have the form KEY=VALUE, such as role=db.`)
-    return [tag.slice(0, at).trim(), tag.slice(at + 1).trim()]
-  }))
+/** @param {import('./forms.js').Entered} entered */
+function requestOf({ text, number }) {
+  return { vcpus: number('vcpus'), memory_mib: number('memory_mib'), count: number('count'), like: text('like') || undefined, tags: tagsIn(text('tags')), reserve_seconds: 0 }
 }
-
-/** @param {HTMLFormElement} form */
-function requestOf(form) {
-  const data = new FormData(form)
-  /** @param {string} name */
-  const text = (name) => String(data.get(name) ?? '').trim()
-  /** @param {string} name */
-  const number = (name) => (text(name) === '' ? undefined : Number(text(name)))
-  return { vcpus: number('vcpus'), memory_mib: number('memory_mib'), count: number('count'), like: text('like') || undefined, tags: tagsOf(text('tags')), reserve_seconds: 0 }
-}
-
-/** @param {string} label @param {string} name @param {Record<string, string | number>} attributes */
-const field = (label, name, attributes) => h('label', {}, `${label} `, h('input', { name, ...attributes }))
 
 /** @param {Placement} placement */
 function show({ host, hosts, message, warnings, ranking, rejected }) {
@@ -51,23 +35,19 @@ function show({ host, hosts, message, warnings, ranking, rejected }) {
 
 /** @param {import('./types.js').View} view */
 export function placePage(view) {
-  /** @param {Event} event */
-  function submit(event) {
-    event.preventDefault()
-    const form = /** @type {HTMLFormElement} */ (event.target)
-    void attempt(async () => {
-      result = undefined
-      try {
-        result = await call('/v1/placements', requestOf(form))
-      } finally {
-        view.redraw()
-      }
-      return ''
-    })
+  /** @param {import('./forms.js').Entered} entered */
+  async function find(entered) {
+    result = undefined
+    try {
+      result = await call('/v1/placements', requestOf(entered))
+    } finally {
+      view.redraw()
+    }
+    return ''
   }
   return [h('h1', {}, 'Place a VM'),
     card('New VM', h('p', { class: 'small' }, 'Enter a size, or the name of a VM to use as a template. This form reserves no capacity and creates no VM.'),
-      h('form', { submit },
+      form('place', find,
         field('vCPUs', 'vcpus', { type: 'number', min: 1, max: 65536 }),
         field('Memory in MiB', 'memory_mib', { type: 'number', min: 1, max: 2 ** 30 }),
         field('Like VM', 'like', { size: 12 }),

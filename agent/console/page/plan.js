@@ -129,15 +129,12 @@ function signature(plan, view, own) {
     h('p', { class: 'small' }, 'To check the plan on another host: ', h('code', {}, `skein plan show ${own.slice(0, plan.id.length)}`)))
 }
 
-/** @param {View} view */
-export async function planPage(view) {
-  /** @type {Plan} */
-  const plan = view.fleet.open.find((one) => one.id === view.argument) ?? await call(`/v1/plans/${encodeURIComponent(view.argument)}`)
+/** Everything below the title. @param {Plan} plan @param {View} view its argument is the plan's ID */
+export async function planParts(plan, view) {
   const { body, differs = [] } = plan
   const actions = actionsOf(plan)
   const pauses = actions.flatMap((one) => (one.type === 'migrate' ? one.estimate?.downtime_ms ?? [] : []))
   return [
-    h('h1', {}, body.reason || body.class),
     h('p', { id: 'life' }, badge(plan.state), body.policy ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
       (plan.origins ?? []).map((one) => `; ${one.person ? `ordered by ${one.person}:` : 'caused by the'} ${one.text}`),
       plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`,
@@ -154,6 +151,13 @@ export async function planPage(view) {
         body.refused.length > 0 && card('Refused migrations', refusals(body.refused))),
       signature(plan, view, hex(await digest('skein.plan/1', body)))),
   ]
+}
+
+/** @param {View} view */
+export async function planPage(view) {
+  /** @type {Plan} */
+  const plan = view.fleet.open.find((one) => one.id === view.argument) ?? await call(`/v1/plans/${encodeURIComponent(view.argument)}`)
+  return [h('h1', {}, plan.body.reason || plan.body.class), ...await planParts(plan, view)]
 }
 
 /** @param {import('./types.js').PlanSummary} plan */

@@ -2,7 +2,9 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { byName, count, quoted, sentence, time } from './format.js'
-import { badge, card, longTable, refusals, table, vmLink, withPlans } from './parts.js'
+import { modeSwitch } from './forms.js'
+import { badge, card, longTable, orderButton, pageButton, refusals, signedBy, table, vmLink, withPlans } from './parts.js'
+import { setMode } from './policy.js'
 
 /**
  * @typedef {{vm: string | null, uuid: string | null, from: string | null, to: string | null, reason: string | null}} Move
@@ -19,7 +21,7 @@ import { badge, card, longTable, refusals, table, vmLink, withPlans } from './pa
  * @property {number} [differed] ... and how often not
  *
  * @typedef {{level: string, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
  */
 
 /** The values of the last evaluation; without one, the values that differ from the defaults. @param {Version} version @param {Run | null} run @param {Policy} policy */
@@ -67,13 +69,18 @@ function inShadow({ name, run, shadow_run: shadow }) {
 }
 
 /** The automation level, and whether a standing order approves the plans. @param {Policy} policy */
-function automation({ name, active, automation: level }) {
-  const command = h('code', {}, `skein policy auto ${quoted(name)}`)
-  if (level?.problem) return h('p', { class: 'warning' }, `Automation is suspended: ${level.problem}. To resume it: `, command)
+function automation({ active, automation: level }) {
+  if (level?.problem) return h('p', { class: 'warning' }, `Automation is suspended: ${level.problem}. To resume it, choose auto.`)
   if (!active || !level) return null
-  return level.level === 'auto'
-    ? h('p', { class: 'small' }, `Automatic until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`)
-    : h('p', { class: 'small' }, 'Not automatic: the plans need approval. To change that: ', command)
+  return h('p', { class: 'small' }, level.level === 'auto'
+    ? `Automatic until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`
+    : 'Not automatic: the plans need approval.')
+}
+
+/** An older leader reports no mode, and knows only manual and auto. @param {Pick<Policy, 'name' | 'mode' | 'automation'>} policy @param {import('./types.js').View} view */
+function controls({ name, mode, automation: level }, view) {
+  const modes = mode && name !== 'maintenance_drain' ? ['off', 'shadow', 'manual', 'auto'] : ['manual', 'auto']
+  return h('p', { class: 'toolbar' }, modeSwitch(`State of ${name}`, modes, mode ?? level?.level ?? '', (to) => setMode(view, name, to)), pageButton('Parameters …', 'policy', name))
 }
 
 /** @param {Policy} policy */
@@ -82,12 +89,12 @@ function update({ name, automation: level, shipped_differs: differs }) {
     h('code', {}, level?.level === 'manual' || level?.expires_at ? `skein policy promote ${quoted(`${name}.lua`)}` : `skein policy auto --upgrade ${quoted(name)}`))
 }
 
-/** @param {Policy} policy */
-function one(policy) {
+/** @param {Policy} policy @param {import('./types.js').View} view */
+function one(policy, view) {
   const { run } = policy
   const refused = run?.refused ?? []
-  const level = policy.active && policy.automation?.level
-  return card([policy.name, ' ', badge(policy.state), ' ', level && badge(level === 'auto' ? 'automatic' : level)],
+  return card([policy.name, ' ', badge(policy.state)],
+    controls(policy, view),
     h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'The policy is idle until it is needed.' : 'The policy is not being evaluated.'),
     automation(policy),
     update(policy),
@@ -97,9 +104,19 @@ function one(policy) {
     policy.shadow && inShadow(policy))
 }
 
-export async function policiesPage() {
-  const { policies } = await call('/v1/policies')
+/** @param {{person: string, since: string, reason: string | null} | null} paused @param {import('./types.js').View} view */
+function pause(paused, view) {
+  return h('p', {}, paused ? [orderButton(view, 'Resume the policies', '/v1/policies', { type: 'policy-resume' }), h('span', { class: 'warning' }, `Paused by ${signedBy(paused)}`)]
+    : [orderButton(view, 'Pause all policies', '/v1/policies', { type: 'policy-pause' }), h('span', { class: 'small' }, 'Users and high availability keep working.')])
+}
+
+/** @param {import('./types.js').View} view */
+export async function policiesPage(view) {
+  /** @type {{policies: Policy[], available?: string[], paused?: Parameters<typeof pause>[0]}} */
+  const { policies, available = [], paused } = await call('/v1/policies')
   return [h('h1', {}, 'Policies'),
-    h('p', { class: 'small' }, 'Policies evaluate the cluster and propose plans. You can test a new version in shadow mode, in which it is evaluated but creates no plans.'),
-    ...policies.map((/** @type {Policy} */ policy) => one(policy))]
+    h('p', { class: 'small' }, 'A policy is off, in shadow mode (it is evaluated but creates no plans), manual (its plans need approval) or automatic.'),
+    paused !== undefined && pause(paused, view),
+    ...policies.map((policy) => one(policy, view)),
+    available.length > 0 && card('Shipped policies that are not in use', table(['Policy', 'State'], available.map((name) => [name, controls({ name, mode: 'off' }, view)])))]
 }

@@ -13,10 +13,12 @@ import { canonical, digest } from './canon.js'
  * @property {string} cluster_uuid
  * @property {string[]} domains      relying parties of the roster's passkeys
  * @property {string} [key]          of `skein console`: what lets this tab in from now on
+ * @property {boolean} [changes_users] `skein console` has the identity directory
  * @property {string} challenge      to be signed to begin a session; "" where none is needed
  */
 
 const ENVELOPE = 'skein.envelope/1'
+const NEVER = '9999-12-31T23:59:59Z'
 export const HOUR = 3_600_000
 
 /** @param {ArrayBuffer | Uint8Array} bytes */
@@ -78,20 +80,19 @@ export async function sealByPasskey(command, session, lifetime = HOUR) {
     cluster: session.cluster_uuid,
     nonce: [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join(''),
     issued_at: seconds(now),
-    expires_at: seconds(now + lifetime),
+    expires_at: command.until_revoked ? NEVER : seconds(now + lifetime),
     command: JSON.parse(canonical(command)),
   }
   return { schema: ENVELOPE, payload, passkey: await assertion(await digest(ENVELOPE, payload), session) }
 }
 
 /**
- * Sign a command and give it to the agent.
- * @param {string} path @param {Record<string, unknown>} command @param {Session} session
+ * Returns the signed envelope. Members whose value is undefined are left out.
+ * @param {Record<string, unknown>} command @param {Session} session
  * @param {number} [lifetime] of a passkey's signature; a key's is that of skein console --lifetime
  */
-export async function order(path, command, session, lifetime) {
-  const envelope = session.signs === 'key' ? await call('/console/sign', command) : await sealByPasskey(command, session, lifetime)
-  return call(path, envelope)
+export function seal(command, session, lifetime) {
+  return session.signs === 'key' ? call('/console/sign', command) : sealByPasskey(JSON.parse(JSON.stringify(command)), session, lifetime)
 }
 
 // COSE algorithm identifiers.

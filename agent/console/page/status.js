@@ -1,4 +1,5 @@
 /** The strip above every page: alarms first, then the running migrations or the reason why there are none. */
+import { remedyButton, worstFirst } from './alarms.js'
 import { h, patch } from './dom.js'
 import { count } from './format.js'
 import { withPlans } from './parts.js'
@@ -6,15 +7,15 @@ import { withPlans } from './parts.js'
 /** @typedef {import('./types.js').Status} Status */
 
 const SHOWN = 3 // findings or migrations that are not folded away
-const SEVERITIES = ['error', 'warning', 'info']
 /** @type {Record<string, string>} */
 const LABELS = { error: 'Error: ', warning: 'Warning: ' }
 
-/** @param {Status} status */
-function findings({ health }) {
-  const all = [...health].sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity))
-    .map((one) => h('p', { class: one.severity }, LABELS[one.severity], withPlans(one.message)))
-  return [...all.slice(0, SHOWN), all.length > SHOWN && h('details', {}, h('summary', {}, count(all.length - SHOWN, 'more finding')), all.slice(SHOWN))]
+/** @param {import('./types.js').View} view */
+function findings(view) {
+  const all = worstFirst(view.fleet.status.health)
+  /** @param {import('./types.js').Finding} one */
+  const line = (one) => h('p', { class: one.severity }, h('span', {}, LABELS[one.severity], withPlans(one.message)), ' ', remedyButton(one, view))
+  return [...all.slice(0, SHOWN).map(line), all.length > SHOWN && h('a', { href: '#/alarms' }, count(all.length - SHOWN, 'more alarm'))]
 }
 
 /** The policies' results are folded away, except those that name a plan. @param {Status} status */
@@ -31,8 +32,8 @@ function activity({ idle_reason: idle, in_flight: moving, stale }) {
     h('details', {}, h('summary', {}, 'Why nothing is moving'), h('ul', {}, reasons.map((reason) => h('li', {}, withPlans(reason))))))
 }
 
-/** @param {Status} status */
-export function drawStatus(status) {
-  patch('health', findings(status))
-  patch('why', activity(status))
+/** @param {import('./types.js').View} view @param {boolean} listsAlarms the page itself lists the alarms */
+export function drawStatus(view, listsAlarms) {
+  patch('health', !listsAlarms && findings(view))
+  patch('why', activity(view.fleet.status))
 }

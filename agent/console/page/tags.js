@@ -1,8 +1,9 @@
 /** The tags of one host or VM, and the form that sets them. */
-import { call, callSeldom, forget } from './api.js'
+import { call, callSeldom } from './api.js'
 import { h } from './dom.js'
 import { byName } from './format.js'
-import { card, say, send } from './parts.js'
+import { field, form } from './forms.js'
+import { card, orderButton, signed } from './parts.js'
 
 /** @typedef {{kind: string, id: string, key: string, value: string, person: string}} SignedTag */
 /** @typedef {{all: Record<string, string>, signed: Set<string>}} Tags */
@@ -18,8 +19,8 @@ export const signedTags = () => call('/v1/tags').then(({ tags }) => tags, () => 
 
 /** Only signed tags can be removed here. @param {string} id a host's name or a VM's UUID @param {Record<string, string>} [listed] @returns {Promise<Tags>} */
 export async function tagsOf(id, listed) {
-  const signed = (await signedTags()).filter((tag) => tag.id === id)
-  return { all: { ...listed, ...Object.fromEntries(signed.map((tag) => [tag.key, tag.value])) }, signed: new Set(signed.map((tag) => tag.key)) }
+  const own = (await signedTags()).filter((tag) => tag.id === id)
+  return { all: { ...listed, ...Object.fromEntries(own.map((tag) => [tag.key, tag.value])) }, signed: new Set(own.map((tag) => tag.key)) }
 }
 
 /** @returns {Promise<{name: string, tags?: Record<string, string>}[]>} */
@@ -28,26 +29,22 @@ export const taggedHosts = () => callSeldom('/v1/hosts?fields=name,tags').then((
 /** @param {string} name */
 export const hostTags = async (name) => tagsOf(name, (await taggedHosts()).find((host) => host.name === name)?.tags)
 
+/** @param {'host' | 'vm'} kind @param {string[]} ids @param {string} key @param {string | null} value null removes the tag */
+const tagCommand = (kind, ids, key, value) => ({ type: 'config-set', values: Object.fromEntries(ids.map((id) => [`tag.${kind}.${id}/${key}`, value])) })
+
+/** The command that sets one tag. @param {'host' | 'vm'} kind @param {string[]} ids @param {string} text key=value */
+export function tagChange(kind, ids, text) {
+  const [, key, value] = /^([^=\s]+)\s*=\s*(.+)$/.exec(text) ?? []
+  if (!key || !value) throw new Error('Write the tag as key=value, for example tier=gold.')
+  return tagCommand(kind, ids, key, value)
+}
+
 /** @param {import('./types.js').View} view @param {'host' | 'vm'} kind @param {string} id @param {Tags} tags */
-export function tagCard(view, kind, id, { all, signed }) {
-  const refresh = () => {
-    forget()
-    view.refresh()
-  }
-  /** @param {string} key @param {string | null} value */
-  const set = (key, value) => send({ ...view, refresh }, '/v1/config', { type: 'config-set', values: { [`tag.${kind}.${id}/${key}`]: value } })
-  /** @param {Event} event */
-  const submit = (event) => {
-    event.preventDefault()
-    const form = /** @type {HTMLFormElement} */ (event.target)
-    const [, key, value] = /^\s*([^=\s]+)\s*=\s*(.*\S)\s*$/.exec(String(new FormData(form).get('tag'))) ?? []
-    if (!key || !value) return say('Write the tag as key=value, for example tier=gold.', true)
-    form.reset()
-    set(key, value)
-  }
+export function tagCard(view, kind, id, tags) {
   return card('Tags',
-    h('ul', { class: 'tags' }, sorted(all).map(([key, value]) => h('li', {}, h('code', {}, `${key}=${value}`), ' ',
-      signed.has(key) ? h('button', { type: 'button', id: `untag-${key}`, 'aria-label': `Remove the tag ${key}`, click: () => set(key, null) }, 'Remove')
+    h('ul', { class: 'tags' }, sorted(tags.all).map(([key, value]) => h('li', {}, h('code', {}, `${key}=${value}`), ' ',
+      tags.signed.has(key) ? orderButton(view, `Remove ${key}`, '/v1/config', tagCommand(kind, [id], key, null))
         : h('span', { class: 'small' }, kind === 'host' ? '(from agent.conf)' : '(from the VM’s metadata)')))),
-    h('form', { submit }, h('label', {}, 'Tag ', h('input', { name: 'tag', placeholder: 'key=value', required: true, autocomplete: 'off' })), h('button', { class: 'tag' }, 'Set tag')))
+    form('tag', ({ text, reset }) => signed(view, '/v1/config', tagChange(kind, [id], text('tag'))).then((done) => (reset(), done)),
+      field('Tag', 'tag', { placeholder: 'key=value', required: true }), h('button', { class: 'tag' }, 'Set tag')))
 }

@@ -37,6 +37,12 @@ function row(entry) {
     entry.person ?? entry.approvers, whyOf(entry)]
 }
 
+/** The same in one line. @param {Entry} entry */
+export function eventInWords(entry) {
+  const { vm, uuid, host, to, state, person, message } = entry
+  return [`${entry.event} `, vm && uuid && vmLink(vm, uuid), ` ${host ?? ''}`, to && ` → ${to}`, person && ` by ${person}`, ' ', state && badge(state), ' ', whyOf(entry), message && ` ${sentence(message)}`]
+}
+
 /** @param {string} title @param {Entry[] | Error} entries */
 export function timelineOf(title, entries) {
   if (entries instanceof Error) return card(title, h('p', {}, `Cannot load the history: ${entries.message}`))

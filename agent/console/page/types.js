@@ -20,6 +20,8 @@
  * @property {string} host
  * @property {string} [availability] 'down', or 'unknown' if its host is unreachable
  * @property {string} state
+ * @property {boolean} [protected]
+ * @property {boolean} [restartable] added by the page
  * @property {string} [owner]
  * @property {number} [vcpus]
  * @property {number} [cpu_used_cores]
@@ -104,12 +106,15 @@
  * @property {string} changed_at
  * @property {string} made_at
  *
+ * @typedef {{code: string, severity: string, message: string, about?: string, remedy?: string}} Finding
+ *
  * @typedef {object} Status
  * @property {string} cluster
  * @property {string} host
  * @property {number} vms
  * @property {string | null} [idle_reason]
- * @property {{code: string, severity: string, message: string}[]} health
+ * @property {Finding[]} health
+ * @property {{at_risk?: number}} [ha]
  * @property {{vm: string, from: string, to: string, plan: string, state: string, percent?: number}[]} in_flight
  * @property {{host: string} | null} planner
  * @property {{refused?: Refusal[] | null}[]} [policies]

@@ -1,14 +1,16 @@
 /** One VM: why it is where it is, where else it could be and why not, its tags and its history. */
-import { agentTime, callSeldom, vmNames, vmsOf } from './api.js'
+import { agentTime, vmNames, vmsOf } from './api.js'
+import { destinationsCard } from './destinations.js'
 import { h } from './dom.js'
-import { byName, count, memory, quantity, sentence, time } from './format.js'
+import { memory, quantity, time } from './format.js'
+import { haOfHost, protectionCard } from './ha.js'
+import { holdCard, readHolds } from './holds.js'
 import { actionsOf, isHeld, keeps, withRefusals } from './measures.js'
-import { badge, card, figures, hostLink, longTable, orderButton, planLink } from './parts.js'
+import { badge, card, figures, hostLink, planLink } from './parts.js'
 import { tagCard, tagsOf } from './tags.js'
 import { readTimeline, timelineOf, whyOf } from './timeline.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {import('./timeline.js').Entry} Entry */
-/** @typedef {{host: string, code: string | null, message: string | null, relax: string | null}} Place */
 
 /** For this long after a migration, the source may have reported the VM as gone before the destination has reported it. */
 const SETTLING = 8000
@@ -21,19 +23,6 @@ function whyHere(vm, last, plans) {
     plans.map((plan) => h('p', {}, badge(plan.state), ' ', planLink(plan.id, plan.body.reason || plan.id))),
     isHeld(vm) && h('p', {}, `Policies leave this VM in place until ${time(vm.hold_until)}, because of a hold or a recent manual migration. You can still migrate it.`),
     keeps(vm) && h('p', { class: 'warning' }, `⚑ This VM cannot move: ${keeps(vm)}.`))
-}
-
-/** @param {View} view @param {Vm} vm @param {Place[] | Error} places */
-function elsewhere(view, vm, places) {
-  if (places instanceof Error) return card('Possible destinations', h('p', {}, places.message))
-  const sorted = [...places].sort((a, b) => Number(a.code !== null) - Number(b.code !== null) || byName(a.host, b.host))
-  const fit = places.filter((place) => place.code === null).length
-  /** @param {string} to */
-  const migrate = (to) => orderButton(view, `Migrate to ${to}`, '/v1/migrations', { type: 'migrate', vm: vm.name, uuid: vm.uuid, to })
-  return card('Possible destinations', h('p', {}, `${fit === 0 ? 'None' : fit} of ${count(places.length, 'other host')} can run this VM now.`,
-    fit > 0 && ' Migrate creates a plan, which you review before anything moves.'),
-  longTable(['Host', 'Can run the VM', 'Possible if'],
-    sorted.map((place) => [hostLink(place.host), place.code === null ? migrate(place.host) : `no: ${sentence(place.message)}`, sentence(place.relax)]), 'host'))
 }
 
 /** The last VM that was shown, for the moment in which neither host lists it. @type {Vm | undefined} */
@@ -55,14 +44,15 @@ export async function vmPage(view) {
   const vm = shown = found ?? { ...listed, state: 'migrating' } // it has just left that host
   const settling = (inTransit || !found) && 'The destinations appear when the migration has settled.'
   const obstacle = vm.availability ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
-  const [places, tags] = await Promise.all([
-    obstacle ? new Error(obstacle) : callSeldom(`/v1/vms/${encodeURIComponent(vm.uuid)}/places`).then((answer) => answer.places, (error) => error),
-    tagsOf(vm.uuid, vm.tags)])
+  const [tags, ha, holds] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => [])])
+  const record = ha?.vms.find(isIt)
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
     whyHere(vm, moves.find((entry) => entry.state === 'SUCCEEDED'), plans),
-    elsewhere(view, vm, places),
+    h('div', {}, record && protectionCard(record, view)),
+    obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm),
+    holdCard(vm, holds, view),
     tagCard(view, 'vm', vm.uuid, tags),
     timelineOf('History', timeline),
   ]

@@ -32,6 +32,13 @@ answers() { [ "$(curl -sS --max-time 10 -o /dev/null -w '%{http_code}' "${@:2}")
 check "nothing is read without it" answers 401 "${APPROVER%#*}v1/status"
 check "nothing is signed without it" answers 401 -d '{"type":"freeze"}' "${APPROVER%#*}console/sign"
 check "nor by a name that leads here" answers 403 -H "Host: other.example" "${APPROVER%#*}"
+is_small() {
+    local file bytes
+    bytes=$(for file in "$REPO"/agent/console/page/*; do curl -fsS --max-time 10 "${APPROVER%#*}${file##*/}"; done | wc -c)
+    echo "all files have $bytes bytes"
+    ((bytes < 200000))
+}
+check "the console's files are small" is_small
 
 ssh_is_back() { ssh=$(pgrep -P "$CONSOLE" -x ssh) && [ "$ssh" != "$1" ] && [ -S "$TUNNEL" ]; }
 FIRST_SSH=$(pgrep -P "$CONSOLE" -x ssh)

@@ -1,0 +1,37 @@
+/** The commands for VMs, which the VM page and the VM table share. */
+import { call } from './api.js'
+import { sentence } from './format.js'
+import { submit } from './parts.js'
+
+/** @typedef {import('./types.js').View} View @typedef {Pick<import('./types.js').Vm, 'name' | 'uuid' | 'state'>} Vm */
+
+const RESERVE_SECONDS = 60 // the signed request arrives within this time, and the leader then renews the reservation
+
+/** @param {Vm} vm */
+export const isShutOff = (vm) => vm.state === 'stopped'
+
+/** The command that migrates a running VM, or starts a VM that is shut off. It names the VMs that a must rule takes along. @param {Vm} vm @param {string} to */
+export async function moveCommand(vm, to) {
+  const command = { type: 'migrate', vm: vm.name, uuid: vm.uuid, to }
+  if (isShutOff(vm)) return { ...command, start: true }
+  /** @type {{moves?: {uuid: string}[]}} */
+  const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }] }).catch(() => ({})) // the request then gets the refusal
+  const others = moves.map((move) => move.uuid).filter((uuid) => uuid !== vm.uuid)
+  return others.length > 0 ? { ...command, with: others } : command
+}
+
+/** The reservation makes the planner choose other hosts for the next VMs. @param {View} view @param {Vm} vm */
+export async function moveToBestHost(view, vm) {
+  const placed = await call('/v1/placements', { vm: vm.uuid, reserve_seconds: RESERVE_SECONDS })
+  if (placed.plan) throw new Error(`Plan ${placed.plan} has already chosen a host for this VM.`)
+  if (placed.host === null) throw new Error(sentence(placed.message))
+  try {
+    await submit(view, '/v1/migrations', await moveCommand(vm, placed.host))
+  } catch (error) {
+    if (placed.reservation && !placed.renewed) await call('/v1/reservations/release', { reservation: placed.reservation }).catch(() => {}) // it then expires
+    throw error
+  }
+}
+
+/** @param {Pick<Vm, 'name' | 'uuid'>} vm @param {number | undefined} seconds */
+export const holdCommand = (vm, seconds) => ({ type: 'hold', vm: vm.name, uuid: vm.uuid, seconds })

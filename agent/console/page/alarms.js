@@ -1,0 +1,59 @@
+/** One list of alarms and events, and the remedy of each alarm. */
+import { call } from './api.js'
+import { h } from './dom.js'
+import { time } from './format.js'
+import { actionButton, badge, card, hostLink, longTable, orderButton, pageButton, withPlans } from './parts.js'
+import { setMode } from './policy.js'
+import { eventInWords, readTimeline } from './timeline.js'
+
+/** @typedef {import('./types.js').View} View @typedef {import('./types.js').Finding} Finding @typedef {import('./dom.js').Child} Child */
+
+const SEVERITIES = ['error', 'warning', 'info']
+const EVENT_SECONDS = 86_400
+
+/**
+ * The health codes without "SKEIN_", and their buttons. `about` is the finding's host, plan, policy or rule. A remedy that needs a
+ * judgement opens the page with the facts.
+ * @type {[string, (about: string, view: View) => Child][]}
+ */
+const REMEDIES = [
+  ['HOST_LOST FENCE_BLOCKED', (about) => pageButton(`Confirm that ${about} is off …`, 'host', about)],
+  ['HOST_SILENT', (about) => pageButton(`Open ${about}`, 'host', about)],
+  ['VMS_DOWN', () => pageButton('Restart the VMs …', 'ha')],
+  ['HA_UNPROTECTED HA_SHORTFALL', () => pageButton('Show the reasons', 'ha')],
+  ['HA_INEFFECTIVE', () => pageButton('Sign again …', 'ha')],
+  ['HOT_INLET HOT_CPU', (about) => pageButton(`Drain ${about} …`, 'drain', about)],
+  ['DRAIN_OVERDUE', (about) => pageButton('Show the drain', 'drain', about)],
+  ['NEEDS_OPERATOR', (about) => pageButton('Show the plan', 'plan', about)],
+  ['BREAKER_OPEN BACKING_OFF', () => pageButton('Show the plans', 'plans')],
+  ['POLICY_FAILS POLICY_BLOCKED', () => pageButton('Show the policies', 'policies')],
+  ['ORDER_EXPIRES ORDER_EXPIRED ORDER_INEFFECTIVE', (about, view) => actionButton(`Make ${about} automatic`, `auto ${about}`, () => setMode(view, about, 'auto'))],
+  ['POLICIES_PAUSED', (_about, view) => orderButton(view, 'Resume the policies', '/v1/policies', { type: 'policy-resume' })],
+  ['RULE_VIOLATED RULE_BLOCKS_DRAINS PLACEMENT_RULE_UNMATCHED', (about) => pageButton('Change the rule …', 'rule', about)],
+  ['FROZEN', (about, view) => orderButton(view, 'End this freeze', '/v1/freezes', { type: 'unfreeze', freeze: about })],
+  ['ROLL_STOPPED', () => pageButton('Resume or cancel …', 'work')],
+  ['RECEIVER_FAILS', () => pageButton('Change the receivers …', 'settings')],
+]
+
+/** @param {Finding} finding @param {View} view */
+export const remedyButton = ({ code, about }, view) =>
+  about !== undefined && REMEDIES.find(([codes]) => codes.split(' ').includes(code.replace(/^SKEIN_/, '')))?.[1](about, view)
+
+/** @param {Finding[]} health */
+export const worstFirst = (health) => [...health].sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity))
+
+/** @param {View} view */
+export async function alarmsPage(view) {
+  const { status, plans } = view.fleet
+  const [{ alerts = [] }, events] = await Promise.all([call('/v1/alerts').catch(() => ({})), readTimeline(`seconds=${EVENT_SECONDS}`)])
+  const rows = [
+    ...worstFirst(status.health).map((one) => [badge(one.severity), 'now', withPlans(one.message), remedyButton(one, view) || one.remedy]),
+    ...alerts.map((/** @type {{name: string, host: string, since: string}} */ one) => [badge('alert'), time(one.since), [`${one.name} on `, hostLink(one.host)], pageButton(`Drain ${one.host} …`, 'drain', one.host)]),
+    ...plans.filter((plan) => plan.state === 'PENDING_APPROVAL').map((plan) => [badge(plan.state), time(plan.made_at), plan.reason, pageButton('Review the plan', 'plan', plan.id)]),
+  ]
+  const past = events instanceof Error ? [] : events.map((entry) => [badge('event'), time(entry.at), eventInWords(entry), null])
+  return [h('h1', {}, 'Alarms and events'),
+    card(rows.length === 0 ? 'Nothing needs attention' : `${rows.length} open`,
+      h('p', { class: 'small' }, events instanceof Error ? `Cannot load the events: ${events.message}` : 'The events of the last 24 hours follow the open items.'),
+      rows.length + past.length > 0 && longTable(['Kind', 'Time', 'Description', 'Remedy'], [...rows, ...past], 'event', rows.length))]
+}

@@ -1,0 +1,96 @@
+/** A drain on one page: its preview, then its plan with the approval, then the empty host. */
+import { call, callBehind } from './api.js'
+import { h } from './dom.js'
+import { count, duration, memory, sentence, time } from './format.js'
+import { choice, field, form } from './forms.js'
+import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, signed, signedBy, unready, vmLink } from './parts.js'
+import { planParts } from './plan.js'
+
+/**
+ * @typedef {import('./types.js').View} View
+ * @typedef {{vm: string, uuid: string}} Named
+ *
+ * @typedef {object} Drain
+ * @property {string} host
+ * @property {string} state
+ * @property {Named[]} vms those that still run there
+ * @property {Named[]} away those that have left
+ * @property {number} moving
+ * @property {string | null} deadline
+ * @property {import('./types.js').PlanSummary[]} plans
+ * @property {import('./types.js').Refusal[]} blocked
+ * @property {string} person
+ * @property {string} reason
+ * @property {string} since
+ *
+ * @typedef {object} Preview
+ * @property {number} ms
+ * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
+ * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
+ * @property {string[]} wakes
+ * @property {{host: string, vm: string, reason: string}[]} [shortfalls]
+ */
+
+/** @type {[string, string][]} */
+const FALLBACKS = [['wait', 'Wait for it'], ['skip', 'Leave it on the host'], ['shutdown', 'Shut it down'], ['suspend', 'Suspend it']]
+
+/** The choice applies to one host, so that the next drain stops no VM by accident. */
+let chosen = { host: '', fallback: 'wait' }
+
+/** The progress of a cordon, drain or maintenance. @param {Drain} work @param {View} view */
+export function drainCard(work, view) {
+  const { host, state, vms, away } = work
+  /** @param {string} label @param {string} type */
+  const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [host] })
+  const all = vms.length + away.length
+  return card([hostLink(host), ' ', badge(state)],
+    h('p', { class: 'small' }, `Requested by ${signedBy(work)}`, work.deadline && ` · deadline ${time(work.deadline)}`),
+    h('p', {}, state === 'cordoned' ? `The host accepts no new VMs. It runs ${count(vms.length, 'VM')}.`
+      : [h('progress', { max: all || 1, value: all ? away.length : 1, 'aria-label': `VMs that have left ${host}` }),
+          vms.length === 0 ? `The host is empty after migrating ${count(away.length, 'VM')}.` : `${away.length} of ${count(all, 'VM')} have left, ${work.moving} migrating now.`]),
+    h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
+    h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked)]),
+    h('p', {}, state === 'draining' && vms.length === 0 && button('Begin maintenance', 'maintenance'),
+      state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Restore the host and migrate its VMs back', 'restore')))
+}
+
+/** @param {Preview} preview */
+function previewParts({ ms, moves, blocked, wakes, shortfalls = [] }) {
+  return [
+    figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
+    h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
+    h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
+    blocked.length > 0 && card('VMs that cannot migrate', longTable(['VM', 'Reason', 'Possible if', 'Fallback'],
+      blocked.map((one) => [vmLink(one.vm, one.uuid), sentence(one.message), sentence(one.relax), one.fallback]), 'VM')),
+    moves.length > 0 && card('Preview', longTable(['VM', 'Migration', 'Data', 'Duration', 'Downtime'], moves.map((one) =>
+      [vmLink(one.vm, one.uuid), [`${one.from} → `, hostLink(one.to)], memory(one.mib), duration(one.ms), duration(one.downtime_ms)]), 'VM'))]
+}
+
+/** @param {string} host @param {View} view */
+function beforeDrain(host, view) {
+  const fallback = chosen.host === host ? chosen.fallback : 'wait'
+  const terms = { hosts: [host], fallback: fallback === 'wait' ? undefined : fallback }
+  const preview = callBehind('/v1/previews', { kind: 'drain', ...terms }, view.redraw, 10_000)
+  /** @param {string} value */
+  const choose = (value) => {
+    chosen = { host, fallback: value }
+    view.redraw()
+  }
+  return [h('div', { id: 'preview' }, preview === undefined || preview instanceof Error ? unready(preview) : previewParts(preview)),
+    card('Start the drain', h('p', {}, `${host} then accepts no new VMs. The plan appears on this page, and nothing moves until the plan is approved by a user or a standing order.`),
+      form('drain', ({ text }) => signed(view, '/v1/maintenance', { type: 'drain', ...terms, reason: text('reason') || undefined }),
+        choice('If a VM cannot migrate', 'fallback', FALLBACKS, fallback, choose), field('Reason', 'reason', { maxlength: 120 }),
+        h('button', { class: 'drain best', disabled: preview === undefined }, `Drain ${host}`)))]
+}
+
+/** @param {View} view */
+export async function drainPage(view) {
+  const host = view.argument
+  const title = h('h1', {}, 'Drain ', hostLink(host))
+  /** @type {Drain | undefined} */
+  const work = (await call('/v1/maintenance')).hosts.find((/** @type {Drain} */ one) => one.host === host)
+  if (work === undefined || work.state === 'cordoned') return [title, ...beforeDrain(host, view)]
+  chosen = { host: '', fallback: 'wait' }
+  const plan = view.fleet.open.find((one) => one.id === work.plans.at(-1)?.id)
+  return [title, drainCard(work, view), plan && h('div', { id: `plan-${plan.id}` }, await planParts(plan, { ...view, argument: plan.id }))]
+}

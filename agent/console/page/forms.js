@@ -1,0 +1,59 @@
+/** Forms and their fields. */
+import { h } from './dom.js'
+import { attempt } from './parts.js'
+
+/** @typedef {import('./dom.js').Child} Child @typedef {Record<string, import('./dom.js').Value>} Attributes */
+/** @typedef {{text: (name: string) => string, number: (name: string) => number | undefined, all: (name: string) => string[], reset: () => void}} Entered */
+
+/** For holds, freezes and suspended rules, in seconds. @type {[string, string][]} */
+export const DURATIONS = [['3600', '1 hour'], ['14400', '4 hours'], ['86400', '1 day'], ['604800', '1 week']]
+
+/** @param {string} label @param {string} name @param {Attributes} [attributes] */
+export const field = (label, name, attributes = {}) =>
+  h('label', { 'data-key': name }, `${label} `, h('input', { name, autocomplete: 'off', autocapitalize: 'off', ...attributes }))
+
+/** @param {string} label @param {string} name @param {Attributes} [attributes] */
+export const checkbox = (label, name, attributes = {}) => h('label', { class: 'check' }, h('input', { type: 'checkbox', name, ...attributes }), ` ${label}`)
+
+/** @param {string} label @param {string} name @param {[string, string][]} options values and their labels @param {string} [chosen] @param {(value: string) => void} [changed] */
+export function choice(label, name, options, chosen, changed) {
+  const change = changed && ((/** @type {Event} */ event) => changed(/** @type {HTMLSelectElement} */ (event.target).value))
+  return h('label', { 'data-key': name }, `${label} `, h('select', { name, change }, options.map(([value, text]) => h('option', { value, selected: value === chosen }, text))))
+}
+
+/**
+ * The entered values survive a redraw while `key` stays the same.
+ * @param {string} key @param {(entered: Entered) => Promise<string>} work resolves to the message for the user @param {...(Child | Child[])} children
+ */
+export function form(key, work, ...children) {
+  /** @param {Event} event */
+  const submit = (event) => {
+    event.preventDefault()
+    const element = /** @type {HTMLFormElement} */ (event.target)
+    const data = new FormData(element)
+    /** @param {string} name */
+    const text = (name) => String(data.get(name) ?? '').trim()
+    /** @param {string} name */
+    const number = (name) => (text(name) === '' ? undefined : Number(text(name)))
+    void attempt(async () => work({ text, number, all: (name) => data.getAll(name).map(String), reset: () => element.reset() }))
+  }
+  return h('form', { submit, 'data-key': key }, ...children)
+}
+
+/** A row of buttons, of which the current one is pressed. @param {string} label @param {string[]} modes @param {string} current @param {(mode: string) => Promise<string>} set */
+export function modeSwitch(label, modes, current, set) {
+  return h('span', { class: 'switch', role: 'group', 'aria-label': label }, modes.map((mode) =>
+    h('button', { type: 'button', 'data-key': `${label} ${mode}`, 'aria-pressed': String(mode === current), click: () => void (mode !== current && attempt(() => set(mode))) }, mode)))
+}
+
+/** "a, b" as a list. @param {string} text */
+export const listOf = (text) => text.split(',').map((item) => item.trim()).filter((item) => item !== '')
+
+/** "role=db, ha=shop" as an object. @param {string} text */
+export function tagsIn(text) {
+  return Object.fromEntries(listOf(text).map((tag) => {
+    const at = tag.indexOf('=')
+    if (at < 1) throw new Error(`The tag "${tag}" must have the form KEY=VALUE, such as role=db.`)
+    return [tag.slice(0, at).trim(), tag.slice(at + 1).trim()]
+  }))
+}

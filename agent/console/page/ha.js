@@ -1,0 +1,150 @@
+/** High availability: its state, each VM's protection, and the confirmation that a lost host is off. */
+import { call, callBehind } from './api.js'
+import { h } from './dom.js'
+import { byName, count, sentence, time } from './format.js'
+import { checkbox, field, form, listOf } from './forms.js'
+import { badge, card, figures, hostLink, listed, longTable, orderButton, pageButton, signed, unready, vmLink } from './parts.js'
+
+/**
+ * @typedef {import('./types.js').View} View
+ * @typedef {{code: string, reason: string, remedy: string}} Obstacle
+ *
+ * @typedef {object} HaVm
+ * @property {string} name
+ * @property {string} uuid
+ * @property {string} host
+ * @property {string} availability running, stopped, down, or unknown if its host is unreachable
+ * @property {boolean} protected
+ * @property {boolean | null} [restartable]
+ * @property {Obstacle | null} obstacle
+ * @property {Obstacle | null} [shortfall]
+ * @property {{vms: string[]} | null} [start_after]
+ * @property {string | null} waiting
+ *
+ * @typedef {{host: string, reachable: boolean, agent_stopped: boolean, loss: number | null, lost_at: string | null, last_seen_at: string | null, proven: boolean, last_proof: {kind: string, by: string | null, at: string} | null}} HaHost
+ * @typedef {{person: string, at: string, tags: string[], fencers: string[], fence_timeout_s: number, fences_per_hour: number, power_on: boolean, problem: string | null}} Consent
+ * @typedef {{enabled: boolean, consent: Consent | null, hosts: HaHost[], vms: HaVm[], fencing: {host: string, fencers: unknown[]}[]}} Ha
+ */
+
+const PER_COMMAND = 200 // VMs, as the voters accept them
+
+/** Undefined if the leader is unavailable or too old. @param {string} host @returns {Promise<Ha | undefined>} */
+export const haOfHost = (host) => call(`/v1/ha?host=${encodeURIComponent(host)}`).catch(() => undefined)
+
+/** @param {HaHost} host */
+export const isLost = (host) => host.loss !== null && !host.reachable
+
+/** @param {{protected?: boolean, restartable?: boolean | null}} vm */
+export function protectionOf(vm) {
+  if (!vm.protected) return 'unprotected'
+  return vm.restartable === false ? 'at risk' : 'protected'
+}
+
+/** @param {HaVm[]} vms */
+const links = (vms) => (vms.length === 0 ? ['none'] : listed([...vms].sort((a, b) => byName(a.name, b.name)).map((vm) => vmLink(vm.name, vm.uuid))))
+
+/** The signature names the loss that the page shows, so it cannot confirm a later failure. @param {HaHost} lost @param {HaVm[]} vms @param {View} view */
+function confirmation({ host, loss }, vms, view) {
+  const active = vms.filter((vm) => vm.availability !== 'stopped')
+  return [
+    h('p', {}, 'Skein restarts the protected VMs on other hosts when there is proof that ', host, ' is powered off.'),
+    h('p', {}, h('b', {}, 'VMs to restart: '), links(active.filter((vm) => vm.protected))),
+    h('p', {}, h('b', {}, 'Unprotected VMs that stay down: '), links(active.filter((vm) => !vm.protected))),
+    h('p', { class: 'warning' }, `If ${host} is still running, its VMs will run twice and can corrupt their disks.`),
+    form(`confirm ${host} ${loss}`, ({ text }) => signed(view, '/v1/ha', { type: 'ha-confirm', host, loss, reason: text('reason') || undefined }),
+      checkbox(`I have checked that ${host} is powered off`, 'checked', { required: true }),
+      field('Reason (optional)', 'reason', { maxlength: 120 }), h('button', { class: 'ha-confirm danger' }, 'Confirm and restart the VMs'))]
+}
+
+/** @param {Ha} ha @param {HaHost} lost @param {View} view */
+function nextStep(ha, lost, view) {
+  const proof = lost.last_proof
+  if (lost.proven) return h('p', {}, `${lost.host} is proven to be off`, proof && ` (${[proof.kind, proof.by, time(proof.at)].filter(Boolean).join(', ')})`, '.')
+  if (!ha.enabled) return h('p', {}, 'High availability is disabled, so Skein restarts no VMs.')
+  return confirmation(lost, ha.vms.filter((vm) => vm.host === lost.host), view)
+}
+
+/** A card for each lost host. @param {Ha} ha @param {View} view */
+export function lossCards(ha, view) {
+  return ha.hosts.filter(isLost).map((lost) =>
+    h('section', { class: 'card urgent', id: `loss-${lost.host}` }, h('h2', {}, hostLink(lost.host), ` has been unreachable since ${time(lost.last_seen_at ?? lost.lost_at)}`),
+      h('p', { class: 'warning' }, lost.agent_stopped && !lost.proven && 'Its agent was stopped, so the host itself may still be running.'),
+      h('div', {}, nextStep(ha, lost, view))))
+}
+
+/** @param {HaVm[]} down @param {View} view */
+function downButtons(down, view) {
+  /** @param {HaVm[]} vms */
+  const uuids = (vms) => vms.slice(0, PER_COMMAND).map((vm) => vm.uuid)
+  const waiting = down.filter((vm) => vm.protected && vm.waiting)
+  const all = down.length > 1 ? ' all' : ''
+  return [waiting.length > 0 && orderButton(view, `Restart${all}`, '/v1/ha', { type: 'ha-restart', uuids: uuids(waiting) }),
+    orderButton(view, `Leave${all} down`, '/v1/ha', { type: 'ha-acknowledge', uuids: uuids(down) }, `Record ${count(uuids(down).length, 'VM')} as stopped? Skein then neither reports nor restarts them.`)]
+}
+
+/** The VMs that stopped without a shutdown. @param {Ha} ha @param {View} view */
+export function downCard({ vms }, view) {
+  const down = vms.filter((vm) => vm.availability === 'down')
+  /** @param {HaVm} vm */
+  const status = (vm) => sentence(vm.waiting) || (vm.protected ? 'Skein is restarting this VM.' : `Not protected: ${vm.obstacle?.reason}`)
+  return down.length > 0 && card(`${count(down.length, 'VM')} down`,
+    longTable(['VM', 'Last host', 'Status', 'Action'], down.map((vm) => [vmLink(vm.name, vm.uuid), hostLink(vm.host), status(vm), downButtons([vm], view)]), 'VM'),
+    h('p', {}, down.length > 1 && downButtons(down, view)))
+}
+
+/** @param {HaVm} vm @param {View} view */
+export function protectionCard(vm, view) {
+  const problem = vm.obstacle ?? vm.shortfall
+  return card(['High availability ', badge(protectionOf(vm))],
+    problem ? [h('p', {}, `Reason: ${problem.reason}`), h('p', { class: 'small' }, problem.remedy && `Remedy: ${problem.remedy}`)]
+      : h('p', {}, `If ${vm.host} fails while this VM is running, Skein restarts the VM on another host.`),
+    h('p', {}, vm.start_after && `The VM starts after ${vm.start_after.vms.join(', ')}.`),
+    h('p', { class: 'warning' }, sentence(vm.waiting)),
+    h('p', {}, vm.availability === 'down' && downButtons([vm], view)))
+}
+
+/** One row for each reason. @param {HaVm[]} vms */
+function exposed(vms) {
+  /** @type {Map<string, {problem: Obstacle, members: HaVm[]}>} */
+  const byReason = new Map()
+  for (const vm of vms) {
+    const problem = vm.obstacle ?? vm.shortfall
+    if (!problem || vm.availability !== 'running') continue
+    if (!byReason.get(problem.reason)?.members.push(vm)) byReason.set(problem.reason, { problem, members: [vm] })
+  }
+  return byReason.size > 0 && card('Running VMs that would stay down', longTable(['VMs', 'Reason', 'Remedy'],
+    [...byReason.values()].map(({ problem, members }) => [links(members), problem.reason, problem.remedy]), 'reason'))
+}
+
+/** A new signature replaces all options, so the options without a field are copied. @param {Ha} ha @param {View} view */
+function settings({ consent, fencing }, view) {
+  const { fencers = [], fence_timeout_s, fences_per_hour, power_on = false } = consent ?? {}
+  const fenced = fencing.filter((one) => one.fencers.length > 0).length
+  return card('Settings',
+    h('p', {}, consent ? `Enabled by ${consent.person}, ${time(consent.at)}. ` : 'When high availability is enabled, Skein restarts the VMs of a failed host on other hosts. ',
+      `${fenced} of ${count(fencing.length, 'host')} can be fenced. For the other hosts, an operator must confirm the failure.`),
+    h('p', { class: 'warning' }, consent?.problem && `The signature is no longer valid: ${consent.problem}`),
+    h('p', { class: 'small' }, 'Protected VMs cannot be started while the voters have no quorum. A fence device powers off a hung host, including its unprotected VMs.'),
+    form('ha-enable', ({ text }) => signed(view, '/v1/ha', { type: 'ha-enable', until_revoked: true, fencers, fence_timeout_s, fences_per_hour, power_on,
+      tags: listOf(text('tags')).map((tag) => tag.replace(/\s*=\s*/, '=')) }),
+    field('Protect only VMs with one of these tags', 'tags', { placeholder: 'all VMs', value: consent?.tags.join(', ') }),
+    h('button', { class: 'ha-enable' }, consent ? 'Save' : 'Enable high availability'),
+    consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, 'Disable high availability? Skein then restarts no VMs after a host failure.')))
+}
+
+/** @param {View} view */
+export function haPage(view) {
+  /** @type {Ha | Error | undefined} */
+  const ha = callBehind('/v1/ha', undefined, view.redraw, 1000)
+  if (ha === undefined || ha instanceof Error) return [h('h1', {}, 'High availability'), unready(ha)]
+  const active = ha.vms.filter((vm) => vm.availability !== 'stopped')
+  /** @param {string} protection */
+  const those = (protection) => count(active.filter((vm) => protectionOf(vm) === protection).length, 'VM')
+  return [h('h1', {}, 'High availability ', badge(ha.enabled ? 'enabled' : 'disabled')),
+    h('div', {}, lossCards(ha, view)),
+    figures([['Protected', those('protected')], ['At risk', those('at risk')], ['Unprotected', those('unprotected')]]),
+    h('p', {}, pageButton('Show the protection of each VM', 'vms')),
+    h('div', {}, downCard(ha, view)),
+    h('div', {}, ha.enabled && exposed(ha.vms)),
+    settings(ha, view)]
+}

@@ -1,0 +1,101 @@
+/** The commands that change a policy, and the page with its parameters. */
+import { call, callBehind } from './api.js'
+import { h } from './dom.js'
+import { byName } from './format.js'
+import { choice, field, form } from './forms.js'
+import { ACCEPTED, card, submit, unready } from './parts.js'
+
+/**
+ * @typedef {import('./types.js').View} View @typedef {import('./policies.js').Policy} Policy
+ * @typedef {{type: string, default: unknown, min?: number | string, max?: number | string, unit?: string, doc?: string, choices?: string}} Parameter
+ * @typedef {{digest: string, class: string, source: string, parameters: Record<string, Parameter>}} Version
+ * @typedef {{policy: string, digest: string, policy_digest?: string, moves_per_hour: number, until_revoked?: boolean} & Record<string, unknown>} Order
+ */
+
+// The defaults and the copied limits are those of skein policy auto.
+const MOVES = 60
+const DRAIN_MOVES = 200
+const MOVES_MAX = 1000
+const LIMITS = ['moves_per_hour', 'hosts', 'max_actions', 'windows', 'rollback', 'alerts_from']
+/** @type {Record<string, string>} */
+const UNITS = { celsius: '°C', percent: '%' }
+
+/** A shipped policy that the cluster has never run has no record. @param {string} name @returns {Promise<Partial<Policy>>} */
+const readPolicy = async (name) => (await call('/v1/policies')).policies.find((/** @type {Policy} */ one) => one.name === name) ?? {}
+
+/** @param {string} policy @param {Record<string, unknown>} params */
+const versionRequest = (policy, params) => ({ kind: 'version', policy, params })
+
+/** A rolling update is listed as an order too, but names no version. @param {string} name @returns {Promise<Order[]>} */
+const ordersOf = async (name) => (await call('/v1/orders')).orders.filter((/** @type {Order} */ one) => one.policy === name && one.policy_digest)
+
+/** Signs a standing order that lasts until it is revoked. @param {View} view @param {string} name @param {Version} version */
+async function automate(view, name, version) {
+  const orders = await ordersOf(name)
+  const current = orders.findLast((one) => one.until_revoked) ?? orders.findLast((one) => one.moves_per_hour > 0) ?? orders.at(-1)
+  const limits = Object.fromEntries(LIMITS.flatMap((key) => (current?.[key] ? [[key, current[key]]] : [])))
+  const moves = Math.max(version.class === 'drain' ? DRAIN_MOVES : MOVES, Math.min(view.fleet.status.vms, MOVES_MAX))
+  await submit(view, '/v1/orders', { type: 'order', name, policy: name, policy_digest: version.digest, until_revoked: true, moves_per_hour: moves, rollback: false, ...limits })
+}
+
+/** @param {View} view @param {string} name @param {Version} version */
+const promote = (view, name, { digest, source }) => submit(view, '/v1/policies', { type: 'policy-promote', policy: name, digest, source })
+
+/** @param {View} view @param {string} name @param {string} mode off, shadow, manual or auto */
+export async function setMode(view, name, mode) {
+  const policy = await readPolicy(name)
+  const runs = mode === 'manual' || mode === 'auto'
+  /** @type {Version | false} */
+  const version = (mode === 'auto' || !policy.active) && await call('/v1/previews', versionRequest(name, {}))
+  if (version && mode === 'auto' && !(policy.automation?.level === 'auto' && !policy.automation.expires_at)) await automate(view, name, version)
+  if (mode === 'manual') {
+    for (const order of await ordersOf(name)) if (order.moves_per_hour > 0) await submit(view, '/v1/orders', { type: 'order-remove', order: order.digest })
+  }
+  if (version && !policy.active) await promote(view, name, version)
+  if (!runs || policy.switched) await submit(view, '/v1/policies', { type: 'policy-switch', policy: name, to: runs ? 'on' : mode })
+  return ACCEPTED
+}
+
+/** The leader loads the new version before anything is signed. @param {View} view @param {string} name @param {Record<string, unknown>} params */
+async function setParameters(view, name, params) {
+  if (Object.keys(params).length === 0) return 'No value was changed.'
+  /** @type {[Version, Partial<Policy>]} */
+  const [version, { automation }] = await Promise.all([call('/v1/previews', versionRequest(name, params)), readPolicy(name)])
+  const automatic = automation?.level === 'auto'
+  if (automatic && !automation.expires_at) await automate(view, name, version) // first, so that a refusal changes nothing
+  await promote(view, name, version)
+  return automatic && automation.expires_at ? `${ACCEPTED} The time-limited standing order does not cover the new version, so the plans need approval.` : ACCEPTED
+}
+
+/** @param {string} name @param {Parameter} declared @param {string} value */
+function parameterField(name, { type, min, max, unit, doc, choices, default: usual }, value) {
+  const options = type === 'boolean' ? ['true', 'false'] : choices?.split(', ')
+  const range = [min !== undefined && `at least ${min}`, max !== undefined && `at most ${max}`]
+  return h('div', { class: 'parameter' },
+    options ? choice(name, name, options.map((one) => [one, one]), value) : field(name, name, { value, size: 14, required: type !== 'string' }),
+    h('span', { class: 'small' }, doc, ` (${[unit ?? UNITS[type], `default ${JSON.stringify(usual)}`, ...range].filter(Boolean).join(', ')})`))
+}
+
+/** The policy itself reads any other text, such as a duration. @param {string} text @param {Parameter} declared */
+function typed(text, { type }) {
+  if (type === 'boolean') return text === 'true'
+  return type === 'string' || type === 'choice' || !Number.isFinite(Number(text)) ? text : Number(text)
+}
+
+/** @param {View} view */
+export async function policyPage(view) {
+  const name = view.argument
+  const title = h('h1', {}, `Parameters of ${name}`)
+  /** @type {Version | Error | undefined} */
+  const version = callBehind('/v1/previews', versionRequest(name, {}), view.redraw, 60_000)
+  const policy = await readPolicy(name)
+  if (version === undefined || version instanceof Error) return [title, unready(version)]
+  const set = { ...policy.configured_params, ...(policy.active ?? policy.shadow ?? policy.previous)?.params }
+  const all = Object.entries(version.parameters).sort(([a], [b]) => byName(a, b)).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
+  /** @param {import('./forms.js').Entered} entered */
+  const changes = ({ text }) => Object.fromEntries(all.filter(({ key, value }) => text(key) !== value).map(({ key, declared }) => [key, typed(text(key), declared)]))
+  return [title, card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
+    h('p', { class: 'small' }, policy.active ? 'Saving creates a new version of the policy. An automatic policy stays automatic.' : 'Saving activates the policy. Its plans need approval.'),
+    form(`parameters ${policy.active?.digest}`, (entered) => setParameters(view, name, changes(entered)),
+      all.map(({ key, declared, value }) => parameterField(key, declared, value)), h('button', { class: 'best' }, 'Save the parameters'))])]
+}

@@ -1,0 +1,165 @@
+/** The table of all VMs. Only one page of rows is drawn, so the number of VMs hardly affects its speed. */
+import { holdCommand, isShutOff, moveToBestHost } from './actions.js'
+import { callBehind } from './api.js'
+import { h } from './dom.js'
+import { byName, count, memory, quantity } from './format.js'
+import { choice, DURATIONS, field, form } from './forms.js'
+import { protectionOf } from './ha.js'
+import { release, readHolds } from './holds.js'
+import { isHeld, KEEPERS, keeps } from './measures.js'
+import { badge, hostLink, pageButton, say, signed, submit, unready, vmLink } from './parts.js'
+import { draftRule } from './rule.js'
+import { tagChange, tagText } from './tags.js'
+
+/** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {import('./dom.js').Child} Child */
+/** @typedef {{title: string, value: (vm: Vm) => string | number, cell?: (vm: Vm) => Child}} Column */
+
+const PAGE = 50
+const SIGNED_MAX = 100 // VMs in one action that needs a signature for each VM
+const FIELDS = `name,uuid,host,state,availability,protected,owner,tags,vcpus,cpu_used_cores,memory_mib,hold_until,${KEEPERS}`
+
+/** @type {Column[]} */
+const COLUMNS = [
+  { title: 'VM', value: (vm) => vm.name },
+  { title: 'Host', value: (vm) => vm.host, cell: (vm) => hostLink(vm.host) },
+  { title: 'State', value: (vm) => vm.availability ?? vm.state, cell: (vm) => badge(vm.availability ?? vm.state) },
+  { title: 'HA', value: protectionOf },
+  { title: 'Cores in use', value: (vm) => vm.cpu_used_cores ?? -1, cell: (vm) => !isShutOff(vm) && quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`) },
+  { title: 'Memory', value: (vm) => vm.memory_mib ?? -1, cell: (vm) => memory(vm.memory_mib) },
+  { title: 'Owner', value: (vm) => vm.owner ?? '' },
+  { title: 'Tags', value: (vm) => tagText(vm.tags) },
+  { title: 'Kept in place', value: (vm) => keeps(vm) || (isHeld(vm) ? 'held' : '') },
+]
+
+/** The user's choices stay while other pages are open. */
+const chosen = { search: '', column: 0, descending: false, page: 0, action: 'move', uuids: /** @type {Set<string>} */ (new Set()) }
+
+/** @typedef {{vm: Vm, values: (string | number)[], words: string}} Row */
+/** The rows of the last response, in the last order. @type {{vms?: Vm[], ha?: unknown, order?: string, rows: Row[]}} */
+let prepared = { rows: [] }
+
+/** @param {Vm[]} vms @param {import('./ha.js').Ha | undefined} ha */
+function sortedRows(vms, ha) {
+  if (prepared.vms !== vms || prepared.ha !== ha) {
+    const atRisk = new Set(ha?.vms?.filter((vm) => vm.restartable === false).map((vm) => vm.uuid))
+    const rows = vms.map((vm) => {
+      const values = COLUMNS.map((column) => column.value(atRisk.has(vm.uuid) ? { ...vm, restartable: false } : vm))
+      return { vm, values, words: ` ${values.filter((value) => typeof value === 'string').join(' ')} ${vm.uuid}`.toLowerCase() }
+    })
+    prepared = { vms, ha, rows }
+  }
+  const { column, descending } = chosen
+  /** @param {string | number} a @param {string | number} b */
+  const compare = (a, b) => (typeof a === 'number' ? a - Number(b) : Number(a !== b) && byName(a, String(b)))
+  const order = `${column} ${descending}`
+  if (prepared.order !== order) prepared.rows.sort((a, b) => (descending ? -1 : 1) * compare(a.values[column] ?? '', b.values[column] ?? '') || byName(a.vm.name, b.vm.name))
+  prepared.order = order
+  return prepared.rows
+}
+
+/** Every word must occur. A UUID matches only from its start, and "protected" does not match "unprotected". @param {Row[]} rows */
+function matching(rows) {
+  const words = chosen.search.toLowerCase().split(/\s+/).filter(Boolean)
+  /** @param {Row} row @param {string} word */
+  const has = ({ vm, words: all }, word) => {
+    const at = all.indexOf(word === 'protected' ? ` ${word}` : word)
+    return (at >= 0 && at < all.length - vm.uuid.length) || (word.length >= 8 && vm.uuid.startsWith(word))
+  }
+  return rows.filter((row) => words.every((word) => has(row, word)))
+}
+
+/** Stops at the first failure. The remaining VMs stay selected. @param {Vm[]} vms @param {(vm: Vm) => Promise<unknown>} work */
+async function forEach(vms, work) {
+  if (vms.length > SIGNED_MAX) throw new Error(`This action needs a signature for each VM. Select at most ${SIGNED_MAX} VMs.`)
+  for (const [i, vm] of vms.entries()) {
+    say(`Signing for ${vm.name} (${i + 1} of ${vms.length}) …`)
+    await work(vm).catch((error) => Promise.reject(new Error(`${vm.name}: ${error.message} (${i} of ${count(vms.length, 'VM')} done)`)))
+    chosen.uuids.delete(vm.uuid)
+  }
+  return `Signed and accepted for ${count(vms.length, 'VM')}.`
+}
+
+/** @param {View} view @param {Vm[]} vms @param {boolean} start */
+async function moveAll(view, vms, start) {
+  const wrong = vms.find((vm) => isShutOff(vm) !== start)
+  if (wrong) throw new Error(`${wrong.name} is ${start ? 'not ' : ''}shut off. Remove it from the selection.`)
+  const done = await forEach(vms, (vm) => moveToBestHost(view, vm))
+  location.hash = '#/plans'
+  return done
+}
+
+/** @type {Record<string, {label: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
+const ACTIONS = {
+  move: { label: 'Migrate to the best hosts', run: (view, vms) => moveAll(view, vms, false) },
+  start: { label: 'Start on the best hosts', run: (view, vms) => moveAll(view, vms, true) },
+  hold: { label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
+    run: (view, vms, { number }) => forEach(vms, (vm) => submit(view, '/v1/holds', holdCommand(vm, number('seconds')))) },
+  release: { label: 'Release their holds', run: (view, vms) => readHolds().then((holds) => forEach(vms, (vm) => release(view, holds, vm.uuid))) },
+  tag: { label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
+    run: (view, vms, { text }) => signed(view, '/v1/config', tagChange('vm', vms.map((vm) => vm.uuid), text('tag'))) },
+  rule: { label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },
+}
+
+/** @param {View} view @param {Row[]} all @param {Row[]} found */
+function selection(view, all, found) {
+  const vms = all.filter((row) => chosen.uuids.has(row.vm.uuid)).map((row) => row.vm)
+  const action = ACTIONS[chosen.action]
+  const hidden = vms.length - found.filter((row) => chosen.uuids.has(row.vm.uuid)).length
+  return vms.length > 0 && action && h('div', { class: 'card selection' }, form('selection', (entered) => action.run(view, vms, entered),
+    h('b', {}, `${count(vms.length, 'VM')} selected`, hidden > 0 && `, ${hidden} of them hidden by the search`),
+    choice('Action', 'action', Object.entries(ACTIONS).map(([name, { label }]) => [name, label]), chosen.action, (name) => change(view, { action: name })),
+    h('span', {}, action.fields), h('button', { class: 'approve' }, 'Apply'),
+    h('button', { type: 'button', click: () => change(view, { uuids: new Set() }) }, 'Clear')))
+}
+
+/** @param {View} view @param {Partial<typeof chosen>} choices */
+function change(view, choices) {
+  Object.assign(chosen, choices)
+  view.redraw()
+}
+
+/** @param {View} view @param {string} label @param {Row[]} rows */
+function selector(view, label, rows) {
+  const checked = rows.length > 0 && rows.every((row) => chosen.uuids.has(row.vm.uuid))
+  const toggle = () => {
+    for (const { vm } of rows) chosen.uuids[checked ? 'delete' : 'add'](vm.uuid)
+    view.redraw()
+  }
+  return h('input', { type: 'checkbox', 'aria-label': label, checked, change: toggle })
+}
+
+/** @param {View} view @param {Row[]} rows */
+function vmTable(view, rows) {
+  /** @param {Column} column @param {number} i */
+  const header = ({ title }, i) => h('th', { scope: 'col', 'aria-sort': i === chosen.column && (chosen.descending ? 'descending' : 'ascending') },
+    h('button', { type: 'button', click: () => change(view, { column: i, descending: i === chosen.column && !chosen.descending, page: 0 }) }, title))
+  /** @param {Row} row */
+  const cells = (row) => COLUMNS.map(({ title, cell }, i) => (i === 0
+    ? h('th', { scope: 'row' }, selector(view, `Select ${row.vm.name}`, [row]), vmLink(row.vm.name, row.vm.uuid))
+    : h('td', { 'data-title': title }, cell ? cell(row.vm) : row.values[i])))
+  return h('table', { class: 'sortable' }, h('thead', {}, h('tr', {}, COLUMNS.map(header))), h('tbody', {}, rows.map((row) => h('tr', {}, cells(row)))))
+}
+
+/** @param {View} view */
+export function vmsPage(view) {
+  const answer = callBehind(`/v1/vms?fields=${FIELDS}`, undefined, view.redraw)
+  if (answer === undefined || answer instanceof Error) return [h('h1', {}, 'VMs'), unready(answer)]
+  const all = sortedRows(answer.vms, view.fleet.status.ha?.at_risk ? callBehind('/v1/ha', undefined, view.redraw) : undefined)
+  const found = matching(all)
+  const page = Math.max(0, Math.min(chosen.page, Math.ceil(found.length / PAGE) - 1))
+  const rows = found.slice(page * PAGE, (page + 1) * PAGE)
+  /** @param {string} label @param {number} to */
+  const turn = (label, to) => h('button', { type: 'button', disabled: to < 0 || to * PAGE >= found.length, click: () => change(view, { page: to }) }, label)
+  /** @param {Event} event */
+  const input = (event) => change(view, { search: /** @type {HTMLInputElement} */ (event.target).value, page: 0 })
+  return [h('h1', {}, count(all.length, 'VM')),
+    h('p', { class: 'warning' }, answer.partial && 'The leader is not responding, so only the VMs of this agent’s host are listed.'),
+    h('div', { class: 'toolbar' },
+      h('input', { type: 'search', id: 'search', 'aria-label': 'Search the VMs', placeholder: 'Name, host, state, owner or tag', value: chosen.search, input }),
+      h('label', { class: 'check' }, selector(view, `Select all ${found.length}`, found), ` Select all ${found.length}`),
+      pageButton('Place a new VM', 'place')),
+    h('div', { class: 'card' }, vmTable(view, rows),
+      h('p', { class: 'toolbar' }, turn('Previous', page - 1), turn('Next', page + 1),
+        h('span', { role: 'status', id: 'found' }, rows.length === 0 ? 'No VM matches.' : `${page * PAGE + 1} to ${page * PAGE + rows.length} of ${count(found.length, 'VM')}`))),
+    selection(view, all, found)]
+}
