@@ -1,13 +1,14 @@
-// What the scripts here share: Chromium, and what is asked of every page. They print "ok TEXT" or "not ok TEXT", one a line.
-// CHROMIUM names the browser; SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE set, that scores every page, too.
+// What the scripts here share: the browser, and what is asked of every page. They print "ok TEXT" or "not ok TEXT", one a line.
+// CHROMIUM names the browser, unless FIREFOX does. WIDTH is that of the window. SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE and without WIDTH, that scores every page, too.
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { createServer } from 'node:net'
-import { chromium } from 'playwright-core'
+import { chromium, firefox } from 'playwright-core'
 
 /** @typedef {import('playwright-core').Page & {problems: string[]}} Page */
 
 const PATIENCE = 90_000
+const SCREENSHOT_STYLE = 'sha256-YjaKGiklmzC6wjXA513HAMmzus8VE61XCOT+SmwNZWA=' // "body {}", which Playwright inserts and Firefox refuses
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 
 /** @param {string} name @returns {string} */
@@ -26,8 +27,11 @@ function freePort() {
   })
 }
 
-const lighthouse = process.env.LIGHTHOUSE ? { ...await import('./lighthouse/score.mjs'), port: await freePort() } : null
-const browser = await chromium.launch({
+const { FIREFOX } = process.env
+const WIDTH = Number(process.env.WIDTH ?? 1600)
+const lighthouse = process.env.LIGHTHOUSE && !process.env.WIDTH ? { ...await import('./lighthouse/score.mjs'), port: await freePort() } : null
+// Debian's Firefox is driven through WebDriver BiDi. playwright-core 1.65 sends a command that Firefox 153 lacks, so package.json pins 1.64.
+const browser = FIREFOX ? await firefox.launch({ channel: 'moz-firefox', executablePath: FIREFOX }) : await chromium.launch({
   executablePath: chosen('CHROMIUM'),
   args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
     ...(lighthouse ? [`--remote-debugging-port=${lighthouse.port}`] : []),
@@ -43,11 +47,11 @@ export function say(good, text, detail = '') {
 
 /** A page that notes its errors, and requests to anywhere else. @param {string} url @returns {Promise<Page>} */
 export async function open(url) {
-  const context = await browser.newContext({ viewport: { width: 1600, height: 1000 }, locale: 'en-GB', timezoneId: 'Asia/Tokyo' })
+  const context = await browser.newContext({ viewport: { width: WIDTH, height: WIDTH < 800 ? 740 : 1000 }, locale: 'en-GB', timezoneId: 'Asia/Tokyo' })
   const page = Object.assign(await context.newPage(), { problems: /** @type {string[]} */ ([]) })
   page.setDefaultTimeout(PATIENCE)
   page.on('pageerror', (error) => page.problems.push(error.message))
-  page.on('console', (message) => message.type() === 'error' && page.problems.push(message.text()))
+  page.on('console', (message) => message.type() === 'error' && !message.text().includes(SCREENSHOT_STYLE) && page.problems.push(message.text()))
   page.on('request', (request) => {
     const allowed = url.startsWith('file:') ? request.url() === url : new URL(request.url()).host === new URL(url).host
     if (!allowed) page.problems.push(`asks ${request.url()}`)
@@ -69,16 +73,15 @@ async function scores(page, what) {
 }
 
 /**
- * Wide and narrow, light and dark: nothing sticks out, and axe finds nothing.
+ * Wide and narrow, light and dark: nothing sticks out, and axe finds nothing. With WIDTH, only the window as it is.
  * @param {Page} page @param {string} what @param {boolean} [judged] false: without axe, which takes minutes over a thousand hosts
  */
 export async function looks(page, what, judged = true) {
   const found = []
   const all = process.env.SHOTS || process.env.SKEIN_TEST_FORM === 'nightly'
   if (judged && !await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(axe)
-  for (const [width, colorScheme] of [...(all ? [[400, 'light'], [1600, 'dark']] : []), [400, 'dark'], [1600, 'light']]) {
-    await page.setViewportSize({ width, height: 1000 })
-    await page.emulateMedia({ colorScheme })
+  for (const [width, colorScheme] of process.env.WIDTH ? [[WIDTH, 'light']] : [...(all ? [[400, 'light'], [1600, 'dark']] : []), [400, 'dark'], [1600, 'light']]) {
+    if (!process.env.WIDTH) await Promise.all([page.setViewportSize({ width, height: 1000 }), page.emulateMedia({ colorScheme })])
     await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => setTimeout(done)))) // the page has heard of it
     if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) found.push(`${width}: sticks out`)
     const { violations } = judged ? await page.evaluate(() => globalThis.axe.run(document, { resultTypes: ['violations'] })) : { violations: [] }
@@ -86,7 +89,7 @@ export async function looks(page, what, judged = true) {
     if (lighthouse && judged && colorScheme === (width === 400 ? 'dark' : 'light')) await scores(page, `${what} at ${width}`)
     if (process.env.SHOTS) {
       const height = Math.min(2400, await page.evaluate(() => document.documentElement.scrollHeight))
-      await page.screenshot({ path: `${process.env.SHOTS}/${what.replaceAll(' ', '-')}-${width}-${colorScheme}.png`, fullPage: true, clip: { x: 0, y: 0, width, height } })
+      await page.screenshot({ path: `${process.env.SHOTS}/${what.replaceAll(' ', '-')}-${width}-${FIREFOX ? 'firefox' : colorScheme}.png`, fullPage: true, clip: { x: 0, y: 0, width, height } })
     }
   }
   say(found.length === 0, `${what}: fits${judged ? ', and axe finds nothing' : ''}`, found.join('; '))
@@ -98,10 +101,12 @@ export const quiet = (page) => say(page.problems.length === 0, 'no error, no req
 /** Runs the steps that the command line names, and ends. @param {Record<string, () => Promise<void>>} steps */
 export async function run(steps) {
   for (const name of process.argv.slice(2)) {
+    const began = Date.now()
     await steps[name]().catch(async (error) => {
       const text = await browser.contexts().at(-1)?.pages()[0]?.innerText('body').catch(() => '')
       say(false, name, `${error.message} THE PAGE: ${text}`.replace(/\s+/g, ' ').slice(0, 2000))
     })
+    console.log(`# ${name} took ${Date.now() - began} ms`)
   }
   await browser.close()
   process.exit(failed === 0 ? 0 : 1)

@@ -16,3 +16,12 @@ page() {
     [ -z "${BROWSER_ON-}" ] || where=(lab exec "$BROWSER_ON")
     "${where[@]}" env HOME="$WORK/home" timeout "$limit" "$(command -v node)" "$script" "$@" 2>&1 | tee -a "$WORK/pages"
 }
+
+# All daily tasks and the table of 10,000 VMs, at desktop and phone width. FIREFOX selects that browser.
+every_task_in_both_widths() {
+    for WIDTH in 1400 390; do
+        export WIDTH
+        check "all daily tasks, $WIDTH pixels wide" env ALL_TASKS=1 "$E2E/console/40-daily.sh"
+        check "the table of 10,000 VMs, $WIDTH pixels wide" page made_up table
+    done
+}

@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# An admin's daily tasks in the console at phone width, on simulated hosts whose VMs have hostile names.
+# The tasks that 40-console.sh covers are omitted, unless ALL_TASKS is set.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/sim.sh"
+. "$(dirname "$0")/../lib/page.sh"
+export WIDTH=${WIDTH:-390}
+
+jq -n '{schema: "skein.snapshot/1", cluster: "test", taken_at: (now | todate),
+    hosts: [range(1; 6) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 65536}, migration_mbps: 25000,
+        power: {can_wake: true, wake_seconds: 1, standby_allowed: true}}],
+    vms: [["db1", 1], ["db2", 1], ["web1", 2], ["web2", 2], ["mail1", 3], ["mail2", 3], ["<img src=x onerror=alert(1)>", 4],
+          ["z \"$(mine)\" <b>", 4], ["spare", 1, "stopped"]]
+        | to_entries | map({name: .value[0], host: "hv\(.value[1])", state: (.value[2] // "running"), persistent: true, vcpus: 4,
+            uuid: "00000000-0000-4000-8000-00000000000\(.key)", memory_mib: 512, cpu_used_cores: 2})}' >"$SIM_FOLDER/fleet"
+cat >"$SIM_FOLDER/power" <<END
+#!/bin/sh
+exec "$REPO/deploy/sim" power "\$2" "\$1"
+END
+echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >"$SIM_FOLDER/agents"
+chmod 755 "$SIM_FOLDER/power"
+chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
+check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --policies thermal_relief \
+    --agent-config "$SIM_FOLDER/agents"
+echo hv1 >"$WORK/eye"
+IDENTITY=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/pki
+one_person() {
+    skein roster set --directory "$IDENTITY" --one-person yes
+    skein cert publish --directory "$IDENTITY"
+}
+check "the admin may approve their own plans" one_person
+
+end() { kill "$1" 2>/dev/null || true; }
+env -C "$WORK" "$SKEIN" console --no-browser --socket "$IDENTITY/../hosts/hv1/agent.sock" --key "$PEOPLE/admin.key" \
+    --directory "$IDENTITY" </dev/null >"$WORK/address" &
+at_exit end $!
+check "the console prints its address" wait_until 30 grep -q '#key=' "$WORK/address"
+ADMIN=$(cat "$WORK/address")
+export ADMIN REPO SIM_FOLDER
+export -f sim as_user unprivileged
+
+tasks=(receivers users protect policies rules hold start drain)
+[ -z "${ALL_TASKS-}" ] || tasks+=(restore migrate heat place freeze)
+check "the tasks are done without the CLI" page daily "${tasks[@]}" failure end

@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# All daily tasks of 40-daily.sh, and the table of 10,000 VMs, in Chromium at desktop and phone width.
+#
+# The hosts are simulated (lib/sim.sh), which CMakeLists.txt reads from this line.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/page.sh"
+
+every_task_in_both_widths
