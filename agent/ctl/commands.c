@@ -7,11 +7,38 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/rename.h"
 #include "agent/ctl/fence/cmd_fence.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/util.h"
+
+#define EXIT_STATUS                                                                                \
+    "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "         \
+    "system.\n"
+
+int cmd_why(int argc, char **argv);
+int cmd_vm_show(int argc, char **argv);
+int cmd_vm_tag(int argc, char **argv);
+int cmd_vm_holds(int argc, char **argv);
+int cmd_vm_release(int argc, char **argv);
+int cmd_host_show(int argc, char **argv);
+int cmd_host_tag(int argc, char **argv);
+int cmd_host_remove(int argc, char **argv);
+
+RENAMED(vm_list, cmd_vms, "vms", "vm list")
+RENAMED(vm_place, cmd_place, "place", "vm place")
+RENAMED(vm_start, cmd_start, "start", "vm start")
+RENAMED(vm_hold, cmd_hold, "hold", "vm hold")
+RENAMED(vm_except, cmd_except, "except", "vm except")
+RENAMED(vm_tune, cmd_tune, "tune", "vm tune")
+RENAMED(host_list, cmd_hosts, "hosts", "host list")
+RENAMED(host_cordon, cmd_cordon, "cordon", "host cordon")
+RENAMED(host_uncordon, cmd_uncordon, "uncordon", "host uncordon")
+RENAMED(host_maintenance, cmd_maintenance, "maintenance", "host maintenance")
+RENAMED(host_drill, cmd_drill, "drill", "host drill")
+RENAMED(explain, cmd_why, "why", "explain")
 
 static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
                          "usage: skein version [-o json]\n\n"
@@ -49,81 +76,206 @@ int cmd_plan(int argc, char **argv)
     return commands_run("skein plan", plan_commands, ARRAY_SIZE(plan_commands), NULL, argc, argv);
 }
 
+static const struct command vm_commands[] = {
+    {"list", "List VMs with their hosts and resource usage", vm_list},
+    {"show", "Show a VM's host, state, tags and holds", cmd_vm_show},
+    {"place", "Choose the best host for a new VM", vm_place},
+    {"start", "Start a VM, or a new VM with its tags, on the best host", vm_start},
+    {"tag", "List, set or remove the tags of VMs", cmd_vm_tag},
+    {"hold", "Pin a VM to its host for a limited time", vm_hold},
+    {"holds", "List every hold and cooldown with its source", cmd_vm_holds},
+    {"release", "End all holds and cooldowns of a VM", cmd_vm_release},
+    {"except", "Let a VM migrate without a disk lock or TLS", vm_except},
+    {"tune", "Find the best migration settings for a VM", vm_tune},
+};
+
+static int run_vm(int argc, char **argv)
+{
+    return commands_run("skein vm", vm_commands, ARRAY_SIZE(vm_commands), NULL, argc, argv);
+}
+
+static bool asks_for_help(const char *word)
+{
+    return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
+
+/* Without a host, skein setup would set up this machine. */
+static int host_add(int argc, char **argv)
+{
+    if (argc > 1 && !asks_for_help(argv[argc - 1]))
+        return cmd_setup(argc, argv);
+    fputs("usage: skein host add [OPTION]... HOST...\n\n"
+          "Add libvirt hosts to the cluster of the current context, over SSH. This command is\n"
+          "skein setup for a cluster that exists, and takes the same options.\n\n"
+          "Examples:\n"
+          "  skein host add hv4\n",
+          argc > 1 ? stdout : stderr);
+    return argc > 1 ? 0 : 2;
+}
+
+static const struct command host_commands[] = {
+    {"list", "List hosts with their load and temperatures", host_list},
+    {"show", "Show a host's state, load, tags and VMs", cmd_host_show},
+    {"add", "Add hosts to the cluster", host_add},
+    {"remove", "Remove a host from the cluster", cmd_host_remove},
+    {"tag", "List, set or remove the tags of hosts", cmd_host_tag},
+    {"cordon", "Stop placing VMs on a host", host_cordon},
+    {"uncordon", "Allow VMs on a cordoned host again", host_uncordon},
+    {"maintenance", "Put a drained host into maintenance mode", host_maintenance},
+    {"wake", "Wake a host from standby", cmd_host_wake},
+    {"standby", "Put an empty host into standby", cmd_host_standby},
+    {"drill", "Test that a host wakes from standby", host_drill},
+};
+
+int cmd_host(int argc, char **argv)
+{
+    return commands_run("skein host", host_commands, ARRAY_SIZE(host_commands), NULL, argc, argv);
+}
+
+/* skein help all lists this table. */
 static const struct command commands[] = {
-    {NULL, "View the cluster", NULL},
+    {NULL, "Look", NULL},
     {"status", "Show health, plans and running migrations", cmd_status},
-    {"hosts", "List hosts with their load and temperatures", cmd_hosts},
-    {"vms", "List VMs with their hosts and resource usage", cmd_vms},
-    {"leftovers", "List or release files that migrations have left on hosts", cmd_leftovers},
-    {"top", "Show a live view of the busiest hosts and VMs", cmd_top},
-    {"history", "Show who moved which VM, when and why", cmd_history},
-    {"events", "Show or follow cluster events", cmd_events},
+    {"why", "Explain a VM, host, plan, policy or rule", cmd_why},
+    {"history", "Show who changed what, when and why", cmd_history},
     {"console", "Open the web console", cmd_console},
-    {NULL, "Place and migrate VMs", NULL},
-    {"place", "Choose the best host for a new VM", cmd_place},
-    {"start", "Start a VM on the best host", cmd_start},
-    {"migrate", "Request the migration of a VM", cmd_migrate},
-    {"plan", "List, show, approve, reject or cancel plans", cmd_plan},
+    {"top", "Show a live view of the busiest hosts and VMs", cmd_top},
+    {"events", "Show or follow cluster events", cmd_events},
     {"report", "Report on a plan or on a month", cmd_report},
-    {"hold", "Pin a VM to its host for a limited time", cmd_hold},
-    {"freeze", "Stop new migrations, fencing and restarts in the whole cluster", cmd_freeze},
-    {"unfreeze", "End a freeze", cmd_unfreeze},
-    {NULL, "Maintain hosts", NULL},
+    {NULL, "Act", NULL},
+    {"migrate", "Request the migration of a VM", cmd_migrate},
     {"drain", "Migrate all VMs off a host", cmd_drain},
     {"restore", "Return a host to service and migrate its VMs back", cmd_restore},
-    {"cordon", "Stop placing VMs on a host", cmd_cordon},
-    {"uncordon", "Allow VMs on a cordoned host again", cmd_uncordon},
-    {"maintenance", "Put a drained host into maintenance mode", cmd_maintenance},
     {"roll", "Patch or reboot hosts in a rolling update", cmd_roll},
     {"vacate", "Drain the local host before it shuts down", cmd_vacate},
-    {"drill", "Test that a host wakes from standby", cmd_drill},
+    {"freeze", "Stop new migrations, fencing and restarts in the whole cluster", cmd_freeze},
+    {"unfreeze", "End a freeze", cmd_unfreeze},
+    {NULL, "Manage", NULL},
+    {"vm", "List, place, start, tag, hold or release VMs", run_vm},
+    {"host", "List, add, remove, tag, cordon or wake hosts", cmd_host},
+    {"rule", "Manage placement rules, such as anti-affinity", cmd_rule},
+    {"policy", "Switch, pause, write and test policies", cmd_policy},
+    {"plan", "List, show, approve, reject or cancel plans", cmd_plan},
+    {"user", "Add, remove, renew or list users", cmd_user},
+    {NULL, "Set up", NULL},
+    {"survey", "Assess libvirt hosts without installing anything", cmd_survey},
+    {"setup", "Install and configure Skein on hosts", cmd_setup},
     {"ha", "Restart the VMs of failed hosts (high availability)", cmd_ha},
     {"fence", "Configure and test the devices that power off failed hosts", cmd_fence},
-    {NULL, "Automate placement", NULL},
-    {"policy", "Check, test and activate policies", cmd_policy},
-    {"order", "Approve a policy's plans automatically (standing orders)", cmd_order},
-    {"tag", "List, set or remove the tags of hosts and VMs", cmd_tag},
-    {"rule", "Manage placement rules, such as anti-affinity", cmd_rule},
+    {"config", "Show or change cluster-wide settings, such as notifications", cmd_config},
+    {"context", "List or switch the clusters that this client uses", cmd_context},
     {NULL, "Troubleshoot", NULL},
     {"doctor", "Check a host, or find out why a VM cannot migrate", cmd_doctor},
     {"sensors", "Show this machine's temperature and power sensors", cmd_sensors},
-    {"tune", "Find the best migration settings for a VM", cmd_tune},
-    {"except", "Let a VM migrate without a disk lock or TLS", cmd_except},
+    {"leftovers", "List or release files that migrations have left on hosts", cmd_leftovers},
     {"support-bundle", "Collect logs and diagnostics for a plan", cmd_support_bundle},
     {"recover", "Replace the voters after a permanent loss of quorum", cmd_recover},
-    {NULL, "Install and secure", NULL},
-    {"survey", "Assess libvirt hosts without installing anything", cmd_survey},
-    {"setup", "Install and configure Skein on hosts", cmd_setup},
-    {"context", "List or switch the clusters that this client uses", cmd_context},
-    {"user", "Add, remove, renew or list users", cmd_user},
-    {"host", "Wake a host, put it into standby, or remove it", cmd_host},
+    {"version", "Print the version", cmd_version},
+    {NULL, "Secure", NULL},
     {"init", "Create the root CAs and first admin of a new cluster", cmd_init},
     {"token", "Manage the tokens with which hosts join", cmd_token},
     {"join", "Join this host to a cluster with a token", cmd_join},
     {"cert", "Issue, list, renew and revoke certificates", cmd_cert},
     {"roster", "Manage users and approval rules", cmd_roster},
-    {"config", "Show or change cluster-wide settings, such as notifications", cmd_config},
+    {"order", "Approve a policy's plans automatically for a limited time", cmd_order},
     {"audit", "List, verify and export the audit log", cmd_audit},
-    {"version", "Print the version", cmd_version},
+    {NULL, "Other names", NULL},
+    {"vms", "Same as skein vm list", cmd_vms},
+    {"place", "Same as skein vm place", cmd_place},
+    {"start", "Same as skein vm start", cmd_start},
+    {"hold", "Same as skein vm hold", cmd_hold},
+    {"except", "Same as skein vm except", cmd_except},
+    {"tune", "Same as skein vm tune", cmd_tune},
+    {"tag", "Same as skein vm tag and skein host tag", cmd_tag},
+    {"hosts", "Same as skein host list", cmd_hosts},
+    {"cordon", "Same as skein host cordon", cmd_cordon},
+    {"uncordon", "Same as skein host uncordon", cmd_uncordon},
+    {"maintenance", "Same as skein host maintenance", cmd_maintenance},
+    {"drill", "Same as skein host drill", cmd_drill},
+    {"explain", "Same as skein why", explain},
 };
+
+/* At most 20 entries, which must be enough for a new user's first week (tests/lint/help.sh). */
+static const char first_screen[] =
+    "usage: skein COMMAND [ARGUMENT]...\n"
+    "\n"
+    "Hosts run VMs. Rules say where a VM may run. Policies and users propose plans, and a plan\n"
+    "runs when it is approved.\n"
+    "\n"
+    "Look:\n"
+    "  status   Show the health, the plans that wait and the running migrations\n"
+    "  why      VM|HOST|PLAN|POLICY|RULE: explain why it moved, stays, waits or is awake\n"
+    "  history  [VM|HOST] [--since 22:00|yesterday]: show who changed what, and what failed\n"
+    "  console  Open the web console\n"
+    "\n"
+    "Act:\n"
+    "  migrate  VM [HOST]: migrate a VM\n"
+    "  drain    HOST: migrate all VMs off a host\n"
+    "  restore  HOST: return a host to service, and migrate its VMs back\n"
+    "  freeze   --for 1h: stop every migration and HA restart; skein unfreeze ends that early\n"
+    "\n"
+    "Manage (each also has list, and show NAME):\n"
+    "  vm       start --xml FILE [--tag KEY=VALUE] | start VM | place --xml FILE\n"
+    "           tag VM... KEY=VALUE | hold VM --for 2h | holds | release VM\n"
+    "  host     add HOST | remove HOST | tag HOST KEY=VALUE | cordon HOST | maintenance HOST\n"
+    "           wake HOST | standby HOST\n"
+    "  rule     add NAME --type anti-affinity (--vms A,B | --select KEY=VALUE) | remove NAME\n"
+    "           set NAME (--must | --should | --off [--for 2h] | --on)\n"
+    "  policy   (off | shadow | manual | auto) NAME|FILE.lua | new NAME\n"
+    "           pause: stop all policies, but not users or HA, until skein policy resume\n"
+    "           Shipped: thermal_relief, night_consolidation, balance, enforce_rules and more\n"
+    "  plan     approve PLAN | reject PLAN | cancel PLAN\n"
+    "  user     add NAME --roles viewer|operator|approver|admin | remove NAME\n"
+    "\n"
+    "Set up:\n"
+    "  survey   HOST...: assess libvirt hosts without installing anything\n"
+    "  setup    HOST...: install Skein over SSH; with --undo, uninstall it\n"
+    "  ha       enable | status | confirm HOST: restart the VMs of failed hosts\n"
+    "  config   show | set KEY VALUE; for notifications: set notices.to URL\n"
+    "\n"
+    "Run \"skein COMMAND --help\" for the options of a command, and \"skein help all\" for all\n"
+    "commands, such as rolling updates, fencing, reports and certificates.\n";
+
+static const char footer[] =
+    "\n"
+    "Global options, before or after the command:\n"
+    "  --context NAME  use this context instead of the current one (SKEIN_CONTEXT)\n"
+    "  --socket PATH   the agent's socket (SKEIN_SOCKET; default: " CLI_SOCKET ")\n"
+    "  --url URL       connect to a remote agent over HTTPS (SKEIN_URL); without a context,\n"
+    "                  also give --tls-cert, --tls-key and --tls-ca, see skein(1)\n"
+    "  -o FORMAT       the output format: table, wide, name or json\n"
+    "\n" EXIT_STATUS;
+
+static int dispatch(int argc, char **argv)
+{
+    return commands_run("skein", commands, ARRAY_SIZE(commands), footer, argc, argv);
+}
+
+/* words: what follows "help". "skein help vm start" is "skein vm start --help". */
+static int help(int n, char **words)
+{
+    char *argv[] = {(char *)"skein", NULL, NULL, NULL, NULL};
+    int argc = 1;
+    if (n == 0 || words[0][0] == '-') {
+        fputs(first_screen, stdout);
+        fputs(EXIT_STATUS, stdout);
+        return 0;
+    }
+    for (int i = 0; strcmp(words[0], "all") != 0 && i < MIN(n, 2); i++)
+        argv[argc++] = words[i];
+    argv[argc++] = (char *)"--help";
+    return dispatch(argc, argv);
+}
 
 int ctl_main(int argc, char **argv)
 {
-    static const char footer[] =
-        "\n"
-        "Global options, before or after the command:\n"
-        "  --context NAME  use this context instead of the current one (SKEIN_CONTEXT)\n"
-        "  --socket PATH   the agent's socket (SKEIN_SOCKET; default: " CLI_SOCKET ")\n"
-        "  --url URL       connect to a remote agent over HTTPS (SKEIN_URL); without a context,\n"
-        "                  also give --tls-cert, --tls-key and --tls-ca, see skein(1)\n"
-        "  -o FORMAT       the output format: table, wide, name or json\n"
-        "\n"
-        "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "
-        "system.\n";
     /* Texts are UTF-8 wherever they are shown: in the C locale libsmartcols would never find the
      * end of a column that holds a character of several bytes. */
     setlocale(LC_CTYPE, "C.UTF-8");
+    int word = cli_leading(argc, argv) + 1;
+    if (word < argc && (strcmp(argv[word], "help") == 0 || asks_for_help(argv[word])))
+        return help(argc - word - 1, argv + word + 1);
     if (argc > 1 && strcmp(argv[1], "--version") == 0)
         argv[1] = (char *)"version";
-    return commands_run("skein", commands, ARRAY_SIZE(commands), footer, argc, argv);
+    return dispatch(argc, argv);
 }

@@ -5,6 +5,7 @@
 #include "agent/core/state/state_priv.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/removal.h"
 
@@ -178,15 +179,34 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
     }
 }
 
+/* "role=db, room removed". Returns false if the command changes no tag of this host or UUID. */
+static bool describe_tags(const json_t *command, const char *subject, struct buf *text)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(command, "values"), key, value)
+    {
+        struct tag_key tag;
+        if (!tag_setting_parse(key, &tag) || !text_is(subject, tag.id))
+            continue;
+        buf_addf(text, "%s%s", text->len > 0 ? ", " : "", tag.key);
+        if (json_is_string(value))
+            buf_addf(text, "=%s", json_string_value(value));
+        else
+            buf_adds(text, " removed");
+    }
+    return text->len > 0;
+}
+
 /* What the command has changed, and the signer's reason; to be freed. The values of settings can be
  * secrets, so only their keys appear. */
-static char *describe_command(const struct state *st, const json_t *command)
+static char *describe_command(const struct state *st, const json_t *command, const char *subject)
 {
     struct buf text = {0};
     const char *reason = text_of(command, "reason");
     if (st->last.kind == STATE_ORDER && text_at(command, "policy") != NULL)
         buf_addf(&text, "policy %s is automatic", text_at(command, "policy"));
-    else
+    else if (!describe_tags(command, subject, &text))
         buf_adds(&text, st->last.about);
     if (st->last.kind == STATE_POLICY && text_at(command, "to") != NULL)
         buf_addf(&text, " is %s", text_at(command, "to"));
@@ -197,12 +217,12 @@ static char *describe_command(const struct state *st, const json_t *command)
     return buf_take(&text);
 }
 
-static void note_subject(struct state *st, const struct trust_command *c, const char *host,
-                         const char *uuid)
+static void note_subject(struct state *st, const struct trust_command *c, const char *event,
+                         const char *host, const char *uuid)
 {
-    Skein__TimelineRecord *r = record_new(command_type(c), st->last.at, c->person);
+    Skein__TimelineRecord *r = record_new(event, st->last.at, c->person);
     const Skein__VmRecord *vm = uuid != NULL ? ha_vm(state_ha(st), uuid) : NULL;
-    _cleanup_(freep) char *why = describe_command(st, c->command);
+    _cleanup_(freep) char *why = describe_command(st, c->command, uuid != NULL ? uuid : host);
     r->host = label(host);
     r->uuid = label(uuid);
     r->vm = label(vm != NULL ? vm->name : NULL);
@@ -213,6 +233,24 @@ static void note_subject(struct state *st, const struct trust_command *c, const 
     add(st->timeline, r);
 }
 
+/* Adds a record for each host and VM whose tags the command changes, and returns their number. */
+static size_t note_tags(struct state *st, const struct trust_command *c)
+{
+    _cleanup_json_ json_t *seen = json_object();
+    const char *key;
+    json_t *value;
+    json_object_foreach(settings_command_values(c), key, value)
+    {
+        struct tag_key tag;
+        if (!tag_setting_parse(key, &tag) || json_object_get(seen, tag.id) != NULL)
+            continue;
+        json_object_set_new(seen, tag.id, json_true());
+        note_subject(st, c, "tag", tag.kind == TAG_HOST ? tag.id : NULL,
+                     tag.kind == TAG_VM ? tag.id : NULL);
+    }
+    return json_object_size(seen);
+}
+
 void timeline_note_signed(struct state *st, const struct trust_command *c)
 {
     /* The record of a migration names the user who requested it and the approvers. */
@@ -220,16 +258,11 @@ void timeline_note_signed(struct state *st, const struct trust_command *c)
         text_is(command_type(c), "migrate") || text_is(command_type(c), "approve"))
         return;
     const json_t *uuids = json_object_get(c->command, "uuids");
-    const char *host = text_at(c->command, "host"), *uuid = NULL;
-    struct tag_key tag;
-    /* skein tag signs the tags of one host or VM. */
-    const char *key = json_object_iter_key(json_object_iter(settings_command_values(c)));
-    if (key != NULL && tag_setting_parse(key, &tag))
-        *(tag.kind == TAG_VM ? &uuid : &host) = tag.id;
-    if (json_array_size(uuids) == 0)
-        note_subject(st, c, host, uuid);
+    const char *host = text_at(c->command, "host");
+    if (json_array_size(uuids) == 0 && note_tags(st, c) == 0)
+        note_subject(st, c, command_type(c), host, NULL);
     for (size_t i = 0; i < json_array_size(uuids); i++)
-        note_subject(st, c, host, json_string_value(json_array_get(uuids, i)));
+        note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)));
 }
 
 void timeline_note_roots(struct state *st)

@@ -1,5 +1,5 @@
 /* why_host.c - why a host is in its state, and why a host that is up is awake. */
-#include "agent/ctl/common/standby.h"
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/policy_values.h"
 
@@ -49,25 +49,49 @@ static int say_power_policies(struct why *w, const char *name)
     return n;
 }
 
-static void say_awake(struct why *w, const char *name, const json_t *host)
+/* Returns true if the host stays awake whatever the load is. */
+static bool say_obstacle(struct why *w, const struct model_host *host)
 {
-    const char *obstacle = standby_obstacle(host);
-    if (obstacle != NULL) {
-        why_say(w, "It is awake because %s.", obstacle);
-        if (!flag_at(host, "voter") && flag_at(host, "power.standby_allowed") &&
-            !flag_at(host, "power.can_wake"))
-            why_suggest(w, SHELL("skein host drill %s", name));
-        return;
+    switch (standby_obstacle_of(host)) {
+    case STANDBY_VOTER:
+        why_say(w, "It is awake because it is a voter, and voters always stay awake.");
+        return true;
+    case STANDBY_NOT_ALLOWED:
+        why_say(w, "It is awake because it has the tag standby=never, or its agent.conf does not "
+                   "allow standby (power.driver).");
+        return true;
+    case STANDBY_UNTESTED:
+        why_say(w, "It is awake because it has not passed a wake test, which needs an empty host.");
+        why_suggest(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
+                                       : SHELL("skein host drill %s", host->name));
+        return true;
+    case STANDBY_POSSIBLE:
+    case STANDBY_OUT_OF_SERVICE:
+    case STANDBY_OBSTACLES:
+        break;
     }
+    return false;
+}
+
+static void say_awake(struct why *w, const char *name)
+{
+    _cleanup_(model_freep) struct model *m = standby_ask_model(w->cli);
+    int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
+    if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
+        return;
     _cleanup_json_ json_t *woken = why_last_event(w, "host", name, "wake");
     if (woken != NULL)
         why_say(w, "It was woken at %.19sZ: %s", text_of(woken, "at"), text_of(woken, "reason"));
-    if (text_at(host, "power.needed_for") != NULL)
-        why_say(w, "It is needed for %s.", text_at(host, "power.needed_for"));
     if (!why_brakes(w) && say_power_policies(w, name) == 0) {
         why_say(w, "It is awake because no policy that saves power is on.");
         why_suggest(w, "skein policy auto night_consolidation");
     }
+    for (int h = 0; h < m->n_hosts; h++)
+        asleep += m->hosts[h].state == HOST_STANDBY;
+    why_say(w, "The present load allows at most %d of the %d hosts in standby, and %d are.",
+            standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep);
+    if (m->hosts[host].n_vms == 0)
+        why_suggest(w, SHELL("skein host standby %s", name));
 }
 
 int why_host(struct why *w, const char *name, struct err *err)
@@ -103,7 +127,7 @@ int why_host(struct why *w, const char *name, struct err *err)
     if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
         say_order(w, name, order);
     else if (strcmp(state, "up") == 0)
-        say_awake(w, name, host);
+        say_awake(w, name);
     why_suggest(w, SHELL("skein host show %s", name));
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/tag_key.h"
 #include "proto/canon.h"
 
 /* The XML travels in a signed command, which is encoded and limited to 192 KiB. */
@@ -64,27 +65,64 @@ static void release_capacity(const struct cli *cli, const json_t *placed)
         reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
 }
 
+/* Signs the tags of the VM that the command starts. With remove, takes them back. */
+static int sign_tags(const struct cli *cli, const struct signer *signer, const char *uuid,
+                     json_t *tags, bool remove, struct err *err)
+{
+    _cleanup_json_ json_t *values = json_object(), *answer = NULL;
+    const char *key;
+    json_t *value;
+    json_object_foreach(tags, key, value)
+    {
+        _cleanup_(freep) char *setting = tag_setting(TAG_VM, uuid, key);
+        json_object_set(values, setting, remove ? json_null() : value);
+    }
+    if (json_object_size(values) == 0)
+        return 0;
+    return sign_post(cli, signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values),
+                     "/v1/config", &answer, err);
+}
+
+/* Takes command. The tags come first, so that the VM never runs without its rules. */
+static int request_start(const struct cli *cli, const struct signer *signer, json_t *command,
+                         json_t *tags, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *owned = command;
+    struct err ignored; /* the tags then stay listed for a VM that does not exist */
+    const char *uuid = text_of(command, "uuid");
+    if (sign_tags(cli, signer, uuid, tags, false, err) < 0)
+        return -(int)err->code;
+    int rc = sign_post(cli, signer, json_incref(command), "/v1/migrations", ret, err);
+    if (rc < 0 && rc != -ERR_TIMEOUT && rc != -ERR_UNKNOWN)
+        sign_tags(cli, signer, uuid, tags, true, &ignored);
+    return rc;
+}
+
 struct start_args {
     struct sign_args sign;
     struct wait_args wait;
     const char *file, *host;
+    const char *tags[CLI_MANY_MAX + 1];
 };
 
 CLI_COMMAND(
     cmd_start, struct start_args, a, (.name = "start", .formats = CLI_JSON, .max = 1),
     "usage: skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
-    "       skein start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] --xml FILE\n\n"
+    "       skein start [--host HOST] [--reason TEXT] [--tag KEY=VALUE]... --xml FILE\n\n"
     "Start a shut-off VM on the host that skein place chooses. If that is not the VM's current\n"
     "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
     "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
     "admin role. The plan first wakes the hosts in standby that the start "
     "needs.\n\n" SELF_APPROVAL_HELP,
     OPTION("--xml FILE", a.file, "the libvirt domain XML of a new VM (-: standard input)"),
+    OPTION("--tag KEY=VALUE", a.tags,
+           "give the new VM this tag, which counts for the choice of its\n"
+           "host (repeatable)"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein start db2\n"
-             "  skein start --xml web9.xml --yes --wait\n"))
+             "  skein start --xml web9.xml --tag role=web --yes --wait\n"))
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *xml = NULL, *placed = NULL, *answer = NULL;
@@ -92,12 +130,18 @@ CLI_COMMAND(
     int rc;
     if ((a.file != NULL) == (cli->n_operands == 1))
         return cli_usage(cli, "specify either a VM or --xml FILE");
+    if (a.tags[0] != NULL && a.file == NULL)
+        return cli_usage(cli, "--tag is for a new VM; tag a defined VM with skein vm tag");
+    _cleanup_json_ json_t *given = json_object();
+    if (placement_put_tags(given, a.tags, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
     if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
+        placement_put_tags(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
         make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
-        sign_post(cli, signer, command, "/v1/migrations", &answer, err) < 0) {
+        request_start(cli, signer, command, json_at(given, "tags"), &answer, err) < 0) {
         release_capacity(cli, placed);
         return cli_failed(err);
     }

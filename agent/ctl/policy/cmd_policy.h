@@ -64,7 +64,6 @@ struct policy_version {
     char digest[HASH_HEX_SIZE];
     char class[16]; /* of its plans */
     bool empties_draining_hosts;
-    bool consolidates; /* its goal is to empty hosts for standby */
 };
 
 void policy_version_done(struct policy_version *v);

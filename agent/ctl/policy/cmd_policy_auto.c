@@ -59,16 +59,32 @@ struct auto_args {
     bool upgrade, reset;
 };
 
+/* The version with which a policy is switched on: the one that it ran last. */
+static const char *last_stage(const json_t *record)
+{
+    if (strcmp(text_of(record, "mode"), "shadow") == 0 && text_at(record, "shadow.digest") != NULL)
+        return "shadow";
+    if (text_at(record, "active.digest") != NULL)
+        return "active";
+    return text_at(record, "shadow.digest") != NULL ? "shadow" : "retired";
+}
+
 static int choose_version(const json_t *record, const char *name, const struct auto_args *args,
                           struct policy_version *ret, struct err *err)
 {
     size_t len;
+    const json_t *last = json_at(record, last_stage(record));
+    if (!args->upgrade && json_is_string(json_at(last, "source"))) {
+        ret->len = json_string_length(json_at(last, "source"));
+        ret->source = xmemdup(text_at(last, "source"), ret->len);
+        return policy_version_check(name, args->params, ret, err);
+    }
     if (!args->upgrade)
         return order_limits_version(record, name, args->params, ret, err);
     if (shipped_policy(name, &len) == NULL)
         return err_set(err, ERR_NOT_FOUND, "--upgrade: %s is not a shipped policy", name);
     _cleanup_(policy_params_done) struct policy_params params = {
-        .all = json_deep_copy(json_at(record, "active.params"))};
+        .all = json_deep_copy(json_at(last, "params"))};
     memcpy(params.texts, args->params->texts, sizeof params.texts);
     if (params.all == NULL)
         params.all = json_incref(args->params->all);
@@ -170,6 +186,26 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }
 
+static bool names_file(const char *operand)
+{
+    const char *suffix = strrchr(operand, '.');
+    return strchr(operand, '/') != NULL || (suffix != NULL && strcmp(suffix, ".lua") == 0);
+}
+
+/* The last step of auto and manual, for a policy that was off or in shadow mode. */
+static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
+                     struct err *err)
+{
+    _cleanup_json_ json_t *all = NULL;
+    struct err ignored;
+    if (text_at(record, "switched.person") != NULL &&
+        policy_switch(cli, signer, text_of(record, "name"), "on", err) < 0)
+        return -(int)err->code;
+    if (cli_get(cli, "/v1/policies", &all, &ignored) == 0 && text_at(all, "paused.person") != NULL)
+        fputs("warning: all policies are paused; to end that, run: skein policy resume\n", stderr);
+    return 0;
+}
+
 static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
 {
     const char *name = cli->operands[0];
@@ -177,8 +213,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     int rc;
-    const char *suffix = strrchr(name, '.');
-    bool is_file = strchr(name, '/') != NULL || (suffix != NULL && strcmp(suffix, ".lua") == 0);
+    bool is_file = names_file(name);
     if (is_file && args->upgrade)
         return err_set(err, ERR_INVALID, "--upgrade requires a policy name, not a file");
     if (is_file && policy_version_of_file(name, args->params, &v, err) < 0)
@@ -210,6 +245,8 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
                         "cannot activate version %.12s, so the automation of %s is suspended; "
                         "run this command again",
                         v.digest, name);
+    if ((rc = switch_on(cli, signer, record, err)) < 0)
+        return rc;
     if (cli->format == CLI_JSON) {
         json_object_del(command, "type");
         json_object_set(command, "order", json_object_get(answer, "order"));
@@ -226,7 +263,8 @@ CLI_COMMAND(
     (.name = "policy auto", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein policy auto [OPTION]... NAME|FILE.lua\n\n"
     "Let the active version of a policy act without approval, until you run skein policy manual.\n"
-    "If the cluster has no active version, the shipped policy of this name is activated first.\n"
+    "A policy that is off or in shadow mode is switched on with its parameters. If the cluster\n"
+    "does not have the policy, the shipped policy of this name is activated first.\n"
     "With the path of a policy file, that version is activated first. Requires the admin role.\n\n"
     "The command signs a standing order that does not expire. The order survives package upgrades\n"
     "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
@@ -272,10 +310,14 @@ static int remove_order(const struct cli *cli, const struct signer *signer, cons
     return rc;
 }
 
-static int make_manual(const struct cli *cli, const struct sign_args *sign, json_t *removed,
-                       struct err *err)
+/* Sets *v if the command has to activate a version. */
+static int make_manual(const struct cli *cli, const struct auto_args *args,
+                       struct policy_version *v, json_t *removed, struct err *err)
 {
     const char *name = cli->operands[0];
+    if (names_file(name) && policy_version_of_file(name, args->params, v, err) < 0)
+        return -(int)err->code;
+    name = v->name != NULL ? v->name : name;
     _cleanup_json_ json_t *record = NULL, *doc = NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
     const json_t *o;
@@ -283,7 +325,20 @@ static int make_manual(const struct cli *cli, const struct sign_args *sign, json
     int rc;
     if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
         (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0 ||
-        (rc = sign_open(cli, sign, &signer, err)) < 0)
+        (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
+        return rc;
+    /* For a retired policy with a standing order, the command only removes the order. */
+    bool has_order = current_order(json_object_get(doc, "orders"), name) != NULL;
+    bool activates = strcmp(last_stage(record), "active") != 0 &&
+                     (!has_order || strcmp(last_stage(record), "shadow") == 0);
+    size_t len;
+    if (record == NULL && !has_order && v->name == NULL && shipped_policy(name, &len) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
+                       name);
+    if (strcmp(name, "maintenance_drain") == 0) /* it runs without an active version */
+        activates = false;
+    if (v->name == NULL && (activates || args->params->all != NULL) &&
+        (rc = choose_version(record, name, args, v, err)) < 0)
         return rc;
     json_array_foreach(json_object_get(doc, "orders"), i, o)
     {
@@ -293,30 +348,37 @@ static int make_manual(const struct cli *cli, const struct sign_args *sign, json
             return rc;
         json_array_append(removed, json_object_get(o, "id"));
     }
-    if (record == NULL && json_array_size(removed) == 0)
-        return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
-                       name);
-    return 0;
+    if (v->name != NULL && strcmp(text_of(record, "active.digest"), v->digest) != 0 &&
+        (rc = promote(cli, signer, v, err)) < 0)
+        return rc;
+    return switch_on(cli, signer, record, err);
 }
 
 CLI_COMMAND(
-    cmd_policy_manual, struct sign_args, sign,
+    cmd_policy_manual, struct auto_args, args,
     (.name = "policy manual", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein policy manual [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
-    "Require a user's approval for the plans of a policy again. This removes every standing order\n"
+    "usage: skein policy manual [--param NAME=VALUE]... [--reason TEXT] NAME|FILE.lua\n\n"
+    "Let a policy propose plans that need a user's approval. This removes every standing order\n"
     "that approves the policy's plans, including time-limited ones. Plans that these orders\n"
-    "approved start no further migrations. Requires the approver or admin role.\n\n",
-    SIGNED_BY(sign),
+    "approved start no further migrations. Requires the approver or admin role, and the admin\n"
+    "role to activate a new policy, file or parameter.\n\n",
+    OPTION("--param NAME=VALUE", args.typed.texts, "first change this parameter (repeatable)"),
+    SIGNED_BY(args.sign),
     EXAMPLES("  skein policy manual --key admin.key --reason \"change freeze\" thermal_relief\n"))
 {
     _cleanup_json_ json_t *removed = json_array();
-    if (make_manual(cli, &sign, removed, err) < 0)
+    _cleanup_(policy_params_done) struct policy_params params = args.typed;
+    _cleanup_(policy_version_done) struct policy_version v = {0};
+    args.params = &params;
+    if (policy_params_take(cli, &params) != 0)
+        return 2;
+    if (make_manual(cli, &args, &v, removed, err) < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *answer =
-        json_pack("{s:s, s:O}", "policy", cli->operands[0], "removed", removed);
+    const char *name = v.name != NULL ? v.name : cli->operands[0];
+    _cleanup_json_ json_t *answer = json_pack("{s:s, s:O}", "policy", name, "removed", removed);
     if (cli->format == CLI_JSON)
         cli_print_json(answer);
     else
-        printf("%s is manual: its plans need approval\n", cli->operands[0]);
+        printf("%s is manual: its plans need approval\n", name);
     return 0;
 }

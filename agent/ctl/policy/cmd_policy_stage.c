@@ -222,7 +222,6 @@ static int check_version(const char *what, struct policy_version *v, struct err 
     v->name = xstrdup(text_or(r.manifest, "name", ""));
     snprintf(v->class, sizeof v->class, "%s", text_or(r.manifest, "class", ""));
     v->empties_draining_hosts = flag_at(r.manifest, "empties_draining_hosts");
-    v->consolidates = strcmp(text_of(r.manifest, "goal"), "consolidate") == 0;
     settings_digest(v->source, v->len, v->digest);
     return 0;
 }

@@ -432,7 +432,7 @@ static int run(struct removal *r, struct err *err)
     return carry_out(r, err);
 }
 
-static CLI_COMMAND(
+CLI_COMMAND(
     cmd_host_remove, struct removal, given, (.name = "host remove", .min = 1, .max = 1),
     "usage: skein host remove [OPTION]... HOST\n\n"
     "Remove a host from the cluster permanently. The command shows its steps and asks once. It\n"
@@ -465,14 +465,4 @@ static CLI_COMMAND(
         return rc;
     r.cli.avoid = r.host = r.cli.operands[0];
     return run(&r, err) < 0 ? cli_failed(err) : 0;
-}
-
-int cmd_host(int argc, char **argv)
-{
-    static const struct command commands[] = {
-        {"wake", "Wake a host from standby", cmd_host_wake},
-        {"standby", "Put an empty host into standby", cmd_host_standby},
-        {"remove", "Remove a host from the cluster", cmd_host_remove},
-    };
-    return commands_run("skein host", commands, ARRAY_SIZE(commands), NULL, argc, argv);
 }

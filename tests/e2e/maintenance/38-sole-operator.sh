@@ -80,11 +80,13 @@ check "and runs" guest_on web1 hv2
 check "a script migrates with --yes --wait" skein migrate --yes --wait=60 web1 hv1 $(as admin)
 
 check "and drains" skein drain --yes --wait=60 hv1 $(as admin)
-check "a restore does not wait for a held VM" prints "web1 does not return to hv1 now" skein restore --yes --wait=20 hv1 $(as admin)
+check "a VM is held on its new host" skein vm hold --for 1h db1 $(as admin)
+check "a restore does not wait for a held VM" prints "db1 does not return to hv1 now" skein restore --yes --wait=20 hv1 $(as admin)
+check "but brings back the VM that a user had migrated" guest_on web1 hv1
 
 check "the VM's tag has survived restarts and migrations" prints licence=oracle skein vms -o wide
 check "the history says who moved a VM and why" history_is '[.cause, .person]' \
-    '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"]]' web1
+    '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"], ["restore", "admin"]]' web1
 check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore", "drain", "restore"]' hv1
 check "it finds any name" history_is .to '["hv4"]' "büro 1"
 check "and filters by user" history_is .event '[]' --user operator
