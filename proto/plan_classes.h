@@ -4,9 +4,11 @@
 
 /* The class of plans that restart protected VMs. The consent to high availability approves them. */
 #define PLAN_CLASS_RECOVERY "recovery"
+/* The same consent approves the migrations that make room for such restarts. */
+#define PLAN_CLASS_MAKE_ROOM "make-room"
 
 #define PLAN_CLASSES                                                                               \
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
-        PLAN_CLASS_RECOVERY
+        PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM
 
 #endif

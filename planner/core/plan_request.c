@@ -32,14 +32,27 @@ static const struct member {
     size_t offset;
     const char *keys[2]; /* RECORDS: each record has strings under these keys */
 } members[] = {
-    MEMBER(preview, FLAG, NULL),      MEMBER(hosts, NAMES, NULL),
-    MEMBER(vms, NAMES, NULL),         MEMBER(moves, RECORDS, "vm", "to"),
-    MEMBER(order, OBJECT, NULL),      MEMBER(concurrency, NUMBER, NULL),
-    MEMBER(fallback, TEXT, NULL),     MEMBER(fallbacks, RECORDS, "uuid", "fallback"),
-    MEMBER(shut_off, FLAG, NULL),     MEMBER(waiting, NAMES, NULL),
-    MEMBER(parallel, NUMBER, NULL),   MEMBER(n_plus, NUMBER, NULL),
-    MEMBER(parameters, OBJECT, NULL), MEMBER(copy_storage, FLAG, NULL),
-    MEMBER(class, TEXT, NULL),        MEMBER(reason, TEXT, NULL),
+    MEMBER(preview, FLAG, NULL),
+    MEMBER(hosts, NAMES, NULL),
+    MEMBER(vms, NAMES, NULL),
+    MEMBER(moves, RECORDS, "vm", "to"),
+    MEMBER(order, OBJECT, NULL),
+    MEMBER(concurrency, NUMBER, NULL),
+    MEMBER(fallback, TEXT, NULL),
+    MEMBER(fallbacks, RECORDS, "uuid", "fallback"),
+    MEMBER(shut_off, FLAG, NULL),
+    MEMBER(waiting, NAMES, NULL),
+    MEMBER(parallel, NUMBER, NULL),
+    MEMBER(n_plus, NUMBER, NULL),
+    MEMBER(parameters, OBJECT, NULL),
+    MEMBER(copy_storage, FLAG, NULL),
+    MEMBER(host_cpu, NAMES, NULL),
+    MEMBER(obstacles, OBJECT, NULL),
+    MEMBER(every_host, FLAG, NULL),
+    MEMBER(rule, OBJECT, NULL),
+    MEMBER(placed, RECORDS, "name", "host"),
+    MEMBER(class, TEXT, NULL),
+    MEMBER(reason, TEXT, NULL),
 };
 
 static bool has_word(const char *words, const char *word)
@@ -173,7 +186,7 @@ bool plan_request_uses_drain_policy(const struct plan_request *request)
 bool plan_request_is_long(const struct plan_request *request)
 {
     return request->kind == PLAN_KIND_ROLL || request->kind == PLAN_KIND_WAVE ||
-           request->kind == PLAN_KIND_RESTART;
+           request->every_host;
 }
 
 bool plan_request_names(const json_t *names, const char *name)

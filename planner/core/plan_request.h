@@ -23,7 +23,9 @@
     /* The plan of a policy. */                                                                    \
     X(POLICY, "policy", "", NULL)                                                                  \
     /* The plan of the drain policy if the hosts were draining. */                                 \
-    X(DRAIN, "drain", "hosts concurrency fallback fallbacks shut_off waiting n_plus", "hosts")     \
+    X(DRAIN, "drain",                                                                              \
+      "hosts concurrency fallback fallbacks shut_off waiting n_plus vms host_cpu obstacles",       \
+      "hosts")                                                                                     \
     /* Migrations to named hosts: a user's request, a restore or a rollback. */                    \
     X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
     /* A wake test of one host. */                                                                 \
@@ -33,7 +35,7 @@
     /* The next hosts of a rolling update. A preview has all remaining waves. */                   \
     X(ROLL, "roll", "waiting parallel n_plus fallback fallbacks", "waiting")                       \
     /* The VMs that could not restart if their host failed. */                                     \
-    X(RESTART, "restart", "hosts vms", NULL)
+    X(RESTART, "restart", "hosts vms host_cpu obstacles every_host rule placed", NULL)
 
 enum plan_kind {
 
@@ -50,9 +52,18 @@ struct plan_request {
 
     /* The subjects. */
     const json_t *hosts; /* [NAME] */
-    const json_t *vms;   /* [UUID]: only these VMs restart */
     const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
     const json_t *order; /* of a site drain, as site_waves.h describes it */
+
+    /* The check of restarts, which is also part of a drain's outcome if it has `vms`. */
+    const json_t *vms;      /* [UUID]: only these VMs restart */
+    const json_t *host_cpu; /* [UUID]: these VMs boot with the CPU of any host that starts them */
+    /* {UUID: {"code", "reason", "remedy"}}: obstacles to a restart that a snapshot does not show */
+    const json_t *obstacles;
+    bool every_host; /* otherwise only the hosts with the most memory to restart fail */
+    /* Changes that the leader makes to the snapshot before the check. */
+    const json_t *rule;   /* a placement rule, in place of a rule of the same name */
+    const json_t *placed; /* [VM as in a snapshot]: each one runs on its "host" */
 
     /* The options of a drain. A rolling update has the fallbacks too. */
     int64_t concurrency;

@@ -303,6 +303,8 @@ static void evaluated(struct sim *s, struct later *l)
         err_set(&event.err, ERR_TIMEOUT, "the worker took too long");
     else if (e->validate != NULL)
         answer.refusals = (char *)"[]";
+    else if (strcmp(text_of(e->request, "kind"), "restart") == 0)
+        answer.outcome = (char *)"{\"shortfalls\": []}";
     else if (e->policy != NULL && (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");
     else

@@ -686,6 +686,7 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_DEFINITION:
     case HV_FENCE:
     case HV_TELL:
+    case HV_REACH: /* no guest has an address */
     case HV_KINDS:
         break;
     }

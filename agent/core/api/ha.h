@@ -17,6 +17,13 @@ const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *
 /* True if the protected VM is down and is not being restarted. */
 bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why);
 
+/* ---- api/ha_protection.c ---- */
+
+void api_put_protection(const struct api_context *c, json_t *ha); /* into GET /v1/ha */
+/* Adds "at_risk" to the status' summary of high availability, and the findings. */
+void api_check_protection(const struct api_context *c, json_t *summary, json_t *health);
+void api_protection_metrics(const struct api_context *c, struct buf *b);
+
 /* ---- api/ha_health.c ---- */
 
 /* Adds "ha" and the findings. Call it after the hosts' findings have been added. */

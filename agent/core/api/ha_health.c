@@ -212,6 +212,7 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
                                   (json_int_t)coverage.protected_vms, "unprotected",
                                   (json_int_t)coverage.unprotected.n, "down",
                                   (json_int_t)ha_down_vms(ha, &vms)));
+    api_check_protection(c, json_object_get(status, "ha"), health);
 }
 
 void api_ha_metrics(const struct api_context *c, struct buf *b)
@@ -255,4 +256,5 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
 
     for (size_t i = 0; i < ARRAY_SIZE(gauges); i++)
         metrics_single(b, gauges[i].name, "gauge", gauges[i].help, (double)gauges[i].value);
+    api_protection_metrics(c, b);
 }

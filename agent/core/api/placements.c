@@ -206,6 +206,24 @@ static void reserve(struct api_context *c, const struct place_job *job, const js
     json_object_set_new(answer, "reserved_seconds", json_integer((terms.until - now + 999) / 1000));
 }
 
+/* The client can then preview whether the protected VMs would still restart. In a large cluster,
+ * that would take far longer than the placement. */
+static void describe_placed(const struct api_context *c, const struct place_job *job, size_t n,
+                            json_t *answer)
+{
+    if (n == 0 || ha_consent(state_ha(c->state)) == NULL || view_count(c->view) > ON_DEMAND_HOSTS)
+        return;
+    json_t *placed = json_array();
+    for (size_t i = 0; i < n; i++) {
+        json_t *vm = json_copy(json_array_get(job->vms, i));
+        json_object_set(vm, "host", json_array_get(json_object_get(answer, "hosts"), i));
+        if (json_object_get(vm, "name") == NULL)
+            json_object_set_new(vm, "name", json_sprintf("new VM %zu", i + 1));
+        json_array_append_new(placed, vm);
+    }
+    json_object_set_new(answer, "placed", placed);
+}
+
 /* Takes answer. */
 static void reserve_and_answer(struct api_placements *p, struct api_context *c,
                                const struct place_job *job, json_t *answer)
@@ -226,6 +244,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
         leader_wake_for_placement(c->duty, c->step, c->state, wake);
+    describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {
         reserve(c, job, w->request, n, answer);

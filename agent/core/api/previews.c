@@ -9,6 +9,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/site_refusals.h"
 #include "agent/core/leader/placement.h"
+#include "agent/core/leader/protection.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/plan_request.h"
@@ -91,6 +92,7 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     _cleanup_json_ json_t *roll = leader_roll_terms(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
+    leader_protection_complete(c->state, request);
     return request;
 }
 
@@ -179,6 +181,7 @@ bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
             json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
+        leader_protection_keep_new(c->duty, p->request, p->outcome);
         api_previews_tick(api, c);
         return true;
     }

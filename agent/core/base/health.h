@@ -25,6 +25,12 @@
       "--host @")                                                                                  \
     X(HA_UNPROTECTED, "warning", "high availability does not cover all selected VMs",              \
       "for the reasons and remedies, run: skein ha status")                                        \
+    X(HA_SHORTFALL, "warning", "protected VMs would not restart if their host failed",             \
+      "for the reasons and remedies, run: skein ha status")                                        \
+    X(HA_UNCHECKED, "warning", "the leader cannot check whether VMs would restart",                \
+      "read the log of the leader's agent; restarts do not depend on this check")                  \
+    X(START_ORDER, "warning", "a VM's start order is invalid",                                     \
+      "correct the tags ha.after and ha.after-timeout; to list them, run: skein tag @")            \
     X(HA_INEFFECTIVE, "error", "the signature that enabled high availability is no longer valid",  \
       "as an admin, run: skein ha enable")                                                         \
     X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \

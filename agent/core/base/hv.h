@@ -123,6 +123,8 @@ enum hv_kind {
     HV_MANAGER, /* holder of another manager's credentials: call -> facts, carried */
     HV_TELL,    /* this host's part of what its manager knows is now facts */
     HV_DEFINITION, /* the definition of move.uuid, for the VM inventory -> definition */
+    HV_REACH, /* leader: OK if each ADDRESS:PORT in the job's definition, which blanks separate,
+               * accepts a TCP connection */
     HV_KINDS
 };
 

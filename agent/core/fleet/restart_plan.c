@@ -4,13 +4,17 @@
 
 #include "agent/core/fleet/snapshot_priv.h"
 #include "planner/core/constraints/processor.h"
-#include "planner/core/planner.h"
+#include "planner/core/plan/applied.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/core/recovery.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/plan_classes.h"
 
 /* The planner restarts the VMs of whole hosts, and allows none to return to its host. A VM
  * therefore waits on a stand-in for its last host, which has this suffix. */
 #define FAILED_SUFFIX " (failed)"
+#define HOME_SCORE 100000 /* the highest score of a verdict */
 #define TAG_WEIGHT_MAX ((milli)1000000000)
 
 /* ---- the snapshot ---- */
@@ -25,22 +29,24 @@ static json_t *stand_in_for(const json_t *hosts, const char *name)
         json_object_set(host, "storage", json_object_get(json_array_get(hosts, i), "storage"));
     json_object_set_new(host, "state", json_string("maintenance"));
     json_object_del(host, "voter");
+    json_object_del(host, "host_uuid");
     return host;
 }
 
-static json_t *waiting_place(json_t *hosts, const char *last_host)
+/* stand_ins: {last host: the name of its stand-in}. The result is borrowed from that object. */
+static const char *waiting_place(json_t *hosts, json_t *stand_ins, const char *last_host)
 {
-    json_t *name = json_sprintf("%.200s" FAILED_SUFFIX, last_host);
-    if (json_find(hosts, "name", json_string_value(name)) == NULL) {
+    if (json_object_get(stand_ins, last_host) == NULL) {
+        json_t *name = json_sprintf("%.200s" FAILED_SUFFIX, last_host);
         json_t *host = stand_in_for(hosts, last_host);
         json_object_set(host, "name", name);
         json_array_append_new(hosts, host);
+        json_object_set_new(stand_ins, last_host, name);
     }
-    return name;
+    return text_by_key(stand_ins, last_host);
 }
 
-/* Such a VM boots with the CPU of whichever host starts it. */
-static bool takes_host_cpu(const Skein__VmDefinition *d)
+bool restart_takes_host_cpu(const Skein__VmDefinition *d)
 {
     static const char mode[] = "<cpu mode='host-";
     return processor_is_hosts(d->vm->cpu_model) ||
@@ -48,14 +54,13 @@ static bool takes_host_cpu(const Skein__VmDefinition *d)
 }
 
 /* Obstacles to a migration do not prevent a start, so the VM's blockers are left out. */
-static json_t *vm_object(json_t *hosts, const struct restart_vm *r)
+static json_t *vm_object(const struct restart_vm *r, const char *host)
 {
     const Skein__VmDetail *vm = r->definition->vm;
     json_t *o = json_object();
     put_text(o, "name", r->record->name);
     put_text(o, "uuid", r->record->uuid);
-    json_object_set_new(
-        o, "host", r->host != NULL ? json_string(r->host) : waiting_place(hosts, r->record->host));
+    put_text(o, "host", host);
     put_text(o, "state", r->planned ? "running" : "crashed");
     put_text(o, "owner", vm->owner);
     put_number(o, "priority", vm->has_priority, vm->priority);
@@ -66,7 +71,7 @@ static json_t *vm_object(json_t *hosts, const struct restart_vm *r)
     put_milli(o, "cpu_used_cores", true, vm->cpu_used_millicores);
     snapshot_put_needs(o, vm, NULL);
     json_object_del(o, "managed_save");
-    if (takes_host_cpu(r->definition)) {
+    if (restart_takes_host_cpu(r->definition)) {
         json_object_del(o, "cpu_model");
         json_object_del(o, "cpu_features");
         json_object_del(o, "cpu_without");
@@ -84,21 +89,30 @@ static void drop_listed(json_t *list, const char *key, const json_t *uuids)
 void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n)
 {
     json_t *hosts = json_object_get(snapshot, "hosts"), *list = json_object_get(snapshot, "vms");
-    _cleanup_json_ json_t *uuids = json_object();
-    for (size_t i = 0; i < n; i++)
+    _cleanup_json_ json_t *uuids = json_object(), *stand_ins = json_object();
+    bool all_have_hosts = true;
+    for (size_t i = 0; i < n; i++) {
         json_object_set_new(uuids, vms[i].record->uuid, json_true());
+        all_have_hosts = all_have_hosts && vms[i].host != NULL;
+    }
     drop_listed(list, "uuid", uuids);
     drop_listed(json_object_get(snapshot, "in_flight"), "vm", uuids);
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, vm_object(hosts, &vms[i]));
+    for (size_t i = 0; i < n; i++) {
+        const char *host = vms[i].host;
+        if (!vms[i].planned && !all_have_hosts)
+            host = waiting_place(hosts, stand_ins, vms[i].record->host);
+        json_array_append_new(list, vm_object(&vms[i], host));
+    }
 }
 
 /* ---- the search ---- */
 
 struct search {
-    struct model *m;
+    struct model *m;        /* a VM on a stand-in is running if it takes part in the search */
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
     bool *overruled;        /* [n_vms] the policies left it without a host */
+    bool *may_migrate;      /* [n_vms] or NULL */
+    bool *may_wake;         /* [n_hosts] */
     int *sources;           /* the stand-ins */
     int n_sources;
     bool asks_policies;
@@ -109,6 +123,8 @@ static void search_done(struct search *x)
     model_free(x->m);
     free(x->of);
     free(x->overruled);
+    free(x->may_migrate);
+    free(x->may_wake);
     free(x->sources);
 }
 
@@ -120,25 +136,40 @@ static void add_source(struct search *x, int host)
     x->sources[x->n_sources++] = host;
 }
 
-static int search_init(struct search *x, const char *snapshot, size_t len, struct restart_vm *vms,
-                       size_t n, struct err *err)
+static void add_vms(struct search *x, struct restart_vm *vms, size_t n)
 {
-    if (model_parse(snapshot, len, &x->m, err) < 0)
-        return -(int)err->code;
-    x->of = xcalloc((size_t)x->m->n_vms + 1, sizeof(struct restart_vm *));
-    x->overruled = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->overruled);
-    x->sources = xcalloc((size_t)x->m->n_hosts + 1, sizeof *x->sources);
     for (size_t i = 0; i < n; i++) {
         int v = model_find_vm(x->m, vms[i].record->uuid);
         if (v == MODEL_NONE)
             continue;
+        struct model_vm *vm = &x->m->vms[v];
         x->of[v] = &vms[i];
-        x->m->vms[v].state = VM_RUNNING;
-        x->m->vms[v].keep_rule = MODEL_NONE; /* it forbids migrations only */
-        x->m->vms[v].reach = REACH_FAILOVER_SITE;
-        if (vms[i].host == NULL)
-            add_source(x, x->m->vms[v].host);
+        if (!vms[i].postponed && !vms[i].expected)
+            vm->state = VM_RUNNING;
+        if (vms[i].host == NULL || strcmp(vms[i].host, x->m->hosts[vm->host].name) != 0)
+            add_source(x, vm->host);
     }
+}
+
+static int search_init(struct search *x, const char *snapshot, size_t len, struct restart_vm *vms,
+                       size_t n, const struct restart_terms *terms, struct err *err)
+{
+    if (model_parse(snapshot, len, &x->m, err) < 0)
+        return -(int)err->code;
+    size_t n_vms = (size_t)x->m->n_vms + 1, n_hosts = (size_t)x->m->n_hosts + 1;
+    x->of = xcalloc(n_vms, sizeof(struct restart_vm *));
+    x->overruled = xcalloc(n_vms, sizeof *x->overruled);
+    x->sources = xcalloc(n_hosts, sizeof *x->sources);
+    x->may_wake = xcalloc(n_hosts, sizeof *x->may_wake);
+    add_vms(x, vms, n);
+    for (int h = 0; h < x->m->n_hosts; h++)
+        x->may_wake[h] = json_object_get(terms->unwakeable, x->m->hosts[h].name) == NULL;
+    if (terms->immobile == NULL)
+        return 0;
+    x->may_migrate = xcalloc(n_vms, sizeof *x->may_migrate);
+    for (int v = 0; v < x->m->n_vms; v++)
+        x->may_migrate[v] =
+            x->of[v] == NULL && json_object_get(terms->immobile, x->m->vms[v].id) == NULL;
     return 0;
 }
 
@@ -176,132 +207,272 @@ static void add_tag_rules(struct model *m, const json_t *list)
     }
 }
 
-/* Returns "" if the host has no reason. A host name can contain dots, so it is not a path. */
-static const char *reason_for(const json_t *reasons, const char *host)
-{
-    const char *reason = json_string_value(json_object_get(reasons, host));
-    return reason != NULL ? reason : "";
-}
-
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
     const struct restart_vm *r = x->of[vm];
-    const char *why = r != NULL ? reason_for(r->excluded, x->m->hosts[host].name) : "";
-    if (why[0] == '\0' && r != NULL && x->asks_policies && !x->overruled[vm])
-        why = reason_for(r->unwanted, x->m->hosts[host].name);
-    *ret = (struct planner_verdict){.reject = why[0] != '\0'};
-    if (!ret->reject)
+    const char *name = x->m->hosts[host].name;
+    *ret = (struct planner_verdict){0};
+    if (r == NULL)
         return;
+    if (r->host != NULL && strcmp(r->host, name) == 0)
+        ret->score = HOME_SCORE;
+    const char *why = text_by_key(r->excluded, name);
+    if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
+        why = text_by_key(r->unwanted, name);
+    if (why[0] == '\0')
+        return;
+    ret->reject = true;
     snprintf(ret->code, sizeof ret->code, "POLICY");
     snprintf(ret->message, sizeof ret->message, "%s", why);
 }
 
-static int search_run(struct search *x, struct planner_result **ret, struct err *err)
+/* ---- one attempt ---- */
+
+enum reach_of_attempt {
+    ONLY_STARTS,  /* on running hosts, and each host takes its own VMs back */
+    KEEP_HOMES,   /* also wake hosts and migrate VMs */
+    RELEASE_HOMES /* and a VM may lose its own host, unless that host is cordoned */
+};
+
+struct attempt {
+    struct model *m;
+    struct recovery r; /* `to` also has the VMs that stay on their own hosts */
+};
+
+static void attempt_done(struct attempt *a)
 {
-    const struct planner_problem problem = {.model = x->m,
-                                            .mode = PLANNER_RESTART,
-                                            .now = x->m->taken_at,
-                                            .override_holds = true,
-                                            .sources = x->sources,
-                                            .n_sources = x->n_sources,
-                                            .judge = judge,
-                                            .judge_only_filters = true,
-                                            .judge_ctx = x,
-                                            .seed = x->m->seed};
-    return planner_run(&problem, ret, err);
+    recovery_done(&a->r);
+    model_free(TAKE_PTR(a->m));
 }
 
-/* Marks the VMs that plain starts and other does not. Returns true if there are any. */
-static bool overrule_for_missing(struct search *x, const struct planner_result *plain,
-                                 const struct planner_result *other)
+/* Takes *other, and leaves zeros there. */
+static void attempt_replace(struct attempt *a, struct attempt *other)
 {
-    _cleanup_(freep) bool *starts = xcalloc((size_t)x->m->n_vms + 1, sizeof *starts);
+    attempt_done(a);
+    *a = *other;
+    *other = (struct attempt){0};
+}
+
+/* The host that takes the VM back in this search, or MODEL_NONE. */
+static int home_of(const struct search *x, int v)
+{
+    const struct restart_vm *vm = x->of[v];
+    if (vm == NULL || vm->host == NULL || vm->planned || x->m->vms[v].state != VM_RUNNING)
+        return MODEL_NONE;
+    return model_find_host(x->m, vm->host);
+}
+
+static int attempt_run(struct search *x, enum reach_of_attempt reach, struct attempt *ret,
+                       struct err *err)
+{
+    _cleanup_(freep) int *at = xcalloc((size_t)x->m->n_vms + 1, sizeof *at);
+    for (int v = 0; v < x->m->n_vms; v++) {
+        at[v] = home_of(x, v);
+        if (reach == RELEASE_HOMES && at[v] != MODEL_NONE && x->m->hosts[at[v]].state == HOST_UP)
+            at[v] = MODEL_NONE;
+    }
+    ret->m = applied_new(x->m, at);
+    struct recovery_problem problem = {.model = ret->m,
+                                       .sources = x->sources,
+                                       .n_sources = x->n_sources,
+                                       .judge = judge,
+                                       .judge_ctx = x,
+                                       .ranks = reach == RELEASE_HOMES};
+    if (reach != ONLY_STARTS) {
+        problem.may_wake = x->may_wake;
+        problem.may_migrate = x->may_migrate;
+    }
+    if (recovery_run(&problem, &ret->r, err) < 0)
+        return -(int)err->code;
+    for (int v = 0; v < x->m->n_vms; v++)
+        if (at[v] != MODEL_NONE)
+            ret->r.to[v] = at[v];
+    return 0;
+}
+
+static bool starts_at_once(const struct attempt *a, int v)
+{
+    return a->r.to[v] != MODEL_NONE && a->r.delay[v] == RECOVERY_AT_ONCE;
+}
+
+/* ---- the best attempt ---- */
+
+/* Starting a VM on another host than its own is better than migrating a running VM. */
+static int find_best(struct search *x, struct attempt *ret, struct err *err)
+{
+    _cleanup_(attempt_done) struct attempt other = {0};
+    bool has_homes = false;
+    if (attempt_run(x, KEEP_HOMES, ret, err) < 0)
+        return -(int)err->code;
+    for (int v = 0; v < x->m->n_vms && !has_homes; v++)
+        has_homes = home_of(x, v) != MODEL_NONE;
+    if (!has_homes || (ret->r.n_missing == 0 && ret->r.room == NULL))
+        return 0;
+    if (attempt_run(x, RELEASE_HOMES, &other, err) < 0)
+        return -(int)err->code;
+    int order = recovery_compare(&other.r, &ret->r);
+    if (order > 0 || (order == 0 && ret->r.room != NULL && other.r.room == NULL))
+        attempt_replace(ret, &other);
+    return 0;
+}
+
+/* Returns true if there is an expected VM. */
+static bool set_expected(struct search *x, enum vm_state state)
+{
     bool any = false;
-    for (int i = 0; i < other->n_actions; i++)
-        starts[other->actions[i].vm] = true;
-    for (int i = 0; i < plain->n_actions; i++)
-        if (!starts[plain->actions[i].vm])
-            x->overruled[plain->actions[i].vm] = any = true;
+    for (int v = 0; v < x->m->n_vms; v++) {
+        if (x->of[v] == NULL || !x->of[v]->expected)
+            continue;
+        x->m->vms[v].state = state;
+        any = true;
+    }
     return any;
 }
 
-/* Replaces *r with a result that follows the policies, if that result starts the same VMs. */
-static void follow_policies(struct search *x, struct planner_result **r)
+/* The least important of the expected VMs that get a host and outrank v, or NULL. */
+static const struct restart_vm *find_rival(const struct search *x, const struct attempt *a, int v)
+{
+    const struct model_vm *vms = x->m->vms;
+    int rival = MODEL_NONE;
+    for (int w = 0; w < x->m->n_vms; w++)
+        if (x->of[w] != NULL && x->of[w]->expected && a->r.to[w] != MODEL_NONE &&
+            vms[w].priority > vms[v].priority &&
+            (rival == MODEL_NONE || vms[w].priority < vms[rival].priority))
+            rival = w;
+    return rival != MODEL_NONE ? x->of[rival] : NULL;
+}
+
+/* No VM is stopped to make room. A VM therefore waits if an expected VM would need its capacity. */
+static int yield_to_expected(struct search *x, struct attempt *best, struct err *err)
+{
+    _cleanup_(attempt_done) struct attempt all = {0};
+    bool yields = false;
+    if (!set_expected(x, VM_RUNNING))
+        return 0;
+    int rc = find_best(x, &all, err);
+    set_expected(x, VM_CRASHED);
+    for (int v = 0; rc == 0 && v < x->m->n_vms; v++) {
+        if (best->r.to[v] == MODEL_NONE || all.r.to[v] != MODEL_NONE)
+            continue;
+        const struct restart_vm *rival = find_rival(x, &all, v);
+        if (rival == NULL)
+            continue;
+        x->m->vms[v].state = VM_CRASHED;
+        err_set(&x->of[v]->why, ERR_CAPACITY,
+                "the capacity is kept for VM %s, which has a higher priority and whose host %s is "
+                "unreachable",
+                rival->record->name, rival->record->host);
+        yields = true;
+    }
+    if (!yields)
+        return rc;
+    attempt_done(best);
+    return find_best(x, best, err);
+}
+
+/* Marks the VMs that plain starts and other does not. Returns true if there are any. */
+static bool overrule_for_missing(struct search *x, const struct attempt *plain,
+                                 const struct attempt *other)
+{
+    bool any = false;
+    for (int v = 0; v < x->m->n_vms; v++)
+        if (starts_at_once(plain, v) && !starts_at_once(other, v))
+            x->overruled[v] = any = true;
+    return any;
+}
+
+/* Replaces *best with an attempt that follows the policies, if that one starts the same VMs. The
+ * policies have no say while a VM waits for a host to wake or for migrations. */
+static void follow_policies(struct search *x, struct attempt *best)
 {
     struct err err;
-    for (int v = 0; v < x->m->n_vms; v++)
-        x->asks_policies = x->asks_policies || (x->of[v] != NULL && x->of[v]->unwanted != NULL);
-    for (int attempt = 0; attempt < 2 && x->asks_policies; attempt++) {
-        _cleanup_(planner_result_freep) struct planner_result *other = NULL;
-        if (search_run(x, &other, &err) < 0 || overrule_for_missing(x, *r, other))
+    bool has_wishes = false;
+    for (int v = 0; v < x->m->n_vms; v++) {
+        if (best->r.delay[v] != RECOVERY_AT_ONCE)
+            return;
+        has_wishes = has_wishes || (x->of[v] != NULL && x->of[v]->unwanted != NULL);
+    }
+    x->asks_policies = true;
+    for (int i = 0; i < 2 && has_wishes; i++) {
+        _cleanup_(attempt_done) struct attempt other = {0};
+        if (attempt_run(x, ONLY_STARTS, &other, &err) < 0 || overrule_for_missing(x, best, &other))
             continue;
-        planner_result_free(*r);
-        *r = TAKE_PTR(other);
+        attempt_replace(best, &other);
         break;
     }
     x->asks_policies = false;
 }
 
-/* Returns the number of VMs that have no host. */
-static size_t take_result(const struct search *x, const struct planner_result *r)
+/* ---- the result ---- */
+
+static void take_host(const struct search *x, const struct attempt *best, int v)
 {
-    size_t left = 0;
-    for (int i = 0; i < r->n_actions; i++) {
-        x->of[r->actions[i].vm]->host = xstrdup(x->m->hosts[r->actions[i].to].name);
-        x->of[r->actions[i].vm]->chosen = true;
+    struct restart_vm *vm = x->of[v];
+    _cleanup_(freep) char *home = TAKE_PTR(vm->host);
+    struct fit_refusal why;
+    if (x->m->vms[v].state != VM_RUNNING)
+        return;
+    if (best->r.to[v] == MODEL_NONE) {
+        recovery_explain(&best->r, v, &why);
+        err_set(&vm->why, ERR_CAPACITY, "%s", why.message);
+        return;
     }
-    for (int i = r->n_refusals; i-- > 0;) {
-        const struct planner_refusal *refusal = &r->refusals[i];
-        if (refusal->vm != MODEL_NONE && x->of[refusal->vm] != NULL)
-            err_set(&x->of[refusal->vm]->why, ERR_CAPACITY, "%s", refusal->why.message);
+    const char *host = x->m->hosts[best->r.to[v]].name;
+    if (best->r.delay[v] == RECOVERY_AFTER_WAKE) {
+        err_set(&vm->why, ERR_CAPACITY, "host %s is being woken for the VM", host);
+    } else if (best->r.delay[v] == RECOVERY_AFTER_MIGRATIONS) {
+        vm->awaits_room = true;
+        err_set(&vm->why, ERR_CAPACITY, "other VMs must be migrated to make room on %s", host);
+    } else {
+        vm->host = xstrdup(host);
+        vm->chosen = home == NULL || strcmp(home, host) != 0;
     }
-    for (int v = 0; v < x->m->n_vms; v++) {
-        struct restart_vm *vm = x->of[v];
-        if (vm == NULL || vm->host != NULL)
-            continue;
-        if (vm->why.code == ERR_OK)
-            err_set(&vm->why, ERR_CAPACITY, "no host can take the VM");
-        left++;
-    }
-    return left;
 }
 
-/* Wakes one host after the other, for as long as each lets more VMs restart. */
-static int find_hosts_to_wake(struct search *x, int placed, int wanted, const json_t *unwakeable,
-                              json_t *wake, struct err *err)
+/* The plan is named after the most important VM that it serves. */
+static int describe_room(const struct search *x, const struct attempt *best, json_t **ret,
+                         struct err *err)
 {
-    for (int h = 0; h < x->m->n_hosts && placed < wanted; h++) {
-        struct model_host *host = &x->m->hosts[h];
-        _cleanup_(planner_result_freep) struct planner_result *r = NULL;
-        if (host->state != HOST_STANDBY || json_object_get(unwakeable, host->name) != NULL)
-            continue;
-        host->state = HOST_UP;
-        if (search_run(x, &r, err) < 0)
-            return -(int)err->code;
-        if (r->n_actions > placed)
-            json_array_append_new(wake, json_string(host->name));
-        else
-            host->state = HOST_STANDBY;
-        placed = MAX(placed, r->n_actions);
-    }
-    return 0;
+    const struct model_vm *first = NULL;
+    for (int v = 0; v < x->m->n_vms; v++)
+        if (best->r.delay[v] == RECOVERY_AFTER_MIGRATIONS &&
+            (first == NULL || x->m->vms[v].priority > first->priority))
+            first = &x->m->vms[v];
+    if (first == NULL)
+        return 0;
+    _cleanup_(freep) char *reason = xasprintf("make room for the restart of %s", vm_label(first));
+    const struct plan_origin origin = {
+        .class = PLAN_CLASS_MAKE_ROOM, .reason = reason, .seed = x->m->seed};
+    return plan_body_new(best->m, best->r.room, &origin, ret, err);
+}
+
+void restart_needs_done(struct restart_needs *needs)
+{
+    json_decref(needs->wake);
+    json_decref(needs->room);
 }
 
 int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
-                       const json_t *tag_rules, const json_t *unwakeable, json_t *wake,
+                       const struct restart_terms *terms, struct restart_needs *ret,
                        struct err *err)
 {
     _cleanup_(search_done) struct search x = {0};
-    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
-    if (search_init(&x, snapshot, len, vms, n, err) < 0)
+    _cleanup_(attempt_done) struct attempt best = {0};
+    ret->wake = json_array();
+    if (search_init(&x, snapshot, len, vms, n, terms, err) < 0)
         return -(int)err->code;
     if (x.n_sources == 0)
         return 0;
-    add_tag_rules(x.m, tag_rules);
-    if (search_run(&x, &r, err) < 0)
+    add_tag_rules(x.m, terms->tag_rules);
+    if (find_best(&x, &best, err) < 0 || yield_to_expected(&x, &best, err) < 0)
         return -(int)err->code;
-    follow_policies(&x, &r);
-    int left = (int)take_result(&x, r);
-    return find_hosts_to_wake(&x, r->n_actions, r->n_actions + left, unwakeable, wake, err);
+    follow_policies(&x, &best);
+    for (int v = 0; v < x.m->n_vms; v++)
+        if (x.of[v] != NULL && !x.of[v]->planned)
+            take_host(&x, &best, v);
+    for (int h = 0; h < x.m->n_hosts; h++)
+        if (best.r.wake[h])
+            json_array_append_new(ret->wake, json_string(x.m->hosts[h].name));
+    return best.r.room != NULL ? describe_room(&x, &best, &ret->room, err) : 0;
 }

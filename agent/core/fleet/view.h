@@ -103,6 +103,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_VM_POWER 13       /* permits for shutdowns and starts by a policy */
 #define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
 #define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
+#define VIEW_SPEAKS_MAKE_ROOM 14      /* plans of the class make-room */
 #define VIEW_SPEAKS_GROUP_REQUESTS 14 /* the command "migrate" with "with" */
 #define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */

@@ -112,12 +112,16 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     const char *policy = purpose->policy;
     bool drains = purpose->drains;
     bool reads_vms = drains && !roll_is_over(state_roll(state)); /* in leader_roll_prefer() */
+    if (purpose->request != NULL && purpose->request->placed != NULL)
+        reads_vms = true;
     _cleanup_json_ json_t *doc = reads_vms ? snapshot_begin(view, state, s, e->seed)
                                            : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
     leader_put_planned(view, state, purpose, doc);
     leader_put_power(d, s, state, doc);
+    if (purpose->request != NULL)
+        leader_protection_assume(doc, purpose->request);
     if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)

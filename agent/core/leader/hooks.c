@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_order.h"
 #include "agent/core/permits/hook.h"
 
 #define ASK_AGAIN_MS 10000 /* after an answer that was no yes, ... */
@@ -157,6 +158,8 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
 
 void leader_hv(struct leader *d, struct step *s, const struct hv_result *result)
 {
+    if (start_order_heard(d->start_order, s, result) && d->recovery.vetoes == NULL)
+        d->recovery.next = 0;
     for (size_t i = 0; i < d->n_inquiries; i++) {
         struct inquiry *q = &d->inquiries[i];
         if (q->token == 0 || q->token != result->job)

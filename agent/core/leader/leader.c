@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_order.h"
 #include "proto/base/tidy.h"
 
 struct leader *leader_new(const struct node_conf *conf)
@@ -12,6 +13,7 @@ struct leader *leader_new(const struct node_conf *conf)
     d->reservations = reservations_new();
     leader_evaluators_new(d);
     snprintf(d->idle, sizeof d->idle, "no leader is known yet");
+    d->start_order = start_order_new();
     return d;
 }
 
@@ -30,6 +32,10 @@ void leader_free(struct leader *d)
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
     json_decref(d->recovery.vetoes);
+    json_decref(d->recovery.waking);
+    json_decref(d->recovery.short_of_room);
+    start_order_free(d->start_order);
+    leader_protection_clear(d);
     free(d->runs);
     free(d->validations);
     free(d->proposals);
@@ -68,6 +74,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
+    leader_protection_clear(d);
     leader_evaluators_reset(d, s);
     d->explain_at = 0;
     d->yield_at = 0;
@@ -385,6 +392,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_manual_moves(d, s, view, state);
     leader_watch_rules(d, s, view, state);
     leader_evaluate(d, s, view, state);
+    leader_check_protection(d, s, view, state);
     leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);
     leader_voters(d, s, view, state);

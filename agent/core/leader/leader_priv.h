@@ -214,6 +214,9 @@ struct leader_recovery {
     msec hurried_at;  /* mono: since then, the leader has made ... */
     unsigned hurried; /* ... this many extra ticks */
     json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
+    json_t *waking;   /* {host: since when it is being woken, mono}; owned, or NULL */
+    json_t *short_of_room; /* {UUID: true}: they wait for the last make-room plan; owned, or NULL */
+    msec no_room_until;    /* mono: no plan makes room before then */
 };
 
 struct leader {
@@ -257,8 +260,10 @@ struct leader {
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
     struct leader_recovery recovery;
-    json_t *rule_states; /* owned, or NULL; see planner/check/rule_states.h */
-    msec rules_at;       /* mono: when the rules are checked again */
+    struct start_order *start_order;
+    struct leader_protection *protection; /* NULL: nothing has been checked */
+    json_t *rule_states;                  /* owned, or NULL; see planner/check/rule_states.h */
+    msec rules_at;                        /* mono: when the rules are checked again */
 };
 
 /* What a snapshot is taken for. */
@@ -531,6 +536,17 @@ bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *vi
                          const struct restart_vm *vms, size_t n);
 /* True if the evaluation with this token was such a question. */
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer);
+
+/* ---- leader/protection.c ---- */
+
+void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state);
+/* True if the evaluation with this token was that check. */
+bool leader_protection_heard(struct leader *d, const struct step *s, uint64_t token,
+                             const struct err *err, const struct evaluated *answer);
+/* Makes the request's changes "rule" and "placed" in the snapshot. */
+void leader_protection_assume(json_t *snapshot, const struct plan_request *request);
+void leader_protection_clear(struct leader *d);
 
 /* ---- leader/tell.c ---- */
 

@@ -1,37 +1,15 @@
 /* leader/recover_plan.c - chooses hosts for the VMs of a recovery round, and proposes the plan. */
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/recover_priv.h"
+#include "agent/core/leader/start_order.h"
 
-#define UNWAKEABLE_MS 600000
-#define PRIORITY_DEFAULT 50 /* as in the planner's model */
-#define STARTS_MAX 500      /* in one plan */
-
-/* open: the hosts that are being woken. Otherwise those whose wake action has recently failed. */
-static json_t *hosts_with_wake(const struct recovery_round *r, bool open)
-{
-    json_t *hosts = json_object();
-    for (size_t i, end = recovery_find_attempts(r, "", &i); i < end; i++) {
-        const struct recovery_attempt *a = &r->attempts[i];
-        bool failed = !a->open &&
-                      plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                      r->s->now.wall - a->ended < UNWAKEABLE_MS;
-        if (open ? a->open : failed)
-            json_object_set_new(hosts, a->item->move->to, json_true());
-    }
-    return hosts;
-}
-
-static uint32_t priority_of(const struct restart_vm *vm)
-{
-    const Skein__VmDetail *detail = vm->definition->vm;
-    return detail->has_priority ? detail->priority : PRIORITY_DEFAULT;
-}
+#define STARTS_MAX 500 /* in one plan */
 
 static int by_priority(const void *a, const void *b)
 {
     const struct restart_vm *x = a, *y = b;
-    if (priority_of(x) != priority_of(y))
-        return priority_of(x) > priority_of(y) ? -1 : 1;
+    if (recovery_priority(x) != recovery_priority(y))
+        return recovery_priority(x) > recovery_priority(y) ? -1 : 1;
     return strcmp(x->record->uuid, y->record->uuid);
 }
 
@@ -51,7 +29,7 @@ static json_t *start_action(const struct recovery_round *r, const struct restart
 static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
 {
     json_t *actions = json_array();
-    _cleanup_json_ json_t *waking = hosts_with_wake(r, true);
+    const json_t *waking = r->d->recovery.waking;
     for (size_t i = 0; i < r->n_vms && json_array_size(actions) < STARTS_MAX; i++)
         if (r->vms[i].host != NULL && !r->vms[i].planned)
             json_array_append_new(actions,
@@ -106,29 +84,77 @@ static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
     }
 }
 
-int recovery_make_plan(struct recovery_round *r, struct err *err)
+/* An expected VM is not down, so it must not be reported as waiting. */
+static void drop_expected(struct recovery_round *r)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->n_vms; i++) {
+        if (r->vms[i].expected)
+            skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
+        else
+            r->vms[kept++] = r->vms[i];
+    }
+    r->n_vms = kept;
+}
+
+/* A VM that waits for other VMs has taken part in the search, which keeps its capacity free. */
+static void apply_start_order(struct recovery_round *r)
+{
+    const struct start_order_context c = {
+        .order = r->d->start_order, .step = r->s, .view = r->view, .state = r->state};
+    for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
+        struct err why;
+        if (vm->planned || start_order_check(&c, vm->record, vm->definition->vm, &why) == 0 ||
+            vm->host == NULL)
+            continue;
+        free(TAKE_PTR(vm->host));
+        vm->chosen = false;
+        vm->why = why;
+    }
+}
+
+static int choose_hosts(struct recovery_round *r, struct question *q, struct restart_needs *ret,
+                        struct err *err)
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     uint8_t hash[HASH_SIZE];
-    _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
-    _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q.seed);
-    _cleanup_json_ json_t *unwakeable = hosts_with_wake(r, false), *wake = json_array();
-    qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
+    _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q->seed);
+    _cleanup_json_ json_t *unwakeable = recovery_unwakeable_hosts(r);
+    _cleanup_json_ json_t *immobile = recovery_immobile_vms(r);
+    const struct restart_terms terms = {.tag_rules = json_object_get(r->vetoes, RESTART_TAG_RULES),
+                                        .unwakeable = unwakeable,
+                                        .immobile = immobile};
     leader_guards(r->d, r->state, snapshot);
     leader_drop_back_off(snapshot);
     close_old_hosts(r, snapshot);
     restart_plan_prepare(snapshot, r->vms, r->n_vms);
-    if (canon_dump_sets(snapshot, sets, &q.snapshot, &q.snapshot_len, err) < 0 ||
-        restart_plan_place(q.snapshot, q.snapshot_len, r->vms, r->n_vms,
-                           json_object_get(r->vetoes, RESTART_TAG_RULES), unwakeable, wake,
-                           err) < 0)
+    if (canon_dump_sets(snapshot, sets, &q->snapshot, &q->snapshot_len, err) < 0)
         return -(int)err->code;
-    hash_domain(SNAPSHOT_SCHEMA, q.snapshot, q.snapshot_len, hash);
-    hash_hex(hash, q.snapshot_digest);
+    hash_domain(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, hash);
+    hash_hex(hash, q->snapshot_digest);
+    return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, &terms, ret, err);
+}
+
+int recovery_make_plan(struct recovery_round *r, struct err *err)
+{
+    _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
+    _cleanup_(restart_needs_done) struct restart_needs needs = {0};
+    recovery_await_room(r);
+    recovery_add_expected_vms(r);
+    qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
+    int rc = choose_hosts(r, &q, &needs, err);
+    drop_expected(r);
+    if (rc < 0)
+        return rc;
+    apply_start_order(r);
     if (r->vetoes == NULL &&
         leader_recovery_ask(r->d, r->s, r->view, r->state, &q, r->vms, r->n_vms))
         return 0;
     restart_plan_check(q.snapshot, q.snapshot_len, q.snapshot_digest, r->vms, r->n_vms);
-    _cleanup_json_ json_t *actions = list_actions(r, wake);
-    return json_array_size(actions) > 0 ? propose(r, &q, actions, err) : 0;
+    _cleanup_json_ json_t *actions = list_actions(r, needs.wake);
+    if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
+        return -(int)err->code;
+    if (needs.room != NULL)
+        recovery_make_room(r, &q, needs.room);
+    return 0;
 }

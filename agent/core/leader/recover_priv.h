@@ -44,6 +44,21 @@ void recovery_add_due_vms(struct recovery_round *r);
 /* The VMs that earlier plans are starting take capacity, and count for the rules. */
 void recovery_add_starting_vms(struct recovery_round *r);
 
+/* The more important VMs of the hosts that have just become unreachable. Call it last. */
+void recovery_add_expected_vms(struct recovery_round *r);
+uint32_t recovery_priority(const struct restart_vm *vm);
+
+/* ---- recover_room.c ---- */
+
+/* The members of struct restart_terms, as new references. The first function also updates the
+ * leader's list of the hosts that are being woken. */
+json_t *recovery_unwakeable_hosts(const struct recovery_round *r);
+json_t *recovery_immobile_vms(const struct recovery_round *r);
+/* Postpones the VMs that lacked capacity, for as long as a plan is making room. */
+void recovery_await_room(struct recovery_round *r);
+/* Proposes this body of a plan that makes room, unless there is such a plan. */
+void recovery_make_room(struct recovery_round *r, const struct question *q, const json_t *doc);
+
 /* ---- recover_plan.c ---- */
 
 /* Chooses hosts for r->vms, and proposes the plan. */

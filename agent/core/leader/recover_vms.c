@@ -1,8 +1,11 @@
 /* leader/recover_vms.c - selects the VMs of a recovery round. */
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/leader/recover_priv.h"
 
 #define RETURNING_MS 8000   /* a VM waits this long for its own host */
 #define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
+#define EXPECTED_MS 300000  /* how long capacity is kept for the VMs of an unreachable host */
+#define PRIORITY_DEFAULT 50 /* as in the planner's model */
 
 static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
 {
@@ -90,4 +93,54 @@ void recovery_add_starting_vms(struct recovery_round *r)
         vm->planned = true;
         last = m->uuid;
     }
+}
+
+uint32_t recovery_priority(const struct restart_vm *vm)
+{
+    const Skein__VmDetail *detail = vm->definition->vm;
+    return detail->has_priority ? detail->priority : PRIORITY_DEFAULT;
+}
+
+/* After a power cut, the time counts from the return of the quorum. */
+static bool may_have_failed(const struct recovery_round *r, const char *name)
+{
+    const struct view_host *h = view_find(r->view, name);
+    if (!remembered_host(h, r->d->conf) || (h != NULL && h->left))
+        return false;
+    msec silence = h != NULL ? view_silence(h, r->s->now) : -1;
+    return r->s->now.mono - r->d->began < EXPECTED_MS || (silence >= 0 && silence < EXPECTED_MS);
+}
+
+static void add_expected_of_host(struct recovery_round *r, const char *host, uint32_t above)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms_of(state_ha(r->state), host, &vms); i < n; i++) {
+        if (!vms[i]->protect || vms[i]->state != HA_RECORD(RUNNING) || vms[i]->n_holders != 1 ||
+            strcmp(vms[i]->host, host) != 0)
+            continue;
+        size_t first, end = recovery_find_attempts(r, vms[i]->uuid, &first);
+        bool is_listed = false; /* as a VM that is being started */
+        for (size_t k = 0; first < end && k < r->n_vms; k++)
+            is_listed = is_listed || r->vms[k].record == vms[i];
+        struct restart_vm *vm = is_listed ? NULL : add_vm(r, vms[i]);
+        if (vm == NULL)
+            continue;
+        vm->expected = true;
+        if (recovery_priority(vm) <= above) {
+            skein__vm_definition__free_unpacked(vm->definition, NULL);
+            r->n_vms--;
+        }
+    }
+}
+
+void recovery_add_expected_vms(struct recovery_round *r)
+{
+    Skein__HostRecord *const *hosts;
+    uint32_t lowest = UINT32_MAX;
+    for (size_t i = 0; i < r->n_vms; i++)
+        if (!r->vms[i].planned)
+            lowest = MIN(lowest, recovery_priority(&r->vms[i]));
+    for (size_t i = 0, n = ha_hosts(state_ha(r->state), &hosts); i < n; i++)
+        if (may_have_failed(r, hosts[i]->host))
+            add_expected_of_host(r, hosts[i]->host, lowest);
 }

@@ -254,7 +254,8 @@ static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
 bool leader_validation_heard(struct leader *d, const struct step *s, const struct state *state,
                              uint64_t token, const struct err *err, const struct evaluated *answer)
 {
-    if (leader_recovery_heard(d, token, answer))
+    if (leader_recovery_heard(d, token, answer) ||
+        leader_protection_heard(d, s, token, err, answer))
         return true;
     for (struct validation *x = d->validations; x < d->validations + d->n_validations; x++) {
         if (token == 0 || x->q.token != token)

@@ -294,14 +294,31 @@ static int read_asks(const json_t *list, struct plan_body *b, struct err *err)
     return 0;
 }
 
-/* Nobody approves a recovery plan, so it may only restart recorded VMs and wake hosts. */
+/* A live migration within a site, which copies no disk and loses nothing. */
+static bool is_plain_migration(const struct plan_move *m)
+{
+    return m->type == PLAN_MIGRATE && m->how.mode != MIGRATE_OFFLINE &&
+           m->how.storage == MIGRATE_STORAGE_NONE && m->how.accepted == 0 && !m->how.plain &&
+           !m->how.between_sites && m->map == NULL;
+}
+
+/* Nobody approves a recovery plan, so it may only restart recorded VMs and wake hosts. Likewise, a
+ * plan that makes room may only have plain migrations. */
+static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
+{
+    bool restarts = m->definition_digest != NULL;
+    if (plan_class_is_recovery(b->class))
+        return (restarts || m->type == PLAN_WAKE) && m->definition == NULL;
+    if (plan_class_has_ha_consent(b->class))
+        return is_plain_migration(m);
+    return !restarts;
+}
+
 static int check_restarts(const struct plan_body *b, struct err *err)
 {
-    bool recovery = plan_class_is_recovery(b->class);
     for (size_t i = 0; i < b->n_moves; i++) {
         const struct plan_move *m = &b->moves[i];
-        bool restarts = m->definition_digest != NULL;
-        if (recovery ? (!restarts && m->type != PLAN_WAKE) || m->definition != NULL : restarts)
+        if (!is_allowed(b, m))
             return err_set(err, ERR_INVALID, "plan: action %s is not allowed in a plan of class %s",
                            m->id, b->class);
     }
@@ -436,6 +453,11 @@ bool plan_class_is_recovery(const char *class)
     return strcmp(class, PLAN_CLASS_RECOVERY) == 0;
 }
 
+bool plan_class_has_ha_consent(const char *class)
+{
+    return plan_class_is_recovery(class) || strcmp(class, PLAN_CLASS_MAKE_ROOM) == 0;
+}
+
 bool plan_move_restarts_in_place(const struct plan_move *m)
 {
     return m->definition_digest != NULL && m->previous != NULL && strcmp(m->previous, m->to) == 0;
@@ -449,15 +471,16 @@ struct plan_class {
 
 /* docs/reference/plan-classes.md is generated from these rows and their comments. */
 static const struct plan_class classes[] = {
-    {"recovery", 0, false, true},  /* Restart the VMs of a failed host */
-    {"safety", 0, false, true},    /* Repair rule violations */
-    {"drain", 1, false, true},     /* Empty hosts */
-    {"thermal", 2, false, false},  /* Cool hot hosts */
-    {"user", 3, true, true},       /* Migrate or start a VM at a user's request */
-    {"rollback", 3, true, false},  /* Undo a plan */
-    {"drill", 3, true, false},     /* Test that a host wakes from standby */
-    {"restore", 3, false, false},  /* Return VMs to a host after a drain */
-    {"optimise", 4, false, false}, /* Balance load or save energy */
+    {"recovery", 0, false, true},   /* Restart the VMs of a failed host */
+    {"make-room", 0, false, false}, /* Migrate VMs so that the VMs of a failed host can restart */
+    {"safety", 0, false, true},     /* Repair rule violations */
+    {"drain", 1, false, true},      /* Empty hosts */
+    {"thermal", 2, false, false},   /* Cool hot hosts */
+    {"user", 3, true, true},        /* Migrate or start a VM at a user's request */
+    {"rollback", 3, true, false},   /* Undo a plan */
+    {"drill", 3, true, false},      /* Test that a host wakes from standby */
+    {"restore", 3, false, false},   /* Return VMs to a host after a drain */
+    {"optimise", 4, false, false},  /* Balance load or save energy */
 };
 
 /* An unknown class, which a newer leader may use, is treated like the last one. */

@@ -171,11 +171,23 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
     return 0;
 }
 
+static bool has_interrupted_vm(const struct state *st)
+{
+    Skein__VmRecord *const *down;
+    struct err err;
+    for (size_t i = ha_down_vms(st->ha, &down); i-- > 0;)
+        if (ha_check_restart(st->ha, down[i], &err) == 0)
+            return true;
+    return false;
+}
+
 static int approve_recovery(const struct state *st, struct plan *p, struct err *err)
 {
     struct err closed;
-    if (!plan_class_is_recovery(p->body->class))
+    if (!plan_class_has_ha_consent(p->body->class))
         return 0;
+    if (!plan_class_is_recovery(p->body->class) && !has_interrupted_vm(st))
+        return err_set(err, ERR_DENIED, "plan %s: no VM is waiting for a restart", p->body->id);
     if (ha_consent(st->ha) == NULL)
         return err_set(err, ERR_DENIED, "plan %s: high availability is disabled", p->body->id);
     if (state_judge(st, p, st->last.at, &closed) < 0)

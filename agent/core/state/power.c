@@ -84,6 +84,11 @@ void state_power_reported(struct state *st, const struct plan_move *m, const Ske
         p->has_proof_ms = 1;
         p->proof_ms = (uint64_t)st->last.at;
     }
+    /* Both times are from the clock of the host that gave the wake command. */
+    if (m->type == PLAN_WAKE && r->started_at_ms != 0 && r->ended_at_ms > r->started_at_ms) {
+        p->has_wake_ms = 1;
+        p->wake_ms = (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX);
+    }
 }
 
 void state_power_clear(struct state *st)

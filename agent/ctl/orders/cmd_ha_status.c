@@ -1,4 +1,6 @@
 /* skein ha status: which VMs are protected, and what stands in the way of a restart. */
+#include <unistd.h>
+
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_find.h"
@@ -10,6 +12,8 @@
 
 #define SHORTFALL_LINES 10
 #define NAMED_HOSTS 10
+#define PENDING_POLLS 25 /* for the leader's check of newly protected VMs */
+#define PENDING_POLL_US 200000
 
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
@@ -168,17 +172,21 @@ static void print_capacity(const json_t *capacity)
 {
     size_t i;
     const json_t *s, *shortfalls = json_object_get(capacity, "shortfalls");
-    if (capacity == NULL || number_at(capacity, "hosts") == 0)
+    if (json_is_null(json_object_get(capacity, "checked_at")))
+        puts("Capacity: the leader has not finished its first check.");
+    if (number_at(capacity, "hosts") <= 0)
         return;
     if (json_array_size(shortfalls) == 0)
         puts("Capacity: if any one host fails, its protected VMs fit on the other hosts.");
     else
-        puts("Capacity: not sufficient. Add capacity, or relax the placement rules.");
+        puts("Capacity: not sufficient. Some protected VMs would stay down.");
     json_array_foreach(shortfalls, i, s)
     {
         if (i < SHORTFALL_LINES)
             printf("  If %s fails, no host can take %s: %s\n", text_or(s, "host", "?"),
                    text_or(s, "vm", "?"), text_or(s, "reason", "?"));
+        if (i < SHORTFALL_LINES && text_of(s, "remedy")[0] != '\0')
+            printf("    Remedy: %s\n", text_of(s, "remedy"));
     }
     if (i > SHORTFALL_LINES)
         printf("  %zu more VMs are affected; see skein ha status -o json.\n", i - SHORTFALL_LINES);
@@ -191,6 +199,21 @@ static int by_name(const void *a, const void *b)
 {
     return strcmp(text_or(*(const json_t *const *)a, "name", ""),
                   text_or(*(const json_t *const *)b, "name", ""));
+}
+
+static void add_start_order(struct buf *detail, const json_t *order)
+{
+    _cleanup_(freep) char *names = json_join(json_object_get(order, "vms"), ", ");
+    buf_addf(detail, "%sstarts after %s", detail->len > 0 ? "; " : "", names);
+    if (text_at(order, "problem") != NULL)
+        buf_addf(detail, " (%s)", text_at(order, "problem"));
+}
+
+static const char *protection_word(const json_t *vm)
+{
+    if (text_at(vm, "obstacle.code") != NULL)
+        return "no";
+    return json_is_false(json_object_get(vm, "restartable")) ? "at risk" : "yes";
 }
 
 /* Collects the remedies and storage delays into notes, so that each is printed once. */
@@ -206,6 +229,10 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         buf_addf(&detail, "%s: %s", code, text_or(vm, "obstacle.reason", "?"));
     else if (strcmp(text_or(vm, "availability", ""), "down") == 0)
         buf_adds(&detail, text_or(vm, "waiting", "being restarted"));
+    else if (text_at(vm, "shortfall.code") != NULL)
+        buf_addf(&detail, "%s: no other host can take the VM", text_at(vm, "shortfall.code"));
+    if (json_is_object(json_object_get(vm, "start_after")))
+        add_start_order(&detail, json_object_get(vm, "start_after"));
     if (code[0] != '\0' && !eligible)
         json_object_set_new(notes, code, json_string(text_or(vm, "obstacle.remedy", "?")));
     if (code[0] != '\0' && strcmp(text_or(vm, "availability", ""), "down") == 0)
@@ -222,7 +249,7 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
     table_set(t, 0, text_or(vm, "name", "?"));
     table_set(t, 1, text_or(vm, "host", "?"));
     table_set_state(t, 2, text_or(vm, "availability", "?"));
-    table_set(t, 3, code[0] == '\0' ? "yes" : "no");
+    table_set(t, 3, protection_word(vm));
     table_set(t, 4, detail.len > 0 ? detail.data : "");
 }
 
@@ -257,12 +284,23 @@ static void print_vms(const json_t *list, const char *host)
     }
 }
 
-/* For which failed hosts would the protected VMs find no other host? */
+static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, struct err *err)
+{
+    for (int polls = 0;; polls++) {
+        int rc = ha_fetch(cli, host, ret, err);
+        if (rc < 0 || !flag_at(*ret, "capacity.pending") || polls == PENDING_POLLS)
+            return rc;
+        json_decref(TAKE_PTR(*ret));
+        usleep(PENDING_POLL_US);
+    }
+}
+
+/* A leader of version 0.3.0 does not check the capacity. */
 static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
 {
     const json_t *vms = json_object_get(ha, "vms");
     json_t *capacity = NULL;
-    if (!flag_at(ha, "enabled"))
+    if (!flag_at(ha, "enabled") || json_object_get(ha, "capacity") != NULL)
         return 0;
     json_t *uuids = json_array();
     for (size_t i = 0; i < json_array_size(vms); i++) {
@@ -302,7 +340,9 @@ CLI_COMMAND(
     "Show whether high availability is enabled, which hosts are fenced automatically, which hosts\n"
     "are lost, and whether the protected VMs of a failed host would fit on the other hosts. For\n"
     "each VM, show whether it is protected, or the reason and the remedy if it is not. While high\n"
-    "availability is disabled, the list shows which VMs could be protected.\n\n"
+    "availability is disabled, the list shows which VMs could be protected. A VM is \"at risk\" "
+    "if\n"
+    "no other host could take it now.\n\n"
     "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
     "host is unreachable).\n\n",
     OPTION("--host HOST", host, "show only the VMs of this host"),
@@ -313,7 +353,7 @@ CLI_COMMAND(
 {
     _cleanup_json_ json_t *ha = NULL;
     const json_t *vm = NULL;
-    if (ha_fetch(cli, host, &ha, err) < 0 || check_host(cli, ha, host, err) < 0 ||
+    if (fetch_checked(cli, host, &ha, err) < 0 || check_host(cli, ha, host, err) < 0 ||
         (cli->n_operands > 0 &&
          vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0))
         return cli_failed(err);

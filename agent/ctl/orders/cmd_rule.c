@@ -7,6 +7,7 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
+#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/host_order.h"
@@ -316,6 +317,7 @@ static CLI_COMMAND(
         return rc;
     if (rule_of(cli, &args, &command, err) < 0)
         return cli_failed(err);
+    shortfall_warn_of_rule(cli, json_at(command, "rule"));
     if (args.dry_run) {
         rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
         if (rc == 0)
@@ -384,8 +386,10 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     if (current == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no rule \"%.64s\"; try: skein rule list",
                        name);
-    if (sign_command(cli, &a->sign, set_command(a, current, changes, seconds), "/v1/rules", &answer,
-                     err) < 0)
+    json_t *command = set_command(a, current, changes, seconds);
+    if (json_at(command, "suspend") == NULL)
+        shortfall_warn_of_rule(cli, json_at(command, "rule"));
+    if (sign_command(cli, &a->sign, command, "/v1/rules", &answer, err) < 0)
         return -(int)err->code;
     return cli_get(cli, "/v1/rules", ret, err);
 }

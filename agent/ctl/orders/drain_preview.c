@@ -1,5 +1,6 @@
 /* drain_preview.c - what a drain would do, before anybody signs. */
 #include "agent/ctl/common/preview.h"
+#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
@@ -136,5 +137,6 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
                 text_or(one, "relax", ""), text_or(one, "fallback", "wait"));
     }
     shut_off_print(to, json_object_get(preview, "shut_off"));
+    shortfall_print(to, raw, "after this drain");
     fflush(to);
 }

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "agent/survey/domain_file.h"
@@ -33,7 +34,8 @@ int placement_read_xml(const char *path, json_t **ret, struct err *err)
     return rc;
 }
 
-int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err)
+static int post_placement(const struct cli *cli, const json_t *request, json_t **ret,
+                          struct err *err)
 {
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
     int rc = cli_call(cli, "/v1/placements", body, ret, err);
@@ -41,6 +43,18 @@ int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, st
         return err_set(err, ERR_UNSUPPORTED,
                        "the agent or the leader is too old to choose a host; upgrade the agents");
     return rc;
+}
+
+int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err)
+{
+    int rc = post_placement(cli, request, ret, err);
+    if (rc < 0 || json_at(*ret, "placed") == NULL)
+        return rc;
+    _cleanup_json_ json_t *outcome = shortfall_ask(cli, "placed", json_at(*ret, "placed"));
+    _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, "after this placement");
+    json_array_extend(json_at(*ret, "warnings"), warnings);
+    json_object_del(*ret, "placed");
+    return 0;
 }
 
 /* The file's name without its directory and extension. */
@@ -268,7 +282,7 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
     _cleanup_json_ json_t *request = json_pack("{s:s, s:s, s:b, s:i}", "vm", uuid, "host", host,
                                                "ignore_policies", true, "reserve_seconds", 0);
     struct err err;
-    if (request == NULL || placement_ask(cli, request, &answer, &err) < 0)
+    if (request == NULL || post_placement(cli, request, &answer, &err) < 0)
         return;
     const json_t *why = json_array_get(json_at(answer, "rejected"), 0);
     if (strncmp(text_or(why, "code", ""), "RULE_", strlen("RULE_")) != 0)
@@ -305,7 +319,7 @@ void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char 
         json_pack("{s:s, s:s, s:b, s:i, s:i}", "vm", uuid, "host", host, "copy_storage", true,
                   "n_plus", 0, "reserve_seconds", 0);
     struct err err;
-    if (request == NULL || !is_warm(cli, host) || placement_ask(cli, request, &answer, &err) < 0)
+    if (request == NULL || !is_warm(cli, host) || post_placement(cli, request, &answer, &err) < 0)
         return;
     const json_t *rejected = json_array_get(json_at(answer, "rejected"), 0);
     const char *why = strcmp(text_or(rejected, "code", ""), "NO_HEADROOM") == 0

@@ -77,6 +77,20 @@ static bool disks_differ(node_t stored, node_t live)
     return false;
 }
 
+static void find_idle_medium(node_t stored, node_t live, struct replica *ret)
+{
+    foreach (disk, stored, "disk") {
+        node_t source = xml_child(disk, "source");
+        if (ret->idle_medium != NULL || xml_child(disk, "readonly") == NULL ||
+            xml_attr_is(source, "startupPolicy", "optional") ||
+            same_source(source, xml_child(find_disk(live, disk), "source")))
+            continue;
+        ret->idle_medium = xml_clean_attr(source, "file");
+        if (ret->idle_medium != NULL)
+            ret->idle_drive = xml_clean_attr(xml_child(disk, "target"), "dev");
+    }
+}
+
 int replica_make(const char *stored, const char *live, struct replica *ret, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *stored_doc = NULL, *live_doc = NULL;
@@ -84,7 +98,9 @@ int replica_make(const char *stored, const char *live, struct replica *ret, stru
         xml_parse("the VM's definition", live, "domain", &live_doc, err) < 0)
         return -(int)err->code;
     node_t root = xmlDocGetRootElement(stored_doc), devices = xml_child(root, "devices");
-    ret->disks_differ = disks_differ(devices, xml_child(xmlDocGetRootElement(live_doc), "devices"));
+    node_t live_devices = xml_child(xmlDocGetRootElement(live_doc), "devices");
+    *ret = (struct replica){.disks_differ = disks_differ(devices, live_devices)};
+    find_idle_medium(devices, live_devices, ret);
     ret->console_password = remove_passwords(devices);
     remove_cookies(devices);
     ret->xml = xml_dump(root);
@@ -93,5 +109,7 @@ int replica_make(const char *stored, const char *live, struct replica *ret, stru
 
 void replica_done(struct replica *replica)
 {
+    free(TAKE_PTR(replica->idle_medium));
+    free(TAKE_PTR(replica->idle_drive));
     free(TAKE_PTR(replica->xml));
 }

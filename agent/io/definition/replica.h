@@ -10,6 +10,10 @@ struct replica {
     char *xml;             /* owned; without console passwords and HTTP cookies */
     bool console_password; /* a <graphics> device had a password */
     bool disks_differ;     /* the live VM writes to other disks, or a block job runs */
+    /* The first read-only file that a start needs and that the live VM does not use, such as a CD
+     * that was ejected only from the live VM, and its drive. Owned; both are NULL if there is none.
+     */
+    char *idle_medium, *idle_drive;
 };
 
 /* stored: the inactive XML, which may contain secrets. live: the current XML. */

@@ -10,6 +10,7 @@
 #define MIGRATE_THREADS 4
 #define MANAGER_THREADS 4 /* a look, which may be long, and the moves beside it */
 #define MANAGER_TIMEOUT (MANAGER_CALL_MS + 10000)
+#define REACH_THREADS 8  /* a silent guest must delay neither queries nor fencing */
 #define FENCE_THREADS 16 /* an unreachable device occupies one for up to a minute */
 #define ABANDONED_MAX 8
 #define QUERY_TIMEOUT 10000
@@ -20,7 +21,7 @@
 #define CLOSE_PATIENCE 1000   /* what busy threads get at the end, before they are left behind */
 #define STACK_SIZE (2u << 20) /* libvirt's XDR and XML need far less; sanitizers do not */
 
-enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANE_FENCE, LANES };
+enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANE_FENCE, LANE_REACH, LANES };
 
 /* A start waits for the start gate and for QEMU, and must not queue behind migrations. */
 #define START_THREADS 4
@@ -248,6 +249,7 @@ static const char *kind_name(enum hv_kind kind)
         [HV_CLOSE] = "closing the firewall",
         [HV_MANAGER] = "the call to the manager",
         [HV_TELL] = "applying the manager's data",
+        [HV_REACH] = "probing the VM's addresses",
     };
     return names[kind];
 }
@@ -546,6 +548,7 @@ static struct pool *pool_new(struct hypervisor *hv, const struct jobs_conf *conf
     pool->lanes[LANE_START].wanted = START_THREADS;
     pool->lanes[LANE_MANAGER].wanted = hv->manager != NULL ? MANAGER_THREADS : 0;
     pool->lanes[LANE_FENCE].wanted = FENCE_THREADS;
+    pool->lanes[LANE_REACH].wanted = REACH_THREADS;
     for (int i = 0; i < LANES; i++)
         pthread_cond_init(&pool->lanes[i].work, NULL);
     return pool;
@@ -663,6 +666,8 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     if (t->job.kind == HV_START || t->job.kind == HV_FORGET ||
         (t->job.kind == HV_DISK_TIDY && t->job.move.released != 0))
         id = LANE_START;
+    if (t->job.kind == HV_REACH)
+        id = LANE_REACH;
     if (t->job.kind == HV_FENCE && t->job.fence->op != FENCE_OP_LIST)
         id = LANE_FENCE; /* the driver has its own timeouts */
     else if (id != LANE_MIGRATE)

@@ -6,6 +6,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/reach.h"
 #include "agent/io/host/sanlock.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "agent/io/hypervisor/none.h"
@@ -16,6 +17,7 @@
 #include "proto/base/util.h"
 
 #define LIBVIRT_TLS_PORT "16514"
+#define REACH_TIMEOUT_MS 1000
 
 extern const struct hypervisor_ops hypervisor_kubevirt_ops;
 
@@ -161,10 +163,26 @@ static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv
     return 0;
 }
 
+static int call_reach(const char *text, struct err *err)
+{
+    _cleanup_(freep) char *words = xstrdup(text);
+    char *addresses[REACH_MAX], *rest = words;
+    enum reach results[REACH_MAX];
+    size_t n = 0;
+    while (n < REACH_MAX && rest != NULL)
+        addresses[n++] = strsep(&rest, " ");
+    reach_ask(addresses, n, REACH_TIMEOUT_MS, results);
+    for (size_t i = 0; i < n; i++)
+        if (results[i] != REACH_ACCEPTED)
+            return err_set(err, ERR_UNAVAILABLE, "%s does not accept connections", addresses[i]);
+    return 0;
+}
+
 static bool is_about_host(enum hv_kind kind)
 {
     return kind == HV_OBSERVE || kind == HV_STANDBY || kind == HV_WAKE || kind == HV_FENCE ||
-           kind == HV_ASK || kind == HV_MANAGER || kind == HV_TELL || kind == HV_GATE;
+           kind == HV_ASK || kind == HV_MANAGER || kind == HV_TELL || kind == HV_GATE ||
+           kind == HV_REACH;
 }
 
 /* Where only their manager knows the VMs, nothing can be done to them from here. */
@@ -292,6 +310,8 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return call_fence(hv, job, ret);
     case HV_ASK:
         return hooks_ask(hv->hooks, job->questions != NULL ? job->questions : "[]", err);
+    case HV_REACH:
+        return call_reach(job->definition, err);
     case HV_OPEN:
         return firewall_open(hv->firewall, move->sources, (msec)move->timeout_ms, err);
     case HV_CLOSE:

@@ -24,26 +24,33 @@ void libvirt_digest_definition(virDomainPtr dom, const char *live, Skein__VmDeta
     struct hash_run *run = hash_begin("skein.definition/1");
     hash_more(run, replica.xml, strlen(replica.xml));
     hash_more(run, flags, sizeof flags);
+    if (replica.idle_medium != NULL)
+        hash_more(run, replica.idle_medium, strlen(replica.idle_medium));
     hash_done(run, hash);
     replica_done(&replica);
     vm->has_definition_digest = 1;
     memcpy(&vm->definition_digest, hash, sizeof vm->definition_digest);
 }
 
-/* Returns 1 if the VM has an emulated TPM whose state only this host can read. */
-static int has_local_tpm(virConnectPtr conn, const char *xml, struct err *err)
+/* Returns 1 if only this host can read the file. path may be NULL. */
+static int is_local(virConnectPtr conn, const char *path, struct err *err)
 {
-    _cleanup_(domain_xml_done) struct domain_xml d = {0};
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     struct probe_mount mount;
-    if (domain_xml_parse(xml, &d, err) < 0)
-        return -(int)err->code;
-    if (d.tpm == NULL)
+    if (path == NULL)
         return 0;
     if (host_pools_read(conn, &pools, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *real = host_follow(&pools, d.tpm);
+    _cleanup_(freep) char *real = host_follow(&pools, path);
     return !probe_mount_of(pools.mounts, real, &mount) || !mount.shared;
+}
+
+static int has_local_tpm(virConnectPtr conn, const char *xml, struct err *err)
+{
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    if (domain_xml_parse(xml, &d, err) < 0)
+        return -(int)err->code;
+    return is_local(conn, d.tpm, err);
 }
 
 int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinition **ret,
@@ -64,6 +71,9 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
     int local_tpm = has_local_tpm(call.conn, replica.xml, err);
     if (local_tpm < 0)
         return local_tpm;
+    int local_medium = is_local(call.conn, replica.idle_medium, err);
+    if (local_medium < 0)
+        return local_medium;
     if (local_tpm > 0)
         *ret_obstacle = HA_OBSTACLE_LOCAL_TPM;
     else if (replica.disks_differ)
@@ -74,6 +84,10 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
     definition->xml.len = strlen(replica.xml);
     definition->xml.data = (uint8_t *)TAKE_PTR(replica.xml);
     definition->has_console_password = definition->console_password = replica.console_password;
+    if (local_medium > 0 && replica.idle_drive != NULL) {
+        definition->local_medium = TAKE_PTR(replica.idle_medium);
+        definition->local_medium_drive = TAKE_PTR(replica.idle_drive);
+    }
     *ret = definition;
     return 0;
 }

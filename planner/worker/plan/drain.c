@@ -1,4 +1,5 @@
 /* drain.c - the plan of the drain policy for hosts that are not draining yet. */
+#include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
 #include "planner/worker/plan/planning_priv.h"
 
@@ -173,6 +174,28 @@ json_t *drain_wakes(const struct drain *d)
     return list;
 }
 
+/* Would the protected VMs still restart after the drain? */
+static int add_shortfalls(const struct plan_request *request, const struct drain *d,
+                          json_t *outcome, struct err *err)
+{
+    const struct planner_result *r = d->e.result;
+    _cleanup_json_ json_t *check = NULL;
+    _cleanup_(freep) int *at = xcalloc((size_t)d->model->n_vms + 1, sizeof *at);
+    for (int v = 0; v < d->model->n_vms; v++)
+        at[v] = MODEL_NONE;
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_MIGRATE)
+            at[r->actions[i].vm] = r->actions[i].to;
+    _cleanup_(model_freep) struct model *after = applied_new(d->model, at);
+    for (int i = 0; i < r->n_actions; i++)
+        if (r->actions[i].type == PLAN_SHUTDOWN || r->actions[i].type == PLAN_SUSPEND)
+            after->vms[r->actions[i].vm].state = VM_STOPPED;
+    if (planning_check_restarts(request, after, NULL, &check, err) < 0)
+        return -(int)err->code;
+    json_object_set(outcome, "shortfalls", json_object_get(check, "shortfalls"));
+    return 0;
+}
+
 int planning_drain(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(drain_done) struct drain d = {0};
@@ -184,10 +207,13 @@ int planning_drain(const struct planning *p, json_t **ret, struct err *err)
     json_t *shut_off = planning_shut_off(m, hosts);
     if (p->request->shut_off)
         planning_place_shut_off(m, NULL, &d.e, shut_off);
-    *ret = planning_outcome(json_pack(
+    _cleanup_json_ json_t *outcome = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_moves_json(m, r),
         "wakes", drain_wakes(&d), "blocked", drain_blocked(p->request, &d), "shut_off", shut_off,
-        "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by));
+        "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
+    if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
+        return -(int)err->code;
+    *ret = planning_outcome(TAKE_PTR(outcome));
     return 0;
 }

@@ -17,7 +17,8 @@ planning_kind planning_drill;
 /* {"policy", "ms", "stopped_by", "hosts": [{"host", "vms"}],
  *  "moving": [{"vm", "from", "to", "arrives"}],
  *  "moves": as planning_moves_json(), "wakes": [HOST], "shut_off": as planning_shut_off(),
- *  "blocked": [{"vm", "uuid", "host", "code", "message", "relax", "fallback"}]} */
+ *  "blocked": [{"vm", "uuid", "host", "code", "message", "relax", "fallback"}],
+ *  "shortfalls": as in planning_restart(), after the drain; only if the request has `vms`} */
 planning_kind planning_drain;
 /* {"hosts": [HOST], "moves", "ms", "blocked": [{"host", "vm", "code", "message"}]}, where "moves"
  * is a number, and "blocked" explains the hosts that were passed over.
@@ -25,7 +26,8 @@ planning_kind planning_drain;
 planning_kind planning_roll;
 /* A preview: the forecast of agent/ctl/orders/site_drain.h, without its totals. */
 planning_kind planning_wave;
-/* {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid", "reason"}]} */
+/* {"sufficient", "hosts", "hosts_checked",
+ *  "shortfalls": [{"host", "vm", "uuid", "code", "reason", "remedy"}]} */
 planning_kind planning_restart;
 
 /* ---- planning.c ---- */
@@ -64,6 +66,13 @@ void drain_done(struct drain *d);
 /* The VMs that stay on the request's hosts, as in the outcome of planning_drain(). */
 json_t *drain_blocked(const struct plan_request *request, const struct drain *d);
 json_t *drain_wakes(const struct drain *d); /* [NAME] of the hosts that the plan wakes */
+
+/* ---- restart.c ---- */
+
+/* The outcome of planning_restart() for a model that planning_copy() has made, and which this
+ * function changes. hosts: [NAME] of the hosts that fail in turn, or NULL for all. */
+int planning_check_restarts(const struct plan_request *request, struct model *m,
+                            const json_t *hosts, json_t **ret, struct err *err);
 
 /* ---- shut_off.c ---- */
 

@@ -1,9 +1,165 @@
-/* restart.c - would the VMs of a failed host fit on the other hosts? Each host is examined alone.
- */
+/* restart.c - would the VMs of a failed host restart? Each host fails alone, and the search is the
+ * one that the leader runs after a real failure. */
 #include "planner/core/constraints/processor.h"
+#include "planner/core/plan/applied.h"
+#include "planner/core/recovery.h"
 #include "planner/worker/plan/planning_priv.h"
+#include "proto/base/shell.h"
 
-#define HOSTS_CHECKED_MAX 64 /* those with the most memory to restart */
+#define HOSTS_PREVIEWED_MAX 64 /* those with the most memory to restart */
+
+struct check {
+    struct model *m;
+    bool *restarts; /* [n_vms] */
+    bool *host_cpu; /* [n_vms] */
+    bool *all;      /* true for each VM and each host */
+    const json_t *obstacles;
+    json_t *shortfalls;
+};
+
+static void check_done(struct check *c)
+{
+    model_free(c->m);
+    free(c->restarts);
+    free(c->host_cpu);
+    free(c->all);
+    json_decref(c->shortfalls);
+}
+
+/* [n_vms] to be freed. */
+static bool *mark_listed(const struct model *m, const json_t *uuids)
+{
+    bool *listed = xcalloc((size_t)m->n_vms + 1, sizeof *listed);
+    for (size_t i = 0; i < json_array_size(uuids); i++) {
+        int v = model_find_vm(m, json_string_value(json_array_get(uuids, i)));
+        if (v >= 0)
+            listed[v] = true;
+    }
+    return listed;
+}
+
+/* Running migrations count as finished, and reservations do not hold against a restart. */
+static struct model *settled(struct model *m)
+{
+    _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
+    for (int v = 0; v < m->n_vms; v++) {
+        struct model_vm *vm = &m->vms[v];
+        at[v] = vm->in_flight && vm->host != MODEL_NONE ? vm->in_flight_to : MODEL_NONE;
+        vm->in_flight = false;
+    }
+    m->n_reservations = 0;
+    return applied_new(m, at);
+}
+
+static void check_init(struct check *c, const struct plan_request *request, struct model *m)
+{
+    size_t n = (size_t)MAX(m->n_vms, m->n_hosts) + 1;
+    c->m = settled(m);
+    c->restarts = mark_listed(m, request->vms);
+    c->host_cpu = mark_listed(m, request->host_cpu);
+    c->all = memset(xmalloc(n), true, n);
+    c->obstacles = request->obstacles;
+    c->shortfalls = json_array();
+    for (int v = 0; v < m->n_vms; v++)
+        c->restarts[v] = (c->restarts[v] || request->vms == NULL) && vm_takes_resources(&m->vms[v]);
+}
+
+/* ---- one host ---- */
+
+/* NULL if no host other than the failed one is out of service by an operator's command. */
+static const struct model_host *find_closed_host(const struct model *m, int failed)
+{
+    for (int h = 0; h < m->n_hosts; h++) {
+        enum host_state state = m->hosts[h].state;
+        if (h != failed &&
+            (state == HOST_CORDONED || state == HOST_DRAINING || state == HOST_MAINTENANCE))
+            return &m->hosts[h];
+    }
+    return NULL;
+}
+
+static json_t *remedy_for(const struct model *m, int failed, const struct fit_refusal *why)
+{
+    const struct model_host *closed = find_closed_host(m, failed);
+    bool lacks_capacity = why->code == FIT_MEMORY || why->code == FIT_VCPUS ||
+                          why->code == FIT_HOST_STATE || why->code == FIT_NO_HOST;
+    if (!lacks_capacity)
+        return planning_text(why->relax);
+    if (closed == NULL)
+        return json_string("add a host, or shut down or shrink other VMs");
+    if (closed->state == HOST_CORDONED)
+        return json_sprintf("add a host, or run: %s", SHELL("skein uncordon %s", closed->name));
+    return json_sprintf("add a host, or return %s to service: %s", closed->name,
+                        SHELL("skein restore %s", closed->name));
+}
+
+/* {"code", "reason", "remedy"} as a new reference, or NULL if the VM restarts. */
+static json_t *explain(const struct check *c, const struct recovery *r, int v)
+{
+    const struct model_vm *vm = &c->m->vms[v];
+    const json_t *obstacle = json_object_get(c->obstacles, vm->id);
+    struct fit_refusal why;
+    if (json_is_object(obstacle))
+        return json_deep_copy(obstacle);
+    if (r->to[v] != MODEL_NONE)
+        return NULL;
+    recovery_explain(r, v, &why);
+    return json_pack("{s:s, s:o, s:o}", "code", fit_code_name(why.code), "reason",
+                     planning_text(why.message), "remedy", remedy_for(c->m, vm->host, &why));
+}
+
+static void add_shortfall(struct check *c, const struct recovery *r, int v)
+{
+    const struct model_vm *vm = &c->m->vms[v];
+    json_t *shortfall = explain(c, r, v);
+    if (shortfall == NULL)
+        return;
+    json_object_update_new(shortfall,
+                           json_pack("{s:s, s:s, s:s?}", "host", c->m->hosts[vm->host].name, "vm",
+                                     vm_label(vm), "uuid", vm->uuid));
+    json_array_append_new(c->shortfalls, shortfall);
+}
+
+/* As the leader describes a VM that is down (agent/core/fleet/restart_plan.c). */
+static void assume_down(const struct check *c, int v)
+{
+    struct model_vm *vm = &c->m->vms[v];
+    if (!c->restarts[v])
+        vm->state = VM_STOPPED;
+    vm->dirty_mib_s = QUANTITY_UNKNOWN;
+    vm->max_downtime_ms = QUANTITY_UNKNOWN;
+    if (c->host_cpu[v] || processor_is_hosts(vm->cpu_model)) {
+        vm->cpu_model = NULL;
+        vm->cpu_features = vm->cpu_without = (struct model_strings){0};
+    }
+}
+
+static int check_host(struct check *c, int host, struct err *err)
+{
+    const struct model_host *h = &c->m->hosts[host];
+    _cleanup_(recovery_done) struct recovery r = {0};
+    _cleanup_(freep) struct model_vm *saved = xcalloc((size_t)h->n_vms + 1, sizeof *saved);
+    const struct recovery_problem problem = {.model = c->m,
+                                             .sources = &host,
+                                             .n_sources = 1,
+                                             .may_wake = c->all,
+                                             .may_migrate = c->all,
+                                             .is_forecast = true};
+    for (int k = 0; k < h->n_vms; k++) {
+        saved[k] = c->m->vms[h->vms[k]];
+        assume_down(c, h->vms[k]);
+    }
+    int rc = recovery_run(&problem, &r, err);
+    for (int k = 0; k < h->n_vms; k++) {
+        int v = h->vms[k];
+        c->m->vms[v] = saved[k];
+        if (rc == 0 && c->restarts[v])
+            add_shortfall(c, &r, v);
+    }
+    return rc;
+}
+
+/* ---- all hosts ---- */
 
 struct load {
     int host;
@@ -18,111 +174,39 @@ static int by_load(const void *a, const void *b)
     return x->host - y->host;
 }
 
-/* As the leader sees the cluster when it plans a restart (agent/core/fleet/restart_plan.c): a VM
- * that boots afresh loses its obstacles to a migration, and hosts in standby can be woken. */
-static void assume_high_availability(struct model *m, const bool *restarts)
+int planning_check_restarts(const struct plan_request *request, struct model *m,
+                            const json_t *hosts, json_t **ret, struct err *err)
 {
-    for (int v = 0; v < m->n_vms; v++) {
-        struct model_vm *vm = &m->vms[v];
-        if (!restarts[v])
+    _cleanup_(check_done) struct check c = {0};
+    _cleanup_(freep) struct load *loads = xcalloc((size_t)m->n_hosts + 1, sizeof *loads);
+    int n = 0;
+    check_init(&c, request, m);
+    for (int h = 0; h < m->n_hosts; h++) {
+        const struct model_host *host = &c.m->hosts[h];
+        if (hosts != NULL && !plan_request_names(hosts, host->name))
             continue;
-        vm->blockers = (struct model_strings){0};
-        if (processor_is_hosts(vm->cpu_model)) {
-            vm->cpu_model = NULL;
-            vm->cpu_features = vm->cpu_without = (struct model_strings){0};
-        }
+        loads[n] = (struct load){.host = h};
+        for (int k = 0; k < host->n_vms; k++)
+            if (c.restarts[host->vms[k]])
+                loads[n].mib += MAX(m->vms[host->vms[k]].memory_mib, (int64_t)1);
+        n += loads[n].mib > 0;
     }
-    for (int h = 0; h < m->n_hosts; h++)
-        if (m->hosts[h].state == HOST_STANDBY)
-            m->hosts[h].state = HOST_UP;
-}
-
-/* NULL if the VM restarts. */
-static const char *refusal_of(const struct planner_result *r, int vm)
-{
-    for (int i = 0; i < r->n_actions; i++)
-        if (r->actions[i].vm == vm)
-            return NULL;
-    for (int i = 0; i < r->n_refusals; i++)
-        if (r->refusals[i].vm == vm)
-            return r->refusals[i].why.message;
-    return "no host can take the VM";
-}
-
-/* The VMs that do not restart count as stopped during the search. */
-static int check_host(const struct planning *p, struct model *m, const bool *restarts, int host,
-                      json_t *shortfalls, struct err *err)
-{
-    struct model_host *h = &m->hosts[host];
-    enum host_state before = h->state;
-    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
-    _cleanup_(freep) struct model_vm *saved = xcalloc((size_t)h->n_vms + 1, sizeof *saved);
-    const struct planner_problem problem = {.model = m,
-                                            .mode = PLANNER_RESTART,
-                                            .now = planning_now(p),
-                                            .override_holds = true,
-                                            .sources = &host,
-                                            .n_sources = 1,
-                                            .seed = planning_seed(p)};
-    for (int k = 0; k < h->n_vms; k++) {
-        struct model_vm *vm = &m->vms[h->vms[k]];
-        saved[k] = *vm;
-        vm->keep_rule = MODEL_NONE;
-        vm->reach = REACH_FAILOVER_SITE;
-        vm->state = restarts[h->vms[k]] ? VM_RUNNING : VM_STOPPED;
-    }
-    h->state = HOST_MAINTENANCE; /* the planner does not take VMs from an offline host */
-    int rc = planner_run(&problem, &r, err);
-    h->state = before;
-    for (int k = 0; k < h->n_vms; k++) {
-        m->vms[h->vms[k]] = saved[k];
-        const char *why = rc == 0 && restarts[h->vms[k]] ? refusal_of(r, h->vms[k]) : NULL;
-        if (why != NULL)
-            json_array_append_new(shortfalls,
-                                  json_pack("{s:s, s:s, s:s?, s:o}", "host", h->name, "vm",
-                                            vm_label(&saved[k]), "uuid", saved[k].uuid, "reason",
-                                            planning_text(why)));
-    }
-    return rc;
-}
-
-/* [vm] does it restart? Without a list, every VM that runs does. To be freed. */
-static bool *mark_restarting(const struct model *m, const json_t *uuids)
-{
-    bool *restarts = xcalloc((size_t)m->n_vms + 1, sizeof *restarts);
-    for (int v = 0; uuids == NULL && v < m->n_vms; v++)
-        restarts[v] = vm_takes_resources(&m->vms[v]);
-    for (size_t i = 0; i < json_array_size(uuids); i++) {
-        int v = model_find_vm(m, json_string_value(json_array_get(uuids, i)));
-        if (v >= 0)
-            restarts[v] = true;
-    }
-    return restarts;
+    qsort(loads, (size_t)n, sizeof *loads, by_load);
+    int checked = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
+    for (int i = 0; i < checked; i++)
+        if (check_host(&c, loads[i].host, err) < 0)
+            return -(int)err->code;
+    *ret = json_pack("{s:b, s:i, s:i, s:O}", "sufficient", json_array_size(c.shortfalls) == 0,
+                     "hosts", n, "hosts_checked", checked, "shortfalls", c.shortfalls);
+    return 0;
 }
 
 int planning_restart(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = planning_copy(p->model);
-    _cleanup_(freep) bool *restarts = mark_restarting(m, p->request->vms);
-    _cleanup_(freep) struct load *loads = xcalloc((size_t)m->n_hosts + 1, sizeof *loads);
-    _cleanup_json_ json_t *shortfalls = json_array();
-    int n = 0;
-    assume_high_availability(m, restarts);
-    for (int h = 0; h < m->n_hosts; h++) {
-        if (p->request->hosts != NULL && !plan_request_names(p->request->hosts, m->hosts[h].name))
-            continue;
-        loads[n] = (struct load){.host = h};
-        for (int k = 0; k < m->hosts[h].n_vms; k++)
-            if (restarts[m->hosts[h].vms[k]])
-                loads[n].mib += MAX(m->vms[m->hosts[h].vms[k]].memory_mib, (int64_t)1);
-        n += loads[n].mib > 0;
-    }
-    qsort(loads, (size_t)n, sizeof *loads, by_load);
-    for (int i = 0; i < MIN(n, HOSTS_CHECKED_MAX); i++)
-        if (check_host(p, m, restarts, loads[i].host, shortfalls, err) < 0)
-            return -(int)err->code;
-    *ret = planning_outcome(json_pack("{s:b, s:i, s:i, s:O}", "sufficient",
-                                      json_array_size(shortfalls) == 0, "hosts", n, "hosts_checked",
-                                      MIN(n, HOSTS_CHECKED_MAX), "shortfalls", shortfalls));
+    json_t *outcome = NULL;
+    if (planning_check_restarts(p->request, m, p->request->hosts, &outcome, err) < 0)
+        return -(int)err->code;
+    *ret = planning_outcome(outcome);
     return 0;
 }

@@ -9,6 +9,7 @@
 
 #include "agent/core/api/api.h"
 #include "agent/core/leader/placement.h"
+#include "agent/core/leader/protection.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -53,6 +54,26 @@ json_t *leader_objections(const struct leader *d _unused_, const struct step *s 
 const char *leader_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
 {
     return NULL;
+}
+
+const struct protection *leader_protection(const struct leader *d _unused_,
+                                           const struct state *state _unused_)
+{
+    return NULL;
+}
+
+const json_t *leader_rule_state(const struct leader *d _unused_, const char *rule _unused_)
+{
+    return NULL;
+}
+
+void leader_protection_complete(const struct state *state _unused_, json_t *request _unused_)
+{
+}
+
+void leader_protection_keep_new(const struct leader *d _unused_, const json_t *request _unused_,
+                                json_t *outcome _unused_)
+{
 }
 
 struct reservations *leader_reservations(const struct leader *d _unused_)

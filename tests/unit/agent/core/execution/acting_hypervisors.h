@@ -444,6 +444,7 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
     case HV_FORGET:
     case HV_GATE:
     case HV_DEFINITION:
+    case HV_REACH:
     case HV_FENCE:
     case HV_TELL:
     case HV_KINDS:

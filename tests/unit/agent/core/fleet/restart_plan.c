@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/restart_plan.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tests/lib/plans.h"
 
 #define VMS 3
@@ -17,7 +18,9 @@ struct fleet {
     Skein__VmDetail details[VMS];
     Skein__VmDefinition definitions[VMS];
     struct restart_vm vms[VMS];
-    json_t *wake, *tag_rules;
+    json_t *tag_rules, *unwakeable, *immobile;
+    const char *running; /* the VMs of the snapshot */
+    struct restart_needs needs;
     char *snapshot, digest[HASH_HEX_SIZE];
 };
 
@@ -29,9 +32,7 @@ static void fleet_init(struct fleet *f)
                                         "00000000-0000-4000-8000-000000000002",
                                         "00000000-0000-4000-8000-000000000003"};
     static const uint32_t priorities[] = {10, 90, 50};
-    f->wake = json_array();
-    f->tag_rules = NULL;
-    f->snapshot = NULL;
+    *f = (struct fleet){.running = "", .immobile = json_object()};
     for (int i = 0; i < VMS; i++) {
         skein__vm_record__init(&f->records[i]);
         skein__vm_detail__init(&f->details[i]);
@@ -54,7 +55,9 @@ static void fleet_done(struct fleet *f)
         free(f->vms[i].host);
         json_decref(f->vms[i].excluded);
     }
-    json_decref(f->wake);
+    restart_needs_done(&f->needs);
+    json_decref(f->unwakeable);
+    json_decref(f->immobile);
     json_decref(f->tag_rules);
     free(f->snapshot);
 }
@@ -71,16 +74,16 @@ static void place(struct fleet *f, const char *hosts, const char *rules)
     size_t len;
     struct err err = {0};
     _cleanup_(freep) char *doc =
-        xasprintf("{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [], \"rules\": "
-                  "[%s], \"limits\": {\"n_plus\": 1}}",
-                  hosts, rules);
+        xasprintf("{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [%s], \"rules\": "
+                  "[%s], \"limits\": {\"n_plus\": 1}, \"taken_at\": \"2026-12-01T00:00:00Z\"}",
+                  hosts, f->running, rules);
     _cleanup_json_ json_t *snapshot = json_loads(doc, 0, NULL);
     restart_plan_prepare(snapshot, f->vms, VMS);
     assert_ok(canon_dump_sets(snapshot, sets, &f->snapshot, &len, &err), &err);
     hash_domain("skein.snapshot/1", f->snapshot, len, hash);
     hash_hex(hash, f->digest);
-    assert_ok(restart_plan_place(f->snapshot, len, f->vms, VMS, f->tag_rules, NULL, f->wake, &err),
-              &err);
+    const struct restart_terms terms = {f->tag_rules, f->unwakeable, f->immobile};
+    assert_ok(restart_plan_place(f->snapshot, len, f->vms, VMS, &terms, &f->needs, &err), &err);
     check(f);
 }
 
@@ -94,8 +97,8 @@ static void important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest(vo
     assert_int_equal(f.vms[0].why.code, ERR_CAPACITY);
     assert_string_equal(f.vms[1].host, "hv1");
     assert_string_equal(f.vms[2].host, "hv1");
-    assert_int_equal(json_array_size(f.wake), 1);
-    assert_string_equal(json_string_value(json_array_get(f.wake, 0)), "hv2");
+    assert_int_equal(json_array_size(f.needs.wake), 1);
+    assert_string_equal(json_string_value(json_array_get(f.needs.wake, 0)), "hv2");
 }
 
 static void a_vm_that_is_starting_counts_for_rules_and_capacity(void **state)
@@ -110,7 +113,7 @@ static void a_vm_that_is_starting_counts_for_rules_and_capacity(void **state)
           "\"high\"]}");
     assert_string_equal(f.vms[1].host, "hv2");
     assert_string_equal(f.vms[2].host, "hv1");
-    assert_int_equal(json_array_size(f.wake), 0);
+    assert_int_equal(json_array_size(f.needs.wake), 0);
 }
 
 #define IN_SITE(name, state, members)                                                              \
@@ -196,6 +199,144 @@ static void the_checker_holds_back_only_the_start_that_breaks_a_rule(void **stat
     assert_non_null(f.vms[2].host);
 }
 
+static void a_host_that_is_given_up_is_not_woken_again(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    f.unwakeable = json_pack("{s:b}", "hv2", true);
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "standby") "," HOST("hv3", "standby"), "");
+    assert_int_equal(json_array_size(f.needs.wake), 1);
+    assert_string_equal(json_string_value(json_array_get(f.needs.wake, 0)), "hv3");
+    assert_string_equal(f.vms[0].why.msg, "host hv3 is being woken for the VM");
+}
+
+/* ---- priority decides who runs ---- */
+
+#define TWO_HOSTS HOST("hv1", "up") "," HOST("hv2", "up")
+#define RUNNING_UUID(n) "00000000-0000-4000-8000-00000000010" n
+#define RUNNING(n, host, mib, members)                                                             \
+    "{\"name\": \"r" n "\", \"uuid\": \"" RUNNING_UUID(                                            \
+        n) "\", \"host\": \"" host                                                                 \
+           "\", \"state\": \"running\", \"vcpus\": 1, \"memory_mib\": " #mib members "}"
+
+/* The VM "high" fits only if one running VM moves. "middle" would then not fit, but "low" does. */
+static void fragment(struct fleet *f)
+{
+    fleet_init(f);
+    f->running = RUNNING("1", "hv1", 4000, "") "," RUNNING("2", "hv2", 4000, "");
+    f->details[0].memory_mib = 2000;
+    f->details[1].memory_mib = 9000;
+    f->details[2].memory_mib = 5000;
+}
+
+static const json_t *only_migration(const struct fleet *f)
+{
+    const json_t *steps = json_at(f->needs.room, "steps");
+    const json_t *actions = json_at(json_array_get(steps, 0), "actions");
+    assert_int_equal(json_array_size(steps), 1);
+    assert_int_equal(json_array_size(actions), 1);
+    return json_array_get(actions, 0);
+}
+
+static void running_vms_make_room_and_lesser_vms_do_not_take_it(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fragment(&f);
+    place(&f, TWO_HOSTS, "");
+    assert_string_equal(text_of(only_migration(&f), "type"), "migrate");
+    assert_string_equal(text_of(f.needs.room, "class"), "make-room");
+    assert_string_equal(text_of(f.needs.room, "reason"), "make room for the restart of high");
+    assert_true(f.vms[1].awaits_room);
+    assert_null(f.vms[2].host);
+    assert_string_equal(f.vms[0].host, text_of(only_migration(&f), "to"));
+}
+
+static void a_vm_that_must_stay_is_not_migrated_to_make_room(void **state _unused_)
+{
+    static const char *const stays[] = {
+        RUNNING("1", "hv1", 4000, ", \"hold_until\": \"2030-01-01T00:00:00Z\""),
+        RUNNING("1", "hv1", 4000,
+                ", \"local_disk_mib\": 10, \"tags\": {\"storage.local\": \"always\"}"),
+        RUNNING("1", "hv1", 4000, ", \"manager\": \"Nova\"")};
+    for (size_t i = 0; i < ARRAY_SIZE(stays); i++) {
+        _cleanup_(fleet_done) struct fleet f, neither;
+        _cleanup_(freep) char *vms = xasprintf("%s,%s", stays[i], RUNNING("2", "hv2", 4000, ""));
+        fragment(&f);
+        fragment(&neither);
+        f.running = neither.running = vms;
+        json_object_set_new(neither.immobile, RUNNING_UUID("2"), json_true());
+        place(&f, TWO_HOSTS, "");
+        place(&neither, TWO_HOSTS, "");
+        assert_string_equal(text_of(only_migration(&f), "vm"), "r2");
+        assert_null(neither.needs.room);
+        assert_non_null(neither.vms[2].host);
+    }
+}
+
+static void a_small_host_is_woken_for_the_vms_that_make_room(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fragment(&f);
+    f.running = RUNNING("1", "hv1", 4000, "");
+    f.vms[0].postponed = f.vms[2].postponed = true;
+    place(&f,
+          HOST("hv1", "up") ",{\"name\": \"hv2\", \"state\": \"standby\", \"cpu\": {\"cores\": 16},"
+                            "\"memory\": {\"total_mib\": 5000, \"reserved_mib\": 0}}",
+          "");
+    assert_null(f.needs.room);
+    assert_int_equal(json_array_size(f.needs.wake), 1);
+}
+
+/* After a power cut, hv1 and hv2 each take one VM back. "high" needs a host of its own. */
+static void cut_power(struct fleet *f, uint64_t own_mib)
+{
+    fleet_init(f);
+    f->records[0].host = (char *)"hv1";
+    f->records[2].host = (char *)"hv2";
+    f->vms[0].host = xstrdup("hv1");
+    f->vms[2].host = xstrdup("hv2");
+    f->details[0].memory_mib = f->details[2].memory_mib = own_mib;
+    f->details[1].memory_mib = 9000;
+}
+
+static void a_vm_gives_its_own_host_to_a_more_important_vm(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet shares, yields, enough;
+    cut_power(&shares, 4000);
+    cut_power(&yields, 6000);
+    cut_power(&enough, 1000);
+    place(&shares, TWO_HOSTS, "");
+    place(&yields, TWO_HOSTS, "");
+    place(&enough, TWO_HOSTS, "");
+    assert_null(shares.needs.room);
+    assert_string_equal(shares.vms[0].host, shares.vms[2].host);
+    assert_string_not_equal(shares.vms[1].host, shares.vms[2].host);
+    assert_null(yields.vms[0].host);
+    assert_string_equal(yields.vms[1].host, "hv1");
+    assert_string_equal(yields.vms[2].host, "hv2");
+    assert_string_equal(enough.vms[0].host, "hv1");
+    assert_string_equal(enough.vms[2].host, "hv2");
+}
+
+static void capacity_is_kept_for_an_important_vm_that_lacks_its_proof(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet fits, yields;
+    cut_power(&fits, 4000);
+    cut_power(&yields, 6000);
+    fits.vms[1].expected = yields.vms[1].expected = true;
+    place(&fits, TWO_HOSTS, "");
+    place(&yields, TWO_HOSTS, "");
+    assert_string_equal(fits.vms[0].host, "hv1");
+    assert_string_equal(fits.vms[2].host, "hv2");
+    assert_null(fits.needs.room);
+    assert_null(yields.vms[0].host);
+    assert_non_null(strstr(yields.vms[0].why.msg, "kept for VM high"));
+    assert_null(yields.vms[1].host);
+    assert_string_equal(yields.vms[2].host, "hv2");
+}
+
+/* ---- the contents of plans ---- */
+
 /* Takes extra, whose members are added to a start action. */
 static int read_plan(const char *class, json_t *extra, struct plan **ret, struct err *err)
 {
@@ -240,6 +381,22 @@ static void a_recovery_plan_only_restarts_recorded_vms(void **state)
                ERR_INVALID, "not allowed");
 }
 
+static void a_plan_that_makes_room_has_only_plain_migrations(void **state _unused_)
+{
+    static const char *const refused[] = {
+        "{}", "{\"type\": \"shutdown\", \"from\": \"hv1\"}",
+        "{\"type\": \"migrate\", \"from\": \"hv2\", \"parameters\": {\"mode\": \"offline\"}}",
+        "{\"type\": \"migrate\", \"from\": \"hv2\", \"parameters\": {\"copy_storage\": \"all\"}}"};
+    struct err err = {0};
+    _cleanup_(plan_freep) struct plan *p = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(refused); i++)
+        assert_err(read_plan("make-room", json_loads(refused[i], 0, NULL), &p, &err), &err,
+                   ERR_INVALID, "not allowed");
+    assert_ok(
+        read_plan("make-room", json_pack("{s:s, s:s}", "type", "migrate", "from", "hv2"), &p, &err),
+        &err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -250,6 +407,13 @@ int main(void)
         cmocka_unit_test(tag_rules_steer_restarts),
         cmocka_unit_test(tag_rules_block_no_restart),
         cmocka_unit_test(the_checker_holds_back_only_the_start_that_breaks_a_rule),
+        cmocka_unit_test(a_host_that_is_given_up_is_not_woken_again),
+        cmocka_unit_test(running_vms_make_room_and_lesser_vms_do_not_take_it),
+        cmocka_unit_test(a_vm_that_must_stay_is_not_migrated_to_make_room),
+        cmocka_unit_test(a_small_host_is_woken_for_the_vms_that_make_room),
+        cmocka_unit_test(a_vm_gives_its_own_host_to_a_more_important_vm),
+        cmocka_unit_test(capacity_is_kept_for_an_important_vm_that_lacks_its_proof),
+        cmocka_unit_test(a_plan_that_makes_room_has_only_plain_migrations),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
         cmocka_unit_test(a_recovery_plan_only_restarts_recorded_vms),
     };

@@ -46,9 +46,36 @@ static void live_disk_changes_are_found(void **state _unused_)
     }
 }
 
+static void a_medium_that_only_the_definition_has_is_found(void **state _unused_)
+{
+#define CD(source) DOMAIN(VDA DISK("sda", source "<readonly/>"))
+
+    static const struct {
+        const char *stored, *live;
+        bool found;
+    } cases[] = {
+        {CD("<source file='/iso'/>"), CD(""), true},
+        {CD("<source file='/iso'/>"), DOMAIN(VDA), true},
+        {CD("<source file='/iso'/>"), CD("<source file='/iso' index='2'/>"), false},
+        {CD("<source file='/iso' startupPolicy='optional'/>"), CD(""), false},
+        {CD(""), CD("<source file='/iso'/>"), false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(replica_done) struct replica replica = {0};
+        struct err err;
+        assert_ok(replica_make(cases[i].stored, cases[i].live, &replica, &err), &err);
+        assert_int_equal(replica.idle_medium != NULL, cases[i].found);
+        if (cases[i].found)
+            assert_string_equal(replica.idle_drive, "sda");
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(secrets_are_removed),
-                                       cmocka_unit_test(live_disk_changes_are_found)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(secrets_are_removed),
+        cmocka_unit_test(a_medium_that_only_the_definition_has_is_found),
+        cmocka_unit_test(live_disk_changes_are_found)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

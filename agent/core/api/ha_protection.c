@@ -1,0 +1,162 @@
+/* api/ha_protection.c - shows the leader's check whether the protected VMs would restart. */
+#include "agent/core/api/ha.h"
+#include "agent/core/api/metrics.h"
+#include "agent/core/base/health.h"
+#include "agent/core/leader/protection.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+#define NAMED_VMS 10 /* in one finding */
+#define FINDINGS_MAX 10
+
+/* NULL: the VM was not checked. Otherwise its shortfall, or JSON's null. */
+static json_t *verdict_of(const struct protection *p, const Skein__VmRecord *vm)
+{
+    return p != NULL && protection_covers(vm) ? json_object_get(p->vms, vm->uuid) : NULL;
+}
+
+/* The shortfalls of the VMs that are still protected and running, as a new list. */
+static json_t *list_shortfalls(const struct api_context *c, const struct protection *p)
+{
+    const json_t *all = json_object_get(p->outcome, "shortfalls");
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *shortfall = json_array_get(all, i);
+        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_of(shortfall, "uuid"));
+        if (vm != NULL && protection_covers(vm))
+            json_array_append(list, shortfall);
+    }
+    return list;
+}
+
+/* ---- GET /v1/ha ---- */
+
+static void put_vm(const struct api_context *c, const struct protection *p, json_t *o)
+{
+    const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_of(o, "uuid"));
+    json_t *verdict = vm != NULL ? verdict_of(p, vm) : NULL;
+    json_t *order = p != NULL ? json_object_get(p->orders, text_of(o, "uuid")) : NULL;
+    json_object_update_new(o,
+                           json_pack("{s:o?, s:O?, s:O?}", "restartable",
+                                     verdict != NULL ? json_boolean(json_is_null(verdict)) : NULL,
+                                     "shortfall", verdict, "start_after", order));
+}
+
+/* Will a check soon cover a VM that the last check did not cover? */
+static bool is_pending(const struct api_context *c, const struct protection *p)
+{
+    Skein__VmRecord *const *vms;
+    if (p->is_slow || p->failure.code != ERR_OK)
+        return false;
+    for (size_t i = ha_vms(state_ha(c->state), &vms); i-- > 0;)
+        if (protection_covers(vms[i]) && verdict_of(p, vms[i]) == NULL)
+            return true;
+    return false;
+}
+
+static json_t *capacity_json(const struct api_context *c, const struct protection *p)
+{
+    char at[TIME_TEXT_SIZE];
+    json_t *shortfalls = list_shortfalls(c, p);
+    time_format(p->at, at);
+    return json_pack(
+        "{s:b, s:b, s:s?, s:I, s:I, s:o}", "sufficient", json_array_size(shortfalls) == 0,
+        "pending", is_pending(c, p), "checked_at", p->outcome != NULL ? at : NULL, "hosts",
+        json_integer_value(json_object_get(p->outcome, "hosts")), "hosts_checked",
+        json_integer_value(json_object_get(p->outcome, "hosts_checked")), "shortfalls", shortfalls);
+}
+
+void api_put_protection(const struct api_context *c, json_t *ha)
+{
+    const struct protection *p = leader_protection(c->duty, c->state);
+    const json_t *vms = json_object_get(ha, "vms");
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        put_vm(c, p, json_array_get(vms, i));
+    json_object_set_new(ha, "capacity", p != NULL ? capacity_json(c, p) : json_null());
+}
+
+/* ---- findings and metrics ---- */
+
+/* One finding for the shortfalls of one host, which begin at *at. The first one gives the remedy.
+ */
+static json_t *host_finding(const json_t *shortfalls, size_t *at)
+{
+    const json_t *first = json_array_get(shortfalls, *at);
+    const char *host = text_of(first, "host");
+    _cleanup_(buf_done) struct buf text = {0};
+    size_t n = 0;
+    buf_addf(&text, "if %s fails, ", host);
+    for (; *at < json_array_size(shortfalls); ++*at) {
+        const json_t *shortfall = json_array_get(shortfalls, *at);
+        if (strcmp(text_of(shortfall, "host"), host) != 0)
+            break;
+        if (n++ < NAMED_VMS)
+            buf_addf(&text, "%s%s", n > 1 ? ", " : "", text_of(shortfall, "vm"));
+    }
+    if (n > NAMED_VMS)
+        buf_addf(&text, " and %zu more VMs", n - NAMED_VMS);
+    buf_adds(&text, " cannot be restarted");
+    if (n > 1)
+        buf_addf(&text, "; for %s", text_of(first, "vm"));
+    buf_addf(&text, ": %s", text_of(first, "reason"));
+    json_t *finding = health_finding(CHECK_HA_SHORTFALL, host, api_text(text.data));
+    if (text_of(first, "remedy")[0] != '\0')
+        json_object_set(finding, "remedy", json_object_get(first, "remedy"));
+    return finding;
+}
+
+static void check_shortfalls(const json_t *shortfalls, json_t *health)
+{
+    size_t at = 0, n = json_array_size(shortfalls);
+    for (int findings = 0; at < n && findings < FINDINGS_MAX; findings++)
+        json_array_append_new(health, host_finding(shortfalls, &at));
+    if (at < n)
+        json_array_append_new(
+            health, health_finding(CHECK_HA_SHORTFALL, "hosts",
+                                   json_sprintf("%zu more VMs cannot be restarted if their host "
+                                                "fails",
+                                                n - at)));
+}
+
+static void check_orders(const struct api_context *c, const struct protection *p, json_t *health)
+{
+    const char *uuid;
+    const json_t *order;
+    int findings = 0;
+    json_object_foreach(p->orders, uuid, order)
+    {
+        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), uuid);
+        const char *problem = text_at(order, "problem");
+        if (vm != NULL && problem != NULL && findings++ < FINDINGS_MAX)
+            json_array_append_new(health,
+                                  health_finding(CHECK_START_ORDER, vm->name,
+                                                 json_sprintf("VM %s: %s", vm->name, problem)));
+    }
+}
+
+void api_check_protection(const struct api_context *c, json_t *summary, json_t *health)
+{
+    const struct protection *p = leader_protection(c->duty, c->state);
+    _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
+    json_object_set_new(summary, "at_risk", json_integer((json_int_t)json_array_size(shortfalls)));
+    if (p == NULL)
+        return;
+    check_shortfalls(shortfalls, health);
+    check_orders(c, p, health);
+    if (p->failure.code == ERR_OK)
+        return;
+    _cleanup_(freep) char *text = xasprintf(
+        "the leader cannot check whether the protected VMs would restart: %s", p->failure.msg);
+    json_array_append_new(health, health_finding(CHECK_HA_UNCHECKED, "", api_text(text)));
+}
+
+void api_protection_metrics(const struct api_context *c, struct buf *b)
+{
+    const struct protection *p = leader_protection(c->duty, c->state);
+    _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
+    if (api_leads(c))
+        metrics_single(b, "skein_ha_at_risk_vms", "gauge",
+                       "Number of protected VMs that would not restart if their host failed. Only "
+                       "the leader reports this metric.",
+                       (double)json_array_size(shortfalls));
+}

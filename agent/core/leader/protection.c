@@ -1,0 +1,266 @@
+#include "agent/core/leader/protection.h"
+
+#include "agent/core/fleet/restart_plan.h"
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_order.h"
+#include "planner/core/plan_request.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+#include "proto/refusals.h"
+
+/* Hosts report networks and files without a log entry, so the check is also repeated by time. */
+#define REPEAT_MS 20000
+#define PAUSE_MS 2000        /* between two checks, at least */
+#define PAUSE_MS_PER_HOST 50 /* a snapshot takes time in the main loop */
+#define PAUSE_FACTOR 5       /* times the duration of the last check, which bounds the CPU use */
+#define SLOW_MS 2000
+#define FAILURES_REPORTED 3
+
+struct leader_protection {
+    struct protection last;
+    uint64_t token;       /* of the running check; 0: none */
+    json_t *asked;        /* [UUID] of its VMs; owned */
+    msec began;           /* mono */
+    msec pause_until;     /* mono */
+    uint64_t fingerprint; /* of the cluster when the last check began */
+    unsigned failures;    /* in a row */
+};
+
+void leader_protection_clear(struct leader *d)
+{
+    struct leader_protection *p = TAKE_PTR(d->protection);
+    if (p == NULL)
+        return;
+    json_decref(p->last.outcome);
+    json_decref(p->last.vms);
+    json_decref(p->last.orders);
+    json_decref(p->asked);
+    free(p);
+}
+
+const struct protection *leader_protection(const struct leader *d, const struct state *state)
+{
+    static const struct protection unchecked;
+    if (d == NULL || !d->leads || ha_consent(state_ha(state)) == NULL)
+        return NULL;
+    return d->protection != NULL ? &d->protection->last : &unchecked;
+}
+
+/* ---- the request ---- */
+
+static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
+{
+    return vm->protect && json_find(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
+}
+
+/* Hosts report only the files that running VMs use, so it is not known which hosts have this one.
+ */
+static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
+{
+    return json_pack(
+        "{s:s, s:o, s:o}", "code", fit_code_name(FIT_MEDIUM), "reason",
+        json_sprintf("the definition of %s has the local file %s in drive %s, which the running VM "
+                     "does not use",
+                     vm->name, d->local_medium, d->local_medium_drive),
+        "remedy",
+        json_sprintf("remove the medium from the definition: %s",
+                     SHELL("virsh change-media %s %s --eject --config",
+                           shell_vm(vm->name, vm->uuid), d->local_medium_drive)));
+}
+
+/* order and orders are NULL, or orders receives the start orders of the VMs. */
+static void add_vms(const struct state *state, json_t *request, struct start_order *order,
+                    json_t *orders)
+{
+    Skein__VmRecord *const *vms;
+    json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
+    for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++) {
+        _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+        struct err err;
+        if (!vms[i]->protect ||
+            host_signed_peek(vms[i]->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+            continue;
+        const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+        if (d->vm == NULL)
+            continue;
+        if (order != NULL)
+            json_object_set_new(orders, vms[i]->uuid, start_order_describe(order, state, d->vm));
+        if (!protection_covers(vms[i]) && !is_placed(request, vms[i]))
+            continue;
+        json_array_append_new(uuids, json_string(vms[i]->uuid));
+        if (restart_takes_host_cpu(d))
+            json_array_append_new(host_cpu, json_string(vms[i]->uuid));
+        if (d->local_medium != NULL && d->local_medium_drive != NULL)
+            json_object_set_new(obstacles, vms[i]->uuid, medium_obstacle(vms[i], d));
+    }
+    json_object_set_new(request, "obstacles", obstacles);
+    json_object_set_new(request, "vms", uuids);
+    json_object_set_new(request, "host_cpu", host_cpu);
+}
+
+void leader_protection_complete(const struct state *state, json_t *request)
+{
+    const struct ha_consent *consent = ha_consent(state_ha(state));
+    const char *kind = text_of(request, "kind");
+    const json_t *placed = json_object_get(request, "placed");
+    bool assumes_change = placed != NULL || json_object_get(request, "rule") != NULL;
+    if (strcmp(kind, "drain") != 0 && strcmp(kind, "restart") != 0)
+        return;
+    if (json_object_get(request, "vms") != NULL || (consent == NULL && !assumes_change))
+        return;
+    add_vms(state, request, NULL, NULL);
+    for (size_t i = 0; consent != NULL && consent->n_tags == 0 && i < json_array_size(placed);
+         i++) {
+        const json_t *vm = json_array_get(placed, i);
+        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL) /* a new VM will be protected */
+            json_array_append(json_object_get(request, "vms"), json_object_get(vm, "name"));
+    }
+}
+
+void leader_protection_keep_new(const struct leader *d, const json_t *request, json_t *outcome)
+{
+    json_t *shortfalls = json_object_get(outcome, "shortfalls");
+    bool assumes_change = json_object_get(request, "placed") != NULL ||
+                          json_object_get(request, "rule") != NULL ||
+                          strcmp(text_of(request, "kind"), "drain") == 0;
+    if (d == NULL || d->protection == NULL || !assumes_change)
+        return;
+    for (size_t i = json_array_size(shortfalls); i-- > 0;) {
+        const char *uuid = text_of(json_array_get(shortfalls, i), "uuid");
+        if (json_is_object(json_object_get(d->protection->last.vms, uuid)))
+            json_array_remove(shortfalls, i);
+    }
+}
+
+static void assume_rule(json_t *snapshot, const json_t *rule)
+{
+    if (json_object_get(snapshot, "rules") == NULL)
+        json_object_set_new(snapshot, "rules", json_array());
+    json_t *rules = json_object_get(snapshot, "rules");
+    for (size_t i = json_array_size(rules); i-- > 0;)
+        if (strcmp(text_of(json_array_get(rules, i), "name"), text_of(rule, "name")) == 0)
+            json_array_remove(rules, i);
+    json_array_append_new(rules, json_deep_copy(rule));
+}
+
+static void assume_placed(json_t *snapshot, const json_t *placed)
+{
+    json_t *vms = json_object_get(snapshot, "vms");
+    json_t *vm = json_find(vms, "uuid", text_at(placed, "uuid"));
+    if (vm == NULL)
+        json_array_append_new(vms, vm = json_deep_copy(placed));
+    json_object_set(vm, "host", json_object_get(placed, "host"));
+    json_object_set_new(vm, "state", json_string("running"));
+}
+
+void leader_protection_assume(json_t *snapshot, const struct plan_request *request)
+{
+    if (request->rule != NULL)
+        assume_rule(snapshot, request->rule);
+    for (size_t i = 0; i < json_array_size(request->placed); i++)
+        assume_placed(snapshot, json_array_get(request->placed, i));
+}
+
+/* ---- the continuous check ---- */
+
+/* Covers every log entry, and the hosts and VMs that come and go without one. */
+static uint64_t fingerprint_of(const struct view *view, const struct state *state)
+{
+    uint64_t sum = state_index(state);
+    for (size_t i = 0; i < view_count(view); i++) {
+        const struct view_host *h = view_at(view, i);
+        sum = sum * 31 + (view_reachable(h) ? 1 + h->n_vms : 0);
+    }
+    return sum;
+}
+
+static void note_failure(struct leader_protection *p, const struct err *err)
+{
+    p->fingerprint = 0;
+    if (++p->failures >= FAILURES_REPORTED)
+        p->last.failure = *err;
+}
+
+static void begin_check(struct leader *d, struct step *s, const struct view *view,
+                        const struct state *state)
+{
+    struct leader_protection *p = d->protection;
+    _cleanup_json_ json_t *request =
+        json_pack("{s:s, s:b, s:b}", "kind", "restart", "preview", true, "every_host", true);
+    struct evaluation *e;
+    struct err err;
+    json_decref(p->last.orders);
+    p->last.orders = json_object();
+    add_vms(state, request, d->start_order, p->last.orders);
+    json_decref(p->asked);
+    p->asked = json_incref(json_object_get(request, "vms"));
+    if (leader_request_evaluation(d, s, view, state, request, &e, &err) < 0)
+        note_failure(p, &err);
+    else
+        p->token = effect_evaluate(s, OWNER_LEADER, e);
+}
+
+void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state)
+{
+    msec now = s->now.mono;
+    if (ha_consent(state_ha(state)) == NULL) {
+        leader_protection_clear(d);
+        return;
+    }
+    if (d->protection == NULL)
+        d->protection = xcalloc(1, sizeof *d->protection);
+    struct leader_protection *p = d->protection;
+    /* A check can stand behind a user's forecast, and then take as long itself. */
+    if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
+        p->token = 0;
+    if (p->token != 0 || now < p->pause_until || !leader_knows_fleet(d, s, view))
+        return;
+    uint64_t fingerprint = fingerprint_of(view, state);
+    if (fingerprint == p->fingerprint && now - p->began < REPEAT_MS)
+        return;
+    p->fingerprint = fingerprint;
+    p->began = now;
+    p->pause_until = now + PAUSE_MS + (msec)view_count(view) * PAUSE_MS_PER_HOST;
+    begin_check(d, s, view, state);
+}
+
+static void take_outcome(struct leader_protection *p, const struct step *s, json_t *outcome)
+{
+    const json_t *shortfalls = json_object_get(outcome, "shortfalls");
+    json_t *vms = json_object();
+    for (size_t i = 0; i < json_array_size(p->asked); i++)
+        json_object_set_new(vms, json_string_value(json_array_get(p->asked, i)), json_null());
+    for (size_t i = 0; i < json_array_size(shortfalls); i++) {
+        json_t *shortfall = json_array_get(shortfalls, i);
+        json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
+    }
+    json_decref(p->last.outcome);
+    json_decref(p->last.vms);
+    p->last.outcome = json_incref(outcome);
+    p->last.vms = vms;
+    p->last.at = s->now.wall;
+    p->last.failure = (struct err){0};
+    p->failures = 0;
+}
+
+bool leader_protection_heard(struct leader *d, const struct step *s, uint64_t token,
+                             const struct err *err, const struct evaluated *answer)
+{
+    struct leader_protection *p = d->protection;
+    if (p == NULL || token == 0 || p->token != token)
+        return false;
+    msec took = s->now.mono - p->began;
+    p->token = 0;
+    p->pause_until = MAX(p->pause_until, p->began + MIN(PAUSE_FACTOR * took, took + 5 * REPEAT_MS));
+    p->last.is_slow = took >= SLOW_MS;
+    _cleanup_json_ json_t *outcome =
+        answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
+    if (json_is_array(json_object_get(outcome, "shortfalls")))
+        take_outcome(p, s, outcome);
+    else if (err->code != ERR_OK)
+        note_failure(p, err);
+    else
+        note_failure(p, &(struct err){.code = ERR_INTERNAL, .msg = "the worker gave no outcome"});
+    return true;
+}

@@ -1,0 +1,34 @@
+/* leader/protection.h - would the protected VMs restart if their host failed?
+ *
+ * The leader has its worker repeat this check after every change, and keeps the last outcome. The
+ * outcome is only reported. A real restart never depends on it. */
+#ifndef SKEIN_AGENT_CORE_LEADER_PROTECTION_H
+#define SKEIN_AGENT_CORE_LEADER_PROTECTION_H
+
+#include "agent/core/leader/leader.h"
+
+/* The last outcome. All members are owned by the leader, and are NULL before the first check. */
+struct protection {
+    json_t *outcome;    /* of planning_restart() */
+    json_t *vms;        /* {UUID: its shortfall, or null} of the VMs that were checked */
+    json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
+    msec at;            /* wall */
+    bool is_slow;       /* a check takes so long that no caller should wait for the next one */
+    struct err failure; /* set if several checks in a row have failed */
+};
+
+/* NULL if this agent does not lead, or if high availability is disabled. d may be NULL. */
+const struct protection *leader_protection(const struct leader *d, const struct state *state);
+
+/* Does the check cover this VM? */
+static inline bool protection_covers(const Skein__VmRecord *vm)
+{
+    return vm->protect && vm->state == HA_RECORD(RUNNING);
+}
+
+/* Adds the protected VMs to the request for a preview that can report shortfalls. */
+void leader_protection_complete(const struct state *state, json_t *request);
+/* Removes from that preview's outcome the shortfalls that exist without the previewed change. */
+void leader_protection_keep_new(const struct leader *d, const json_t *request, json_t *outcome);
+
+#endif

@@ -1,0 +1,171 @@
+/* leader/recover_room.c - gains capacity for restarts: wakes hosts, and migrates running VMs.
+ *
+ * The migrations are a plan of their own, so holds, approval rules and the circuit breaker apply to
+ * them as to any migration, and delay no other restart. */
+#include "agent/core/leader/recover_priv.h"
+#include "agent/core/state/backoff.h"
+#include "proto/plan_classes.h"
+
+#define ROOM_KEY "make room"
+#define AVOID_MS 600000   /* after a wake action or a migration has failed */
+#define REJECTED_MS 60000 /* after the plan checker has rejected the migrations */
+/* A host is late after this multiple of its measured wake time. */
+#define WAKE_FACTOR 3
+#define WAKE_LEAST_MS 30000
+#define WAKE_UNMEASURED_MS 300000
+
+/* ---- hosts in standby ---- */
+
+static msec wake_timeout(const struct recovery_round *r, const char *host)
+{
+    const Skein__HostPower *power = state_power(r->state, host);
+    if (power == NULL || !power->has_wake_ms)
+        return WAKE_UNMEASURED_MS;
+    return MAX(WAKE_FACTOR * (msec)power->wake_ms, (msec)WAKE_LEAST_MS);
+}
+
+/* The wake action of a late host continues, so the host can still come and take VMs. */
+json_t *recovery_unwakeable_hosts(const struct recovery_round *r)
+{
+    json_t *hosts = json_object(), *waking = json_object();
+    for (size_t i, end = recovery_find_attempts(r, "", &i); i < end; i++) {
+        const struct recovery_attempt *a = &r->attempts[i];
+        const char *host = a->item->move->to;
+        bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                           r->s->now.wall - a->ended < AVOID_MS;
+        if (a->open) {
+            const json_t *known = json_object_get(r->d->recovery.waking, host);
+            msec since = known != NULL ? json_integer_value(known) : r->s->now.mono;
+            json_object_set_new(waking, host, json_integer(since));
+            is_given_up = r->s->now.mono - since >= wake_timeout(r, host);
+        }
+        if (is_given_up)
+            json_object_set_new(hosts, host, json_true());
+    }
+    json_decref(r->d->recovery.waking);
+    r->d->recovery.waking = waking;
+    return hosts;
+}
+
+/* ---- migrations ---- */
+
+static bool makes_room(const struct plan *p)
+{
+    return strcmp(p->body->class, PLAN_CLASS_MAKE_ROOM) == 0;
+}
+
+static bool may_migrate(const struct recovery_round *r)
+{
+    struct err open;
+    return r->s->now.mono >= r->d->recovery.no_room_until &&
+           admin_freeze(state_admin(r->state), r->s->now.wall) == NULL &&
+           breaker_check(r->state, PLAN_CLASS_MAKE_ROOM, r->s->now.wall, &open) == 0 &&
+           view_voters_speak(r->view, r->d->conf, VIEW_SPEAKS_MAKE_ROOM);
+}
+
+json_t *recovery_immobile_vms(const struct recovery_round *r)
+{
+    struct plan *const *plans;
+    if (!may_migrate(r))
+        return NULL;
+    json_t *vms = json_object();
+    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
+        const struct plan *p = plans[i];
+        bool has_ended_lately = makes_room(p) && plan_state_ended(p->state) &&
+                                r->s->now.wall - p->changed_at < AVOID_MS;
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            bool has_moved = plan_item_state(&p->items[k]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+            if (plan_state_running(p->state) || (has_ended_lately && !has_moved))
+                json_object_set_new(vms, p->body->moves[k].uuid, json_true());
+        }
+    }
+    return vms;
+}
+
+static bool is_reachable(const struct recovery_round *r, const char *name)
+{
+    const struct view_host *host = view_find(r->view, name);
+    return host != NULL && (host->own || view_reachable(host));
+}
+
+static bool is_under_way(const struct recovery_round *r, const struct plan *p)
+{
+    bool is = p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
+    for (size_t k = 0; is && k < p->body->n_moves; k++)
+        is = is_reachable(r, p->body->moves[k].from) && is_reachable(r, p->body->moves[k].to);
+    return is && may_migrate(r);
+}
+
+/* During the migrations, a less important VM could take the capacity as it becomes free. */
+void recovery_await_room(struct recovery_round *r)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
+        if (!makes_room(plans[i]) || !is_under_way(r, plans[i]))
+            continue;
+        for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
+            if (vm->planned ||
+                json_object_get(r->d->recovery.short_of_room, vm->record->uuid) == NULL)
+                continue;
+            vm->postponed = true;
+            free(TAKE_PTR(vm->host));
+            err_set(&vm->why, ERR_CAPACITY, "plan %s is migrating other VMs to make room",
+                    plans[i]->body->id);
+        }
+    }
+}
+
+/* Also a plan that has just ended, because its hosts may not have reported the result yet. */
+static const struct plan *find_open_plan(const struct recovery_round *r)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
+        msec age = r->s->now.wall - plans[i]->changed_at;
+        if (makes_room(plans[i]) &&
+            (!plan_state_ended(plans[i]->state) || (age >= 0 && age < LEADER_SEEN_MS)))
+            return plans[i];
+    }
+    return NULL;
+}
+
+static int propose(const struct recovery_round *r, const struct question *q, const json_t *doc,
+                   struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct evaluated answer = {0};
+    if (canon_dump(doc, &text, &answer.body_len, err) < 0)
+        return -(int)err->code;
+    answer.body = text;
+    if (leader_body_read(r->s, q, "", "", NULL, &answer, &body, err) < 0)
+        return -(int)err->code;
+    leader_put_plan(r->d, r->s, r->view, r->state, q, &answer, body,
+                    &(struct leader_origin){.key = ROOM_KEY, .author = "planner"});
+    return 0;
+}
+
+void recovery_make_room(struct recovery_round *r, const struct question *q, const json_t *doc)
+{
+    const struct plan *open = find_open_plan(r);
+    struct err obstacle = {0};
+    if (open == NULL && propose(r, q, doc, &obstacle) < 0) {
+        err_wrap(&obstacle, "no plan can make room");
+        effect_trace(r->s, "duty: %s", obstacle.msg);
+        r->d->recovery.no_room_until = r->s->now.mono + REJECTED_MS;
+    } else if (open != NULL && plan_state_waits(open->state)) {
+        err_set(&obstacle, ERR_DENIED, "plan %s would make room, and waits for approval",
+                open->body->id);
+    }
+    if (open == NULL) {
+        json_decref(r->d->recovery.short_of_room);
+        r->d->recovery.short_of_room = json_object();
+    }
+    for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
+        if (vm->host != NULL || vm->why.code != ERR_CAPACITY)
+            continue;
+        if (open == NULL)
+            json_object_set_new(r->d->recovery.short_of_room, vm->record->uuid, json_true());
+        if (vm->awaits_room && obstacle.code != ERR_OK)
+            vm->why = obstacle;
+    }
+}

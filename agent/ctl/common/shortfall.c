@@ -1,0 +1,50 @@
+#include "agent/ctl/common/shortfall.h"
+
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+#define SHOWN_MAX 5
+
+json_t *shortfall_warnings(const json_t *outcome, const char *change)
+{
+    const json_t *shortfalls = json_object_get(outcome, "shortfalls");
+    size_t n = json_array_size(shortfalls);
+    json_t *list = json_array();
+    for (size_t i = 0; i < MIN(n, (size_t)SHOWN_MAX); i++) {
+        const json_t *s = json_array_get(shortfalls, i);
+        json_array_append_new(list, json_sprintf("%s, %s cannot be restarted if %s fails: %s",
+                                                 change, text_of(s, "vm"), text_of(s, "host"),
+                                                 text_of(s, "reason")));
+    }
+    if (n > SHOWN_MAX)
+        json_array_append_new(
+            list, json_sprintf("%s, %zu more VMs cannot be restarted if their host fails", change,
+                               n - SHOWN_MAX));
+    return list;
+}
+
+void shortfall_print(FILE *to, const json_t *outcome, const char *change)
+{
+    _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, change);
+    text_tidy_json(&warnings);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        fprintf(to, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+}
+
+/* A warning is not worth a second wait, or a search on this machine if the leader is old. */
+json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *value)
+{
+    _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);
+    _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
+    json_t *outcome = NULL;
+    struct err ignored;
+    if (body != NULL)
+        cli_call(cli, "/v1/previews", body, &outcome, &ignored);
+    return outcome;
+}
+
+void shortfall_warn_of_rule(const struct cli *cli, const json_t *rule)
+{
+    _cleanup_json_ json_t *outcome = shortfall_ask(cli, "rule", rule);
+    shortfall_print(stderr, outcome, "with this rule");
+}

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# On simulated hosts: the warnings that VMs would not restart, migrations that make room for an important VM, and the start order.
+# shellcheck disable=SC2046
+set -eu
+REPO=$(cd "$(dirname "$0")/../../.." && pwd)
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$REPO/tests/e2e/lib/lib.sh"
+. "$REPO/tests/e2e/lib/sim.sh"
+
+# If hv3 fails, db fits only after test1 or test2 has moved.
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-22T12:00:00Z",
+    hosts: [range(1; 4) | {name: "hv\(.)", state: "up", cpu: {cores: 32}, memory: {total_mib: 65536}, migration_mbps: 100000}],
+    vms: [{name: "db", host: "hv3", memory_mib: 40960, priority: 500}, {name: "app", host: "hv3", memory_mib: 512, priority: 900},
+            {name: "test1", host: "hv1", memory_mib: 28672}, {name: "test2", host: "hv2", memory_mib: 28672}]
+        | to_entries | map(.value + {state: "running", uuid: "00000000-0000-4000-8000-00000000000\(.key)", vcpus: 2,
+            cpu_used_cores: 1, memory_used_mib: 256, dirty_mib_s: 1})}' >"$SIM_FOLDER/fleet.json"
+
+admin() { skein "$@" $(as admin); }
+said() { "$@" 2>&1; }
+ha_has() { skein ha status -o json | jq -e "$1"; }
+finding() { skein status -o json | jq -e --arg code "$1" "any(.health[]; .code == \$code and ${2-true})"; }
+plans() { skein plan list -o json | jq -e "[.plans | sort_by(.made_at)[] | [.class, .state]] | debug | $1"; }
+
+check "three hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --speed 20
+EYE=hv1
+check "know their guests" wait_until 30 guests_known 4
+check "high availability is enabled" admin ha enable --yes
+check "every VM would restart" wait_until 30 ha_has '[.vms[].restartable] == [true, true, true, true]'
+
+check "a drain warns" prints "after this drain, db cannot be restarted if hv3 fails" skein drain --dry-run hv1
+check "a placement warns" prints "after this placement, " said skein place --vcpus 1 --memory-mib 34000 --dry-run
+check "a small placement does not" fails prints warning said skein place --vcpus 1 --memory-mib 64 --dry-run
+check "a rule warns" prints "with this rule, db cannot be restarted" said admin rule add --yes --type run-on --vms db --hosts hv3 licence
+check "app is to start after a misspelt VM" admin tag --yes app ha.after=dB
+check "the shortfall is a finding with its remedy" wait_until 30 finding SKEIN_HA_SHORTFALL '.about == "hv3" and (.remedy | test("licence"))'
+check "and shows in the list" prints "at risk" skein ha status db
+check "the misspelling is a finding" wait_until 30 finding SKEIN_START_ORDER
+check "the rule is removed" admin rule remove --yes licence
+check "the tag is corrected" admin tag --yes app ha.after=db,test1
+check "both findings end" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL && ! finding SKEIN_START_ORDER'
+
+sim power hv3 off
+check "hv3 is confirmed to be off" wait_until 60 admin ha confirm --yes hv3
+check "its VMs run again" wait_until 60 ha_has 'all(.vms[]; .availability == "running" and .host != "hv3")'
+check "after a migration, and one after the other" wait_until 10 plans '. == [["make-room", "SUCCEEDED"], ["recovery", "SUCCEEDED"], ["recovery", "SUCCEEDED"]]'
+check "db was first" prints db eval "skein plan show \$(skein plan list -o json | jq -r '.plans | sort_by(.made_at)[1].id')"
+check "no other VM was restarted" eval "world | jq -e 'all(.guests[] | select(.name | test(\"test\")); .starts == 1)'"
+check "two hosts cannot protect these VMs" wait_until 30 finding SKEIN_HA_SHORTFALL
