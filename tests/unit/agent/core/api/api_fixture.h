@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
 #include "proto/canon.h"
@@ -122,6 +123,11 @@ json_t *leader_placement_policies(const struct leader *d _unused_,
                                   const struct state *state _unused_)
 {
     return json_array();
+}
+
+void leader_wake_for_placement(const struct leader *d _unused_, const struct step *s _unused_,
+                               const struct state *state _unused_, json_t *wake _unused_)
+{
 }
 
 const char *leader_drain_policy(const struct leader *d _unused_)
