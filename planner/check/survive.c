@@ -11,11 +11,12 @@
 
 #define TURNS 200000 /* divided by the number of hosts */
 #define SETS_MAX 5000
+#define NO_LIMIT ((int64_t)1 << 50)
 #define RULE_SETS_MAX 500    /* for k > 1, rules between VMs count up to this many sets */
 #define PAIRS_MAX (16 << 20) /* of VMs and hosts, of which a proof is tried */
 
 /* What VMs take of hosts; pages of each size that is used follow. */
-enum kind { MEMORY, VCPUS, PAGES };
+enum kind { MEMORY, VCPUS, RESIDENT, PAGES };
 
 struct loss {
     const struct world *w;
@@ -38,6 +39,8 @@ static int64_t taken(const struct loss *x, int vm, int kind)
     const struct w_vm *v = &x->w->vms[vm];
     if (kind == MEMORY)
         return v->pages > 0 ? 0 : MAX(v->memory, 0);
+    if (kind == RESIDENT)
+        return v->resident;
     if (kind == VCPUS)
         return MAX(v->vcpus, 0);
     return v->page_kib == x->page_kib[kind] ? MAX(v->pages, 0) : 0;
@@ -313,6 +316,8 @@ static void take_stock(struct loss *x)
     for (int h = 0; h < w->n_hosts; h++) {
         x->left[h * x->n_kinds + MEMORY] = w->hosts[h].memory;
         x->left[h * x->n_kinds + VCPUS] = w->hosts[h].vcpus;
+        x->left[h * x->n_kinds + RESIDENT] =
+            w->hosts[h].physical >= 0 ? w->hosts[h].physical : NO_LIMIT;
         for (int kind = PAGES; kind < x->n_kinds; kind++)
             x->left[h * x->n_kinds + kind] = pages_in_snapshot(&w->hosts[h], x->page_kib[kind]);
     }

@@ -109,6 +109,7 @@ static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
 /* The free memory, and the memory that the host's VMs would free by leaving. */
 static void measure_physical(struct world *w)
 {
+    bool overcommits = false;
     for (const struct w_vm *vm = w->vms; vm < w->vms + w->n_vms; vm++)
         if (vm->counts)
             w->hosts[vm->home].physical += vm->resident;
@@ -119,7 +120,10 @@ static void measure_physical(struct world *w)
             h->physical = MIN(MAX(total - used, 0) + h->physical, total);
         else
             h->physical = -1;
+        overcommits = overcommits || h->physical >= 0;
     }
+    for (struct w_vm *vm = w->vms; vm < w->vms + w->n_vms && !overcommits; vm++)
+        vm->resident = 0; /* the capacity already guarantees physical memory */
 }
 
 static bool tags_fit(const json_t *have, const json_t *want)

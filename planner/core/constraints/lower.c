@@ -51,7 +51,6 @@ static void set_demand(struct lower *l, int v)
         page_resource(l, vm->hugepages_kib);
     else if (vm->memory_mib != QUANTITY_UNKNOWN)
         d[LOWER_MEMORY] = vm->memory_mib;
-    d[LOWER_RESIDENT] = physical_resident_mib(vm);
     d[LOWER_VCPUS] = MAX(vm->vcpus, 0);
     d[LOWER_CPU] = used_cores(vm);
     if (l->p->vm_load != NULL && l->p->vm_load[v] != QUANTITY_UNKNOWN)
@@ -126,6 +125,7 @@ static void survey_vms(struct lower *l)
     struct instance *in = &l->in;
     size_t n = (size_t)m->n_vms;
     struct class_table classes;
+    bool overcommits = physical_least_available_mib(m) != INT64_MAX;
     in->n_resources = LOWER_PAGES;
     in->demand = arena_array(&l->arena, n * LOWER_PAGES, sizeof *in->demand);
     in->initial = arena_array(&l->arena, n, sizeof *in->initial);
@@ -145,7 +145,10 @@ static void survey_vms(struct lower *l)
         l->arrives[v] =
             vm->in_flight && vm->in_flight_to != MODEL_NONE && vm->in_flight_to != vm->host;
         set_demand(l, v);
-        l->resident_at_home[vm->home] += physical_resident_mib(vm);
+        if (overcommits) {
+            in->demand[(size_t)v * LOWER_PAGES + LOWER_RESIDENT] = physical_resident_mib(vm);
+            l->resident_at_home[vm->home] += physical_resident_mib(vm);
+        }
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
         if (vm->numa_nodes > 0)

@@ -48,7 +48,7 @@ static inline int64_t demand(const struct survive *x, int vm, size_t r)
 
 static inline bool counts(const struct survive *x, size_t r)
 {
-    return r == LOWER_MEMORY || r == LOWER_VCPUS || x->l->page_kib[r] > 0;
+    return r == LOWER_MEMORY || r == LOWER_VCPUS || r == LOWER_RESIDENT || x->l->page_kib[r] > 0;
 }
 
 static inline int64_t memory_left(const struct survive *x, int host)

@@ -251,6 +251,20 @@ static void resident_memory_adds_up_over_a_plan(void **state _unused_)
                                      "MiB of physical memory for VMs");
 }
 
+/* Either host has the capacity for all VMs, but not the physical memory. */
+static void resident_memory_adds_up_in_the_reserve(void **state _unused_)
+{
+    FLEET(f);
+    f.limits = "'n_plus':1";
+    add_host_with(&f, "h1", "up", 64, 100, ",'used_mib':43008,'overcommit':2", "", "");
+    add_host_with(&f, "h2", "up", 64, 100, ",'used_mib':43008,'overcommit':2", "", "");
+    add_vms(&f, "h1", 3, 16, ",'memory_used_mib':14336");
+    add_vms(&f, "h2", 3, 16, ",'memory_used_mib':14336");
+    add_sleepers(&f);
+    plan(&f, MODE(SECURE));
+    assert_string_equal(subjects(&f, PLAN_WAKE), "e-thrifty");
+}
+
 /* ---- which VM moves ---- */
 
 static void expect_relief(struct fleet *f, int64_t relief, const char *moved)
@@ -296,6 +310,7 @@ int main(void)
         cmocka_unit_test(woken_and_needed_hosts_stay_up),
         cmocka_unit_test(no_host_enters_standby_before_a_drain_has_run),
         cmocka_unit_test(resident_memory_adds_up_over_a_plan),
+        cmocka_unit_test(resident_memory_adds_up_in_the_reserve),
         cmocka_unit_test(a_migration_that_hardly_converges_is_the_last_choice),
         cmocka_unit_test(a_rested_vm_moves_before_one_in_its_cooldown),
     };
