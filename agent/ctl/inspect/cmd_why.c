@@ -23,6 +23,21 @@ void why_say(struct why *w, const char *format, ...)
         json_array_append_new(w->lines, json_string(line));
 }
 
+void why_load(const json_t *host, char ret[WHY_LOAD_SIZE])
+{
+    char used[TEXT_SIZE], cores[TEXT_SIZE], memory[TEXT_SIZE], capacity[TEXT_SIZE],
+        celsius[TEXT_SIZE];
+    milli temperature = milli_at(host, "temperature.cpu_celsius");
+    int n = snprintf(ret, WHY_LOAD_SIZE, "%s of %s cores in use, %s of %s memory allocated",
+                     text_milli(milli_at(host, "cpu.used_cores"), used),
+                     text_milli(milli_at(host, "cpu.cores"), cores),
+                     text_mib(number_at(host, "memory.allocated_mib"), memory),
+                     text_mib(number_at(host, "memory.capacity_mib"), capacity));
+    if (temperature != QUANTITY_UNKNOWN)
+        snprintf(ret + n, WHY_LOAD_SIZE - (size_t)n, ", CPU at %s C",
+                 text_milli(temperature, celsius));
+}
+
 void why_suggest(struct why *w, const char *command)
 {
     if (w->command == NULL)
@@ -237,6 +252,7 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     const char *plan = name_of_kind(word, "plan/");
     const json_t *found;
     size_t len;
+    const struct err unknown = *err;
     if (policy != NULL &&
         (found = json_find(json_at(w->policies, "policies"), "name", policy)) != NULL) {
         why_policy(w, found);
@@ -256,6 +272,7 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     }
     struct err no_plan;
     int rc = plan != NULL ? why_plan(w, plan, &no_plan) : -ERR_NOT_FOUND;
+    *err = unknown;
     if (rc == -ERR_NOT_FOUND && strstr(err->msg, "did you mean") == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        "there is no VM, host, plan, policy or rule \"%.64s\"; try: skein vm list",

@@ -171,6 +171,9 @@ static void print_health(FILE *to, const json_t *status)
         if (i < HEALTH_LINES)
             fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
                     text_or(check, "code", "?"), text_or(check, "message", "?"));
+        if (i < HEALTH_LINES && text_at(check, "remedy") != NULL &&
+            strcmp(text_of(check, "severity"), "error") == 0)
+            fprintf(to, "           to fix it: %s\n", text_at(check, "remedy"));
     }
     print_more(to, i, HEALTH_LINES);
 }

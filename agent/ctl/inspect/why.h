@@ -7,6 +7,8 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
+#define WHY_LOAD_SIZE (8 * (size_t)TEXT_SIZE)
+
 struct why {
     const struct cli *cli;
     json_t *status, *policies; /* owned: GET /v1/status and GET /v1/policies */
@@ -16,6 +18,8 @@ struct why {
 
 /* Adds a line, unless the answer is full. */
 void why_say(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The measured load of an item of GET /v1/hosts, as a phrase. */
+void why_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
 /* The first suggestion stays, because it belongs to the decisive reason. */
 void why_suggest(struct why *w, const char *command);
 /* Adds the health findings about this name, and suggests the command of the first remedy. */

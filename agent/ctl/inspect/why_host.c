@@ -97,7 +97,7 @@ static void say_awake(struct why *w, const char *name)
 int why_host(struct why *w, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *hosts = NULL, *orders = NULL;
-    char used[TEXT_SIZE], cores[TEXT_SIZE], memory[TEXT_SIZE], capacity[TEXT_SIZE];
+    char load[WHY_LOAD_SIZE];
     if (cli_call(w->cli, "/v1/hosts", NULL, &hosts, err) < 0 ||
         cli_call(w->cli, "/v1/maintenance", NULL, &orders, err) < 0)
         return -(int)err->code;
@@ -114,15 +114,13 @@ int why_host(struct why *w, const char *name, struct err *err)
         return 0;
     }
 
+    int64_t vms = MAX(number_at(host, "vms"), (int64_t)0);
+    why_load(host, load);
     if (strcmp(state, "offline") == 0)
         why_say(w, "%s is offline.", name);
     else
-        why_say(w, "%s (%s) runs %lld VMs, which use %s of %s cores and have %s of %s memory.",
-                name, state, (long long)MAX(number_at(host, "vms"), (int64_t)0),
-                text_milli(milli_at(host, "cpu.used_cores"), used),
-                text_milli(milli_at(host, "cpu.cores"), cores),
-                text_mib(number_at(host, "memory.allocated_mib"), memory),
-                text_mib(number_at(host, "memory.capacity_mib"), capacity));
+        why_say(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms, vms == 1 ? "" : "s",
+                load);
     why_findings(w, name);
     if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
         say_order(w, name, order);

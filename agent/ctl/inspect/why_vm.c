@@ -15,7 +15,13 @@ static void say_place(struct why *w, const struct subject *s)
 {
     _cleanup_json_ json_t *moved = why_last_event(w, "vm", s->uuid, "migrate");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
-    why_say(w, "%s is on %s (%s).", s->name, text_or(s->vm, "host", "no known host"), state);
+    _cleanup_json_ json_t *hosts = NULL;
+    struct err ignored; /* the load is then shown as unknown */
+    char load[WHY_LOAD_SIZE];
+    cli_call(w->cli, "/v1/hosts", NULL, &hosts, &ignored);
+    why_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
+    why_say(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
+            load);
     if (moved != NULL)
         why_say(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
                 text_of(moved, "at"), text_of(moved, "reason"));
@@ -120,7 +126,15 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
     return possible;
 }
 
-/* What each policy does with the VM. Policies that are not triggered come last. */
+/* A policy that enforces rules is always triggered, and says when it has nothing to repair. */
+static bool is_idle(const char *outcome)
+{
+    return strstr(outcome, "not triggered") == outcome ||
+           strstr(outcome, "every rule holds") != NULL ||
+           strstr(outcome, "there are no rules") != NULL;
+}
+
+/* What each policy does with the VM. Idle policies come last. */
 static int say_policies(struct why *w, const struct subject *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -138,16 +152,18 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
         if (s->destination != NULL && text_at(item, "code") != NULL)
             why_refusal(w, text_of(item, "by"), item);
     }
-    for (int idle = 0; idle < 2; idle++) {
+    for (int idle = 0, said = 0; idle < 2; idle++) {
         json_array_foreach(json_at(doc, "policies"), i, item)
         {
             const char *outcome = text_of(item, "outcome"), *name = text_of(item, "name");
-            if ((strncmp(outcome, "not triggered", 13) == 0) != idle)
+            if (is_idle(outcome) != idle)
                 continue;
+            if (said++ == 0 && idle)
+                why_say(w, "It stays there because no policy has a reason to act:");
             if (text_at(item, "to") != NULL)
                 why_say(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"), outcome);
             else
-                why_say(w, "Policy %s leaves it there: %s", name, outcome);
+                why_say(w, "Policy %s: %s", name, outcome);
             if (strstr(outcome, "COOLDOWN") != NULL)
                 why_suggest(w, SHELL("skein vm release %s", s->argument));
         }

@@ -264,13 +264,13 @@ CLI_COMMAND(
            "start no further migration, or end a finished drain; requires the\n"
            "approver or admin role"),
     EXAMPLES("  skein drain --dry-run hv3\n"
-             "  skein drain --key olga.key --reason \"new DIMM\" --wait hv3\n"
+             "  skein drain --reason \"new DIMM\" --wait hv3\n"
              "  skein drain --follow hv3\n"
-             "  skein drain --key olga.key --domain dc1/r7 --concurrency 5 --wait=7200\n"
-             "  skein drain --key olga.key --fallback skip --fallback gpu1=shutdown hv3\n"
-             "  skein drain --key olga.key --include-shut-off --wait hv3\n"
+             "  skein drain --domain dc1/r7 --concurrency 5 --wait=7200\n"
+             "  skein drain --fallback skip --fallback gpu1=shutdown hv3\n"
+             "  skein drain --include-shut-off --wait hv3\n"
              "  skein drain --site ams --to-site fra --dry-run --page forecast.html\n"
-             "  skein drain --key admin.key --site ams --to-site fra --together app --wait\n"))
+             "  skein drain --site ams --to-site fra --together app --wait\n"))
 {
     if (concerns_site(&a.site))
         return drain_site(cli, &a);

@@ -33,7 +33,7 @@ CLI_COMMAND(
     "role. To test a host's fence devices instead, use skein fence drill.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    EXAMPLES("  skein drain --key olga.key --wait hv3 && skein drill --key olga.key hv3\n"))
+    EXAMPLES("  skein drain --wait hv3 && skein drill hv3\n"))
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;

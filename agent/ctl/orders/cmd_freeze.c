@@ -82,7 +82,7 @@ CLI_COMMAND(
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
     OPTION("--list", a.lists, "list the active freezes"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein freeze --key olga.key --for 4h --reason \"end of quarter\"\n"))
+    EXAMPLES("  skein freeze --for 4h --reason \"end of quarter\"\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int64_t seconds;
@@ -108,8 +108,8 @@ CLI_COMMAND(
     "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
     "freeze, or an admin, can end it.\n\n",
     SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein unfreeze --key olga.key\n"
-             "  skein unfreeze --key adam.key 3f2a9c1b7d10\n"))
+    EXAMPLES("  skein unfreeze\n"
+             "  skein unfreeze 3f2a9c1b7d10\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = json_pack("{s:s, s:s}", "type", "unfreeze", "freeze",
@@ -178,10 +178,7 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
 CLI_COMMAND(
     cmd_hold, struct timed_args, a, (.name = "hold", .formats = CLI_JSON, .max = 1),
     "usage: skein hold [--key FILE] --for TIME [--reason TEXT] VM\n"
-    "       skein hold [--key FILE] --release VM\n"
-    "       skein hold --list [-o json]\n"
-    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n"
-    "       skein hold --local --release VM\n\n"
+    "       skein hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n\n"
     "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
     "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
     "override the hold.\n\n"
@@ -192,15 +189,14 @@ CLI_COMMAND(
     "same way, until the overlay is committed.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
-    OPTION("--release", a.release, "end the hold"),
-    OPTION("--list", a.lists, "list the active holds, without the local ones"),
+    OPTION("--release", a.release, "end the hold; skein vm release also ends cooldowns"),
+    OPTION("--list", a.lists, "list the active holds; skein vm holds also lists cooldowns"),
     OPTION("--local", a.local, "set or release a local hold"),
     OPTION("--ignore-overlays", a.ignores_overlays,
            "with --local: let the VM migrate with its current overlays for\n"
            "TIME; use this only if no backup is running"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein hold --key olga.key --for 2h --reason \"vendor is debugging\" db1\n"
-             "  skein hold --key olga.key --release db1\n"
+    EXAMPLES("  skein hold --for 2h --reason \"vendor is debugging\" db1\n"
              "  skein hold --local --for 4h --reason \"nightly backup\" db1\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
@@ -279,9 +275,8 @@ CLI_COMMAND(
     OPTION("--end", a.ends, "end the VM's exception"),
     OPTION("--list", a.lists, "list the active exceptions"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES(
-        "  skein except --key adam.key --without disk-lock --for 30d --reason \"test lab\" web1\n"
-        "  skein except --key adam.key --end web1\n"))
+    EXAMPLES("  skein except --without disk-lock --for 30d --reason \"test lab\" web1\n"
+             "  skein except --end web1\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int64_t seconds = 0;

@@ -156,7 +156,7 @@ CLI_COMMAND(
     SIGNING_OPTIONS(a.sign),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein cordon --key olga.key --reason \"testing a new kernel\" hv3\n"))
+    EXAMPLES("  skein cordon --reason \"testing a new kernel\" hv3\n"))
 {
     return give(cli, &orders[0], &a, err);
 }
@@ -169,8 +169,7 @@ CLI_COMMAND(
     "restore instead. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
-    HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein uncordon --key olga.key hv3\n"))
+    HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein uncordon hv3\n"))
 {
     return give(cli, &orders[1], &a, err);
 }
@@ -186,7 +185,7 @@ CLI_COMMAND(
     OPTION("--force", a.force, "continue even if VMs are running; they are migrated as in a drain"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein drain --key olga.key --wait hv3 && skein maintenance --key olga.key hv3\n"))
+    EXAMPLES("  skein drain --wait hv3 && skein maintenance hv3\n"))
 {
     return give(cli, &orders[2], &a, err);
 }
@@ -203,8 +202,8 @@ CLI_COMMAND(
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein restore --key olga.key hv3\n"
-             "  skein restore --key olga.key --no-return hv3 hv4\n"))
+    EXAMPLES("  skein restore hv3\n"
+             "  skein restore --no-return hv3 hv4\n"))
 {
     return give(cli, &orders[3], &a, err);
 }

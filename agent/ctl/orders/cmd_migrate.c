@@ -255,14 +255,14 @@ CLI_COMMAND(
     HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
     WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    EXAMPLES("  skein migrate --key olga.key web1 hv3\n"
-             "  skein migrate --key olga.key --reason \"noisy neighbour\" --wait web1 hv3\n"
-             "  skein migrate --key olga.key --mode postcopy db1 hv3\n"
-             "  skein migrate --key olga.key --bandwidth 50 --downtime 100 db1 hv3\n"
-             "  skein migrate --key olga.key --deadline 5m --wait db1 hv3\n"
-             "  skein migrate --key olga.key --copy-storage --disks vdb web1 hv3\n"
-             "  skein migrate --key olga.key --copy-storage --accept-loss snapshots web1 hv3\n"
-             "  skein migrate --key olga.key --storage vda=ceph-ssd --wait web1\n"))
+    EXAMPLES("  skein migrate web1 hv3\n"
+             "  skein migrate --reason \"noisy neighbour\" --wait web1 hv3\n"
+             "  skein migrate --mode postcopy db1 hv3\n"
+             "  skein migrate --bandwidth 50 --downtime 100 db1 hv3\n"
+             "  skein migrate --deadline 5m --wait db1 hv3\n"
+             "  skein migrate --copy-storage --disks vdb web1 hv3\n"
+             "  skein migrate --copy-storage --accept-loss snapshots web1 hv3\n"
+             "  skein migrate --storage vda=ceph-ssd --wait web1\n"))
 {
     struct migration_choice how;
     _cleanup_json_ json_t *answer = NULL;

@@ -169,11 +169,11 @@ static CLI_COMMAND(
     OPTION("--classes LIST", args.classes, "approve only plans of these comma-separated classes"),
     ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES(
-        "  skein order add --policy-file thermal_relief --moves-per-hour 20 --key admin.key\n"
-        "  skein order add --policy-file alert_relief --alerts-from alertmanager --key admin.key\n"
+        "  skein order add --policy-file thermal_relief --moves-per-hour 20\n"
+        "  skein order add --policy-file alert_relief --alerts-from alertmanager\n"
         "  skein order add --policy-file night.lua --moves-per-hour 60 --windows \"22:00-05:00\" "
         "\\\n"
-        "      --lifetime 7d --key admin.key --reason \"CHG-4711\"\n"))
+        "      --lifetime 7d --reason \"CHG-4711\"\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = args.typed;
     _cleanup_json_ json_t *answer = NULL;
@@ -205,7 +205,7 @@ static CLI_COMMAND(
     "usage: skein order remove [--key FILE] [--cert FILE] [--reason TEXT] ORDER\n\n"
     "Remove a standing order. The plans that it approved lose their approval and start no further\n"
     "migrations. Requires the approver or admin role.\n\n",
-    SIGNING_OPTIONS(sign), EXAMPLES("  skein order remove --key admin.key 9c1b7d103f2a\n"))
+    SIGNING_OPTIONS(sign), EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int rc;

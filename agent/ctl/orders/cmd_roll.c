@@ -232,7 +232,7 @@ static CLI_COMMAND(
     EXAMPLES("  skein roll start --dry-run --n-plus 1\n"
              "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key "
              "admin.key\n"
-             "  skein roll start --program firmware --timeout 3h --away 1h --wait --key admin.key "
+             "  skein roll start --program firmware --timeout 3h --away 1h --wait "
              "hv1 hv2\n"))
 {
     _cleanup_json_ json_t *command = json_pack("{s:s}", "type", "roll");
@@ -310,7 +310,7 @@ static CLI_COMMAND(
     "usage: skein roll pause [OPTION]...\n\n"
     "Pause the rolling update, so that no further host starts. A host that is being drained\n"
     "returns to service. A program that is already running is allowed to finish.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein roll pause --key olga.key --reason \"storage is slow\"\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein roll pause --reason \"storage is slow\"\n"))
 {
     return steer(cli, &sign, "roll-pause", false, err);
 }
@@ -324,8 +324,8 @@ static CLI_COMMAND(
            "skip the host that failed; if its program had started, the host\n"
            "stays drained until you run skein restore"),
     SIGNED_BY(a.sign),
-    EXAMPLES("  skein roll resume --key olga.key\n"
-             "  skein roll resume --skip --key olga.key --reason \"hv4 needs a new mainboard\"\n"))
+    EXAMPLES("  skein roll resume\n"
+             "  skein roll resume --skip --reason \"hv4 needs a new mainboard\"\n"))
 {
     return steer(cli, &a.sign, "roll-resume", a.skip, err);
 }
@@ -335,7 +335,7 @@ static CLI_COMMAND(
     "usage: skein roll cancel [OPTION]...\n\n"
     "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
     "whose program failed stays drained until you run skein restore.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein roll cancel --key olga.key\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein roll cancel\n"))
 {
     return steer(cli, &sign, "roll-cancel", false, err);
 }

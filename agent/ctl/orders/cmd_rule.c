@@ -297,17 +297,14 @@ static CLI_COMMAND(
            "because of licences"),
     SIGNING_OPTIONS(args.sign),
     OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
-    EXAMPLES(
-        "  skein rule add --type anti-affinity --vms db1,db2 --key olga.key db-apart\n"
-        "  skein rule add --type spread --select role=web --minimum 2 --key olga.key web-spread\n"
-        "  skein rule add --type at-most --select os=windows --maximum 2 --key olga.key licences\n"
-        "  skein rule add --type anti-affinity --each tag:service --key olga.key replicas\n"
-        "  skein rule add --type separate --select env=prod --apart-from env=test --key olga.key "
-        "envs\n"
-        "  skein rule add --type not-on --without gpu --select-hosts gpu=yes --key olga.key gpus\n"
-        "  skein rule add --type run-on --vms lic1 --hosts hv1,hv2 --key olga.key licensed\n"
-        "  skein rule add --type run-on --select db=ora --select-hosts ora=yes --key olga.key "
-        "ora\n"))
+    EXAMPLES("  skein rule add --type anti-affinity --vms db1,db2 db-apart\n"
+             "  skein rule add --type spread --select role=web --minimum 2 web-spread\n"
+             "  skein rule add --type at-most --select os=windows --maximum 2 licences\n"
+             "  skein rule add --type anti-affinity --each tag:service replicas\n"
+             "  skein rule add --type separate --select env=prod --apart-from env=test envs\n"
+             "  skein rule add --type not-on --without gpu --select-hosts gpu=yes gpus\n"
+             "  skein rule add --type run-on --vms lic1 --hosts hv1,hv2 licensed\n"
+             "  skein rule add --type run-on --select db=ora --select-hosts ora=yes ora\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = NULL;
@@ -454,13 +451,12 @@ static CLI_COMMAND(
 
 /* ---- remove ---- */
 
-static CLI_COMMAND(
-    cmd_rule_remove, struct sign_args, sign,
-    (.name = "rule remove", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
-    "Remove a placement rule. Requires the operator or admin role.\n\n",
-    SIGNED_BY(sign),
-    EXAMPLES("  skein rule remove --key olga.key --reason \"one database now\" db-apart\n"))
+static CLI_COMMAND(cmd_rule_remove, struct sign_args, sign,
+                   (.name = "rule remove", .formats = CLI_JSON, .min = 1, .max = 1),
+                   "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
+                   "Remove a placement rule. Requires the operator or admin role.\n\n",
+                   SIGNED_BY(sign),
+                   EXAMPLES("  skein rule remove --reason \"one database now\" db-apart\n"))
 {
     return sign_by_name(cli, &sign, "/v1/rules", "rule-remove", "rule", "Removed");
 }

@@ -203,7 +203,7 @@ CLI_COMMAND(
     WAIT_OPTION(args.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein plan rollback --dry-run 3f2a9c1b7d10\n"
-             "  skein plan rollback --key olga.key --wait 3f2a9c1b7d10\n"))
+             "  skein plan rollback --wait 3f2a9c1b7d10\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int rc;

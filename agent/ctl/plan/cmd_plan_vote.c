@@ -136,7 +136,7 @@ CLI_COMMAND(
     SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     APPROVAL_OPTIONS(a),
-    EXAMPLES("  skein plan reject --key anna.key --reason \"backup is running\" 3f2a9c1b7d10\n"))
+    EXAMPLES("  skein plan reject --reason \"backup is running\" 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[1], &a, err);
 }
@@ -151,7 +151,7 @@ CLI_COMMAND(
     "cordon or skein restore.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan cancel --key olga.key --wait 3f2a9c1b7d10\n"))
+    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan cancel --wait 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[2], &a, err);
 }
@@ -164,8 +164,7 @@ CLI_COMMAND(
     "migrations finish. Requires the operator, approver or admin role.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a),
-    EXAMPLES("  skein plan pause --key olga.key --reason \"backup window\" 3f2a9c1b7d10\n"))
+    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan pause --reason \"backup window\" 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[3], &a, err);
 }
@@ -178,7 +177,7 @@ CLI_COMMAND(
     "the operator, approver or admin role.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan resume --key olga.key --wait 3f2a9c1b7d10\n"))
+    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan resume --wait 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[4], &a, err);
 }

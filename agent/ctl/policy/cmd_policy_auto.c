@@ -278,10 +278,9 @@ CLI_COMMAND(
            "first activate the shipped version, with the stored parameters"),
     OPTION("--reset-limits", args.reset, "do not copy the limits of the current standing order"),
     ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
-    EXAMPLES(
-        "  skein policy auto --key admin.key thermal_relief\n"
-        "  skein policy auto --key admin.key --param limit=70 --moves-per-hour 20 thermal_relief\n"
-        "  skein policy auto --key admin.key --upgrade thermal_relief\n"))
+    EXAMPLES("  skein policy auto thermal_relief\n"
+             "  skein policy auto --param limit=70 --moves-per-hour 20 thermal_relief\n"
+             "  skein policy auto --upgrade thermal_relief\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = args.typed;
     args.params = &params;
@@ -364,7 +363,7 @@ CLI_COMMAND(
     "role to activate a new policy, file or parameter.\n\n",
     OPTION("--param NAME=VALUE", args.typed.texts, "first change this parameter (repeatable)"),
     SIGNED_BY(args.sign),
-    EXAMPLES("  skein policy manual --key admin.key --reason \"change freeze\" thermal_relief\n"))
+    EXAMPLES("  skein policy manual --reason \"change freeze\" thermal_relief\n"))
 {
     _cleanup_json_ json_t *removed = json_array();
     _cleanup_(policy_params_done) struct policy_params params = args.typed;

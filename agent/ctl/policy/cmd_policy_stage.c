@@ -394,8 +394,8 @@ CLI_COMMAND(
     OPTION("--param NAME=VALUE", a.typed.texts,
            "Store this parameter with the version; may be repeated"),
     SIGNING_OPTIONS(a.sign),
-    EXAMPLES("  skein policy shadow --key olga.key my_policy.lua\n"
-             "  skein policy shadow --key olga.key --param threshold=15 my_policy.lua\n"
+    EXAMPLES("  skein policy shadow my_policy.lua\n"
+             "  skein policy shadow --param threshold=15 my_policy.lua\n"
              "  skein policy list\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = a.typed;
@@ -492,9 +492,9 @@ CLI_COMMAND(
     OPTION("--param NAME=VALUE", a.typed.texts,
            "Store this parameter with the version; may be repeated"),
     SIGNING_OPTIONS(a.sign),
-    EXAMPLES("  skein policy promote --key admin.key my_policy\n"
-             "  skein policy promote --key admin.key --param threshold=15 my_policy\n"
-             "  skein policy promote --key admin.key --reason CHG-4711 ./my_policy.lua\n"))
+    EXAMPLES("  skein policy promote my_policy\n"
+             "  skein policy promote --param threshold=15 my_policy\n"
+             "  skein policy promote --reason CHG-4711 ./my_policy.lua\n"))
 {
     _cleanup_(policy_params_done) struct policy_params params = a.typed;
     _cleanup_(policy_version_done) struct policy_version v = {0};
@@ -558,8 +558,8 @@ CLI_COMMAND(
     "policy is retired: it stays in the list, and proposes no plans.\n"
     "Requires the operator, approver or admin role.\n\n",
     OPTION("--shadow", a.shadow, "Remove the shadow version instead"), SIGNED_BY(a.sign),
-    EXAMPLES("  skein policy revert --key olga.key --reason \"moves too much\" my_policy\n"
-             "  skein policy revert --key olga.key --shadow my_policy\n"))
+    EXAMPLES("  skein policy revert --reason \"moves too much\" my_policy\n"
+             "  skein policy revert --shadow my_policy\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     json_t *command = NULL;
