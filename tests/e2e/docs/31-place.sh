@@ -70,7 +70,7 @@ at_time() { terminal "skein place --snapshot fleet.json --like web1 --policy nig
 check "a policy sees the snapshot's time" prints hv3 at_time ""
 check "or the time of --at" prints hv2 at_time "--at 2026-11-23T02:00:00Z"
 check "a start that would break the rule is refused" exits 1 terminal 'skein start db2 --host hv1'
-check "a shut-off VM starts" step "skein start db2"
+check "a shut-off VM starts" step "skein vm start db2"
 check "on another host than db1" runs_away_from db2 hv1
 check "a running VM is not started again" wait_until 10 prints "is not shut off" terminal 'skein start db2 --host hv1 2>&1 || :'
 sed 's|<name>.*</name>|<name>twice</name>|' "$SIM_FOLDER/imported.xml" >"$SIM_FOLDER/twice.xml"
@@ -80,7 +80,7 @@ check "a second start of that VM is refused" prints "already starts VM twice" te
 check "the plan holds the reservation" prints "holds this reservation" terminal 'skein place --release twice 2>&1 || :'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until it is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
-check "a new VM is defined and started" step "skein start --xml"
+check "a new VM is defined and started" step "skein vm start --xml"
 check "and runs" runs web2
 check "a migration waits for approval" terminal 'skein migrate web1 -o json | jq -er .plan >pending'
 check "and its plan holds the destination" wait_until 10 prints "with plan" terminal 'skein place --list | grep web1'

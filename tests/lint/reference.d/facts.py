@@ -11,11 +11,13 @@ ROLES = {"BY_OPERATOR": ["yes", "", "yes"], "BY_APPROVER": ["", "yes", "yes"], "
 # The commands that sign each type of command_types.h, if that is not "skein" followed by the type's words.
 COMMANDS = {
     "approve": ["plan approve"], "reject": ["plan reject"], "cancel": ["plan cancel"], "pause": ["plan pause"],
-    "resume": ["plan resume"], "rollback": ["plan rollback"], "migrate": ["migrate", "start"],
+    "resume": ["plan resume"], "rollback": ["plan rollback"], "migrate": ["migrate", "vm start"],
     "order": ["order add", "policy auto"], "order-remove": ["order remove", "policy manual", "drain --site --pause"],
-    "site-drain": ["drain --site"], "release": ["hold --release"], "include": ["except --end"],
+    "site-drain": ["drain --site"], "release": [], "release-all": ["vm release"], "include": ["vm except --end"],
+    "hold": ["vm hold"], "except": ["vm except"], "policy-switch": ["policy off"], "drill": ["host drill"],
+    "cordon": ["host cordon"], "uncordon": ["host uncordon"], "maintenance": ["host maintenance"],
     "roll": ["roll start"], "ha-drill": ["fence drill"], "ha-acknowledge": ["ha acknowledge", "ha forget"],
-    "config-set": ["tag"], "leftover-release": ["leftovers --release"],
+    "config-set": ["vm tag", "host tag"], "leftover-release": ["leftovers --release"],
 }
 
 
@@ -102,8 +104,8 @@ def roles(header: str) -> list[str]:
             table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows)),
             "The following commands always need the admin role:",
             "- `skein config set` and `skein config unset`\n"
-            "- `skein start --xml`\n"
-            "- `skein tag` for a key that an approval rule uses\n"
+            "- `skein vm start --xml`\n"
+            "- `skein vm tag` and `skein host tag` for a key that an approval rule uses\n"
             "- `skein unfreeze` for another user's freeze\n"
             "- Changes of the roster with `skein user` and `skein roster`"]
 

@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# The daily commands on simulated hosts: policy states keep their parameters, a pause stops only the policies, a violated
+# rule is shown and can be suspended, every hold is listed and released, drained VMs return, and skein why explains each state.
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/sim.sh"
+
+jq -n '{schema: "skein.snapshot/1", cluster: "week", taken_at: "2026-11-22T12:00:00Z", seed: 1,
+    hosts: [range(1; 4) | {name: "hv\(.)", state: "up", arch: "x86_64",
+        cpu: {cores: 16, used_cores: 1, overcommit: 4, model: "EPYC-Milan"},
+        temperature: {inlet_celsius: 24, cpu_celsius: 45, cpu_max_celsius: 90},
+        memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
+        storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
+    vms: [["db1", "hv1"], ["db2", "hv1"], ["db3", "hv2"], ["web1", "hv2"]] | to_entries | map({name: .value[0], host: .value[1],
+        uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running", persistent: true, vcpus: 1, memory_mib: 512,
+        cpu_used_cores: 0.2, memory_used_mib: 300, dirty_mib_s: 2, wset_mib: 50, storage: ["ceph"], networks: ["br0"],
+        machine: "pc-q35-7.2"} + if .key == 2 then {hold_until: "2099-01-01T00:00:00Z"} else {} end)}' >"$SIM_FOLDER/fleet.json"
+chmod 644 "$SIM_FOLDER/fleet.json"
+check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --policies enforce_rules --evaluate 1 --speed 10
+check "and knows its VMs" wait_until 30 guests_known 4
+
+# shellcheck disable=SC2046
+admin() { skein "$@" $(as admin) 2>&1; }
+# shellcheck disable=SC2046
+approve() { wait_until 20 plan_waits "$1" && skein plan approve --yes --wait=60 "$(cat "$WORK/plan")" $(as approver); }
+policy_is() { skein policy show "$1" -o json | jq -e "$2"; }
+finding() { skein status -o json | jq -e --arg c "$1" '.health | any(.code == $c)'; }
+healthy() { skein status | has "health OK"; }
+why() { # TEXT COMMAND SUBJECT...
+    skein why "${@:3}" | tee "$WORK/why"
+    has "$1" <"$WORK/why" && tail -n 1 "$WORK/why" | has "^try: $2" && (($(wc -l <"$WORK/why") <= 10))
+}
+held() { skein vm holds -o json | jq -e --arg vm "$1" --arg s "$2" '.all | any(.vm == $vm and .source == $s)'; }
+
+# ---- policy states
+check "a policy is automatic" admin policy auto --param limit=70 --moves-per-hour 7 thermal_relief
+check "it is switched off" admin policy off thermal_relief
+check "and is not evaluated" wait_until 10 policy_is thermal_relief '.mode == "off" and .run == null and .shadow_run == null'
+check "without a warning" wait_until 10 healthy
+check "why names the switch" why "is off, set by admin" "skein policy manual thermal_relief" thermal_relief
+check "in shadow mode" admin policy shadow thermal_relief
+check "it is evaluated" wait_until 10 policy_is thermal_relief '.mode == "shadow" and .run == null and .shadow_run.rounds > 0'
+check "automatic again" admin policy auto thermal_relief
+check "with its parameter and limit" policy_is thermal_relief '.mode == "auto" and .values.limit == 70 and .automation.moves_per_hour == 7'
+check "a retired policy" admin policy revert thermal_relief
+check "also returns with its parameter" admin policy auto thermal_relief
+check "which is still set" policy_is thermal_relief '.mode == "auto" and .values.limit == 70'
+check "a power policy warns that no host can sleep" prints "no host can enter standby" admin policy auto night_consolidation
+check "why a host is awake" why "it is a voter" "skein host show hv1" hv1
+check "that policy is switched off" admin policy off night_consolidation
+
+# ---- rules, and the pause
+check "VMs are tagged" admin vm tag db1 db2 db3 role=db
+check "a new rule is violated" prints "db1 runs on hv1, db2 runs on hv1" admin rule add --type anti-affinity --select role=db apart
+check "which is a finding" finding SKEIN_RULE_VIOLATED
+check "the plan names the rule" wait_until 20 prints "repairs apart" skein plan list
+check "why offers the plan" why "violated" "skein plan approve" apart
+check "the policies are paused" admin policy pause
+check "so the plan is withdrawn" wait_until 10 fails plan_waits safety
+check "why names the pause" why "paused the policies" "skein policy resume" db1
+check "a user can still migrate" admin migrate web1 hv1
+check "after an approval" approve user
+check "the policies are resumed" admin policy resume
+check "and repair the rule" approve safety
+check "which holds" wait_until 10 prints " holds" skein rule list
+check "but needs every host" finding SKEIN_RULE_BLOCKS_DRAINS
+
+# ---- holds
+check "the hold after a migration is listed" held web1 migration
+check "the hold in the metadata is listed" held db3 metadata
+check "why names both the migration and the hold" why "It moved from hv2" "skein vm release web1" web1
+check "a hold in the metadata is released" admin vm release db3
+check "and is gone" fails held db3 metadata
+
+# ---- a drain against the rule, and the return of a VM that a user had migrated
+check "a refusal has the command" why "rule apart" "skein rule set apart --off --for 2h" db3
+check "the rule is relaxed for a while" prints "should until" admin rule set apart --should --for 2h
+check "a host is drained" admin drain hv1
+check "with the held VM" approve drain
+check "the host is restored" admin restore hv1
+check "the VMs return" approve restore
+check "including the held VM" guest_on web1 hv1
+check "whose hold and cooldown are released" wait_until 10 prints "migration, cooldown" admin vm release web1
+check "so it has none" prints "no hold or cooldown" eval 'admin vm release web1 || :'
+check "the rule is a must rule again" prints "now must" admin rule set apart --on
+
+# ---- a new VM with its tags
+cat >"$SIM_FOLDER/db4.xml" <<'END'
+<domain type="kvm"><name>db4</name><memory unit="MiB">512</memory><vcpu>1</vcpu><os><type arch="x86_64">hvm</type></os></domain>
+END
+chmod 644 "$SIM_FOLDER/db4.xml"
+check "the rule keeps a fourth database out" wait_until 10 prints "rule apart" eval 'admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=db || :'
+check "with another tag, the VM starts" admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=cache
+check "after an approval" approve user
+check "and has its tag" wait_until 10 prints "role=cache" skein vm show db4
+
+skein history --limit 200 >"$WORK/history"
+for event in policy-switch policy-pause rule-add rule-set release-all tag order; do
+    check "the history has $event" grep " $event " "$WORK/history"
+done
