@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "agent/io/base/clock.h"
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 
 #define QUERY_THREADS 4

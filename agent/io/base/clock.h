@@ -1,2 +1,0 @@
-/* clock.h - the clocks are in proto/base/clock.h. */
-#include "proto/base/clock.h"
