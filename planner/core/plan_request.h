@@ -42,6 +42,9 @@ enum plan_kind {
 #define X(name, text, members, required) PLAN_KIND_##name,
     PLAN_KINDS(X)
 #undef X
+    /* The plan for a goal of the planner, without a policy. Only offline commands make this
+     * request, so it has no JSON form. */
+    PLAN_KIND_GOAL,
 };
 
 /* Each field is the JSON member of the same name, and is NULL, 0 or false if that is absent.
@@ -79,6 +82,8 @@ struct plan_request {
     /* The options of migrations. */
     const json_t *parameters; /* model/migration.h; includes the deadline */
     bool copy_storage;        /* local disks may be copied, whatever the parameters say */
+
+    const struct plan_goal *goal; /* of the kind GOAL, whose sources are `hosts`; see planning.h */
 
     const char *class, *reason; /* for the plan's body */
 };

@@ -14,11 +14,9 @@ restarts='agent/core/fleet/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
-# Not converted yet: skein plan make without --policy builds its own problem from a snapshot file.
-unconverted='agent/ctl/plan/cmd_plan_make.c'
 
 callers=$(grep -rlE '\b(planner_run|place_run|site_waves_next)\(' --include='*.c' agent planner | sort)
-allowed="$function $searches $restarts $placement $unconverted"
+allowed="$function $searches $restarts $placement"
 bad=0
 for file in $callers; do
     listed=0
@@ -30,5 +28,4 @@ done
 for prefix in $allowed; do
     grep -q "^$prefix" <<<"$callers" || { echo "$prefix: calls no search any more; remove it from $0"; bad=1; }
 done
-[ $bad = 0 ] && echo "searches: not converted yet: $unconverted"
 exit $bad

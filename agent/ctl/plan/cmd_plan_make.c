@@ -7,9 +7,11 @@
 #include "agent/ctl/plan/whatif.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
+#include "planner/worker/plan/planning.h"
 #include "planner/worker/worker.h"
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 /* ---- for people */
@@ -110,12 +112,6 @@ static int make_by_policy(const struct plan_args *a, const char *snapshot, size_
 
 /* ---- by the core alone */
 
-struct own {
-    struct planner_problem p;
-    int *sources;
-    char why[FIT_TEXT_MAX];
-};
-
 static int choose_mode(const struct plan_args *a, enum planner_mode *ret)
 {
     static const enum planner_mode modes[] = {PLANNER_BALANCE, PLANNER_CONSOLIDATE,
@@ -150,9 +146,9 @@ static int no_host(const struct model *m, const char *name, struct err *err)
     return err_set(err, ERR_NOT_FOUND, "the snapshot has no host \"%.64s\"", name);
 }
 
-/* Hosts by name, and by failure domain; each once. */
+/* Appends the hosts of the given names and failure domains to ret, each once. */
 static int find_sources(const struct model *m, const struct plan_names *names,
-                        const struct plan_names *domains, struct own *ret, struct err *err)
+                        const struct plan_names *domains, json_t *ret, struct err *err)
 {
     _cleanup_(freep) bool *is_source = xcalloc((size_t)m->n_hosts + 1, sizeof *is_source);
     for (int i = 0; i < names->n; i++) {
@@ -170,100 +166,60 @@ static int find_sources(const struct model *m, const struct plan_names *names,
             return err_set(err, ERR_NOT_FOUND, "no host is in failure domain \"%.64s\"",
                            domains->items[i]);
     }
-    ret->sources = xcalloc((size_t)m->n_hosts + 1, sizeof *ret->sources);
     for (int h = 0; h < m->n_hosts; h++)
         if (is_source[h])
-            ret->sources[ret->p.n_sources++] = h;
-    ret->p.sources = ret->sources;
+            json_array_append_new(ret, json_string(m->hosts[h].name));
     return 0;
 }
 
-/* What ran on a lost host is said to have crashed; for the planner it is what is to run again. */
-static void revive(struct model *m, const struct own *own)
+/* The plan's reason, such as "draining: hv1 hv2". */
+static void write_reason(const struct plan_args *a, const char *lead, char ret[FIT_TEXT_MAX])
 {
-    for (int i = 0; own->p.mode == PLANNER_RESTART && i < own->p.n_sources; i++) {
-        struct model_host *h = &m->hosts[own->sources[i]];
-        h->state = HOST_MAINTENANCE; /* VMs may leave it; none comes */
-        for (int k = 0; k < h->n_vms; k++)
-            if (m->vms[h->vms[k]].state == VM_CRASHED)
-                m->vms[h->vms[k]].state = VM_RUNNING;
+    const struct plan_names *names = a->fail.n > 0 ? &a->fail : &a->drain;
+    size_t at = (size_t)snprintf(ret, FIT_TEXT_MAX, "%s", lead);
+    for (int i = 0; i < names->n && at < FIT_TEXT_MAX; i++)
+        at += (size_t)snprintf(ret + at, FIT_TEXT_MAX - at, " %s", names->items[i]);
+    for (int i = 0; i < a->domains.n && at < FIT_TEXT_MAX; i++)
+        at += (size_t)snprintf(ret + at, FIT_TEXT_MAX - at, " all of %s", a->domains.items[i]);
+}
+
+static int make_for_goal(const struct plan_args *a, enum planner_mode mode, const char *snapshot,
+                         size_t len, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_json_ json_t *sources = json_array(), *warnings = json_array(), *answer = NULL;
+    char reason[FIT_TEXT_MAX];
+    const char *lead = planner_mode_name(mode);
+    const struct worker_request task = {
+        .has_at = a->has_at, .at = a->at, .has_seed = a->has_seed, .seed = a->seed};
+    const struct plan_goal goal = {.mode = mode,
+                                   .power = a->standby,
+                                   .max_moves = a->max_moves,
+                                   .deadline = (msec)a->deadline_s * 1000,
+                                   .n_plus = a->n_plus};
+    struct plan_request request = {.kind = PLAN_KIND_GOAL,
+                                   .hosts = sources,
+                                   .copy_storage = a->copy_storage,
+                                   .goal = &goal,
+                                   .class = "optimise",
+                                   .reason = reason};
+    int rc = model_parse(snapshot, len, &m, err);
+    if (rc == 0 && mode == PLANNER_DRAIN) {
+        request.class = "drain";
+        lead = "draining:";
+        rc = find_sources(m, &a->drain, &a->domains, sources, err);
+    } else if (rc == 0 && mode == PLANNER_RESTART) {
+        request.class = "safety";
+        lead = "failed hosts:";
+        rc = find_sources(m, &a->fail, &(struct plan_names){0}, sources, err);
     }
-}
-
-static void say_why(const struct plan_args *a, struct own *own)
-{
-    static const struct plan_names none;
-    const struct plan_names *names = a->fail.n > 0 ? &a->fail : a->drain.n > 0 ? &a->drain : &none;
-    size_t at = (size_t)snprintf(own->why, sizeof own->why, "%s",
-                                 own->p.mode == PLANNER_RESTART ? "failed hosts:"
-                                 : own->p.mode == PLANNER_DRAIN ? "draining:"
-                                                                : planner_mode_name(own->p.mode));
-    for (int i = 0; i < names->n && at < sizeof own->why; i++)
-        at += (size_t)snprintf(own->why + at, sizeof own->why - at, " %s", names->items[i]);
-    for (int i = 0; i < a->domains.n && at < sizeof own->why; i++)
-        at += (size_t)snprintf(own->why + at, sizeof own->why - at, " all of %s",
-                               a->domains.items[i]);
-}
-
-static const char *class_of(enum planner_mode mode)
-{
-    return mode == PLANNER_DRAIN ? "drain" : mode == PLANNER_RESTART ? "safety" : "optimise";
-}
-
-static int run_own(const struct plan_args *a, const struct model *m, struct own *own,
-                   struct err *err)
-{
-    struct planner_result *r = NULL;
-    _cleanup_json_ json_t *body = NULL, *doc = NULL;
-    int rc = planner_run(&own->p, &r, err);
-    if (rc < 0)
-        return rc;
-    struct plan_origin origin = {
-        .class = class_of(own->p.mode), .reason = own->why, .seed = own->p.seed};
-    rc = plan_body_new(m, r, &origin, &body, err);
-    planner_result_free(r);
-    if (rc == 0)
-        rc = plan_doc_new(body, &doc, err);
-    if (rc < 0)
-        return rc;
-    _cleanup_json_ json_t *warnings = json_array();
+    write_reason(a, lead, reason);
+    if (rc < 0 || planning_run(&(struct planning){&request, &task, m, NULL}, &answer, err) < 0)
+        return -(int)err->code;
     for (int i = 0; i < m->n_warnings; i++)
         json_array_append_new(warnings, json_string(m->warnings[i]));
-    add_field(doc, "warnings", warnings);
-    return show(doc, a->json, err);
-}
-
-static int make_own(const struct plan_args *a, enum planner_mode mode, const char *snapshot,
-                    size_t len, struct err *err)
-{
-    static const struct plan_names none;
-    _cleanup_(model_freep) struct model *m = NULL;
-    int rc = model_parse(snapshot, len, &m, err);
-    if (rc < 0)
-        return rc;
-    struct own own = {.p = {.model = m,
-                            .mode = mode,
-                            .now = a->has_at ? a->at : m->taken_at,
-                            .override_holds = mode == PLANNER_DRAIN || mode == PLANNER_RESTART,
-                            .copy_storage = a->copy_storage && mode != PLANNER_RESTART,
-                            .power = a->standby,
-                            .alternatives = true,
-                            .max_moves = a->max_moves,
-                            .busiest_first = mode == PLANNER_BALANCE && a->max_moves > 0,
-                            .deadline_ms = (msec)a->deadline_s * 1000,
-                            .n_plus = a->n_plus,
-                            .seed = a->has_seed ? a->seed : m->seed}};
-    bool drains = mode == PLANNER_DRAIN, restarts = mode == PLANNER_RESTART;
-    if (drains || restarts)
-        rc =
-            find_sources(m, drains ? &a->drain : &a->fail, drains ? &a->domains : &none, &own, err);
-    if (rc == 0) {
-        revive(m, &own);
-        say_why(a, &own);
-        rc = run_own(a, m, &own, err);
-    }
-    free(own.sources);
-    return rc;
+    const struct worker_result result = {.body = json_at(answer, "body"), .warnings = warnings};
+    return show_result(&result, a->json, err);
 }
 
 /* ---- the command */
@@ -359,6 +315,6 @@ CLI_COMMAND(
     rc = whatif_snapshot(&a, &snapshot, &len, err);
     if (rc == 0)
         rc = a.policy != NULL ? make_by_policy(&a, snapshot, len, err)
-                              : make_own(&a, mode, snapshot, len, err);
+                              : make_for_goal(&a, mode, snapshot, len, err);
     return rc < 0 ? cli_failed(err) : 0;
 }

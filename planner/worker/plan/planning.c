@@ -6,10 +6,10 @@
 int planning_run(const struct planning *p, json_t **ret, struct err *err)
 {
     static planning_kind *const kinds[] = {
-        [PLAN_KIND_POLICY] = planning_policy,   [PLAN_KIND_DRAIN] = planning_drain,
-        [PLAN_KIND_MOVES] = planning_moves,     [PLAN_KIND_DRILL] = planning_drill,
-        [PLAN_KIND_WAVE] = planning_wave,       [PLAN_KIND_ROLL] = planning_roll,
-        [PLAN_KIND_RESTART] = planning_restart,
+        [PLAN_KIND_POLICY] = planning_policy, [PLAN_KIND_DRAIN] = planning_drain,
+        [PLAN_KIND_MOVES] = planning_moves,   [PLAN_KIND_DRILL] = planning_drill,
+        [PLAN_KIND_WAVE] = planning_wave,     [PLAN_KIND_ROLL] = planning_roll,
+        [PLAN_KIND_GOAL] = planning_goal,     [PLAN_KIND_RESTART] = planning_restart,
     };
     return kinds[p->request->kind](p, ret, err);
 }

@@ -2,9 +2,18 @@
 #ifndef SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
 #define SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
 
+#include "planner/core/constraints/problem.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 #include "planner/worker/evaluate/task.h"
+
+struct plan_goal {
+    enum planner_mode mode;
+    bool power;     /* hosts may wake and enter standby */
+    int max_moves;  /* 0: no limit */
+    msec deadline;  /* 0: none */
+    int64_t n_plus; /* QUANTITY_UNKNOWN: as in the snapshot */
+};
 
 struct planning {
     const struct plan_request *request;

@@ -11,6 +11,7 @@
 typedef int planning_kind(const struct planning *p, json_t **ret, struct err *err);
 
 planning_kind planning_policy;
+planning_kind planning_goal; /* always makes a plan, which can be empty */
 /* Without a plan, the outcome can also have "refused": [{"code", "message", "relax"}]. */
 planning_kind planning_moves;
 planning_kind planning_drill;
