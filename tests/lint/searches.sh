@@ -8,14 +8,14 @@ cd "$(dirname "$0")/../.."
 function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
     planner/worker/evaluate/wake.c'
 # The searches themselves.
-searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c'
+searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c'
 # Exception 1: a restart after a host failure must not depend on the worker.
 restarts='agent/core/fleet/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
 
-callers=$(grep -rlE '\b(planner_run|place_run|site_waves_next)\(' --include='*.c' agent planner | sort)
+callers=$(grep -rlE '\b(planner_run|place_run|recovery_run|site_waves_next)\(' --include='*.c' agent planner | sort)
 allowed="$function $searches $restarts $placement"
 bad=0
 for file in $callers; do
