@@ -395,6 +395,11 @@ json_t *node_hosts(const struct node *node, struct moment now)
     return view_hosts(node->view, node->conf->host, now);
 }
 
+bool node_voters_are_current(const struct node *node)
+{
+    return view_voters_speak(node->view, node->conf, VIEW_SPEAKS);
+}
+
 void node_hosts_take(struct node *node, const json_t *hosts)
 {
     view_recall(node->view, hosts);

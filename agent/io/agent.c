@@ -80,6 +80,16 @@ struct moment agent_now(void)
     return (struct moment){.mono = clock_since_power(), .wall = clock_wall()};
 }
 
+/* A voter that does not return after a power cut must not switch features off, so the voters'
+ * versions are stored as soon as they are known. */
+static void keep_voters_versions(struct agent *a)
+{
+    bool are_current = node_voters_are_current(a->node);
+    if (are_current && !a->voters_were_current)
+        agent_keep_hosts(a);
+    a->voters_were_current = are_current;
+}
+
 static void tick(uv_timer_t *timer);
 
 /* What is due within TICK_MS is done in one go; in a tick for which nothing is due nobody wakes. */
@@ -116,8 +126,10 @@ static void tick(uv_timer_t *timer)
     a->tick_at = 0;
     agent_use_changed_files(a);
     agent_step(a, &(struct event){.kind = EVENT_TICK});
-    if (!a->stopping)
-        agent_audit_tick(a->audit, agent_now());
+    if (a->stopping)
+        return;
+    agent_audit_tick(a->audit, agent_now());
+    keep_voters_versions(a);
 }
 
 /* Memory is given back; what was learned of the fleet's week is kept. */
