@@ -10,7 +10,8 @@ usage: tests/bench/ha.sh [--rounds N] [--only skein|pacemaker]
 Runs as root on three lab hosts (deploy/lab) with real libvirt and QEMU, fence_ipmilan, and a simulated BMC for each host.
 Skein runs first, and then Pacemaker with VirtualDomain on the same hosts. Both use their default timeouts, the fence action
 "off" and power_wait=0. Each of N rounds (default: 1) measures four cases: the host loses power or hangs, and it is or is not
-the leader (Pacemaker's DC). A time ends with the guest's first write after its restart.
+the leader (Pacemaker's DC). In a fifth case, the VM's QEMU is killed; Pacemaker then monitors the VM every 10 s, as
+VirtualDomain advises. A time ends with the guest's first write after its restart.
 
 Prints one JSON document with the medians in seconds, and Pacemaker's time divided by Skein's.
 Standard error shows the agents' log for each of Skein's restarts.
@@ -75,7 +76,7 @@ skein_stages() {
 
 # skein_recover GUEST HOST
 skein_recover() {
-    lab start "$2" power
+    [ "$failure" = killed ] || lab start "$2" power
     wait_until 20 settled hv1
     lab guest remove "$1"
 }
@@ -157,20 +158,24 @@ pairs() {
 pacemaker_leader() { lab exec hv1 crmadmin -D | awk '{ print $NF }' | grep '^hv'; }
 
 pacemaker_place() {
+    local monitor=""
+    [ "$failure" != killed ] || monitor="<operations><op id='$1-monitor' name='monitor' interval='10s' timeout='30s'/></operations>"
     lab guest add "$1" --host "$2" --memory 64 --witness --disk network
     virsh_on "$2" dumpxml --inactive "$1" >"$(lab_state)/shared/$1.xml"
     lab exec hv1 cibadmin -M -o configuration -X "<configuration><resources>
         <primitive id='$1' class='ocf' provider='heartbeat' type='VirtualDomain'><instance_attributes id='$1-options'>
         $(pairs "$1" "config=/srv/shared/$1.xml" hypervisor=qemu:///system force_stop=1)</instance_attributes>
-        <meta_attributes id='$1-meta'>$(pairs "$1" resource-stickiness=100)</meta_attributes></primitive>
+        <meta_attributes id='$1-meta'>$(pairs "$1" resource-stickiness=100)</meta_attributes>$monitor</primitive>
         </resources></configuration>"
     wait_until 30 eval "lab exec hv1 crm_resource -W -r $1 | has 'running on: $2'"
     wait_until 30 pacemaker_is_idle
 }
 
 pacemaker_recover() {
-    lab start "$2" power
-    pacemaker_start "$2"
+    if [ "$failure" != killed ]; then
+        lab start "$2" power
+        pacemaker_start "$2"
+    fi
     wait_until 60 pacemaker_is_idle
     lab exec hv1 crm_resource -r "$1" --meta -p target-role -v Stopped --wait
     lab exec hv1 cibadmin -D -X "<primitive id='$1'/>"
@@ -182,9 +187,9 @@ pacemaker_end() { :; }
 
 # ---- one failure ----
 
-# measure SYSTEM off|hung follower|leader
+# measure SYSTEM off|hung|killed follower|leader
 measure() {
-    local system=$1 guest=g$((++guests)) victim disk began end
+    local system=$1 failure=$2 guest=g$((++guests)) victim disk began end
     victim=$("${system}_leader")
     [ "$3" = leader ] || victim=$(other_than "$victim")
     "${system}_place" "$guest" "$victim"
@@ -192,7 +197,11 @@ measure() {
     sleep "6.$((RANDOM % 10))" # the hosts are idle, and the failure comes at any point between two heartbeats
     disk=$(lab_state)/nbd/$guest.raw
     began=$EPOCHREALTIME end=$((SECONDS + 180))
-    if [ "$2" = off ]; then lab kill "$victim" power --silent; else lab hang "$victim"; fi
+    case $failure in
+    off) lab kill "$victim" power --silent ;;
+    hung) lab hang "$victim" ;;
+    killed) lab exec "$victim" sh -c "kill -KILL \$(cat /run/libvirt/qemu/$guest.pid)" ;;
+    esac
     until [ "$(head -c 4096 "$disk" | wc -l)" -gt 1 ]; do
         ((SECONDS < end)) || { echo "ha: $system did not restart the VM" && return 1; }
         sleep 0.05
@@ -211,6 +220,7 @@ for system in $systems; do
             measure "$system" off $role
             measure "$system" hung $role
         done
+        measure "$system" killed follower
     done
     "${system}_end"
 done

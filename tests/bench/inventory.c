@@ -22,7 +22,8 @@ static void enable(struct ha *ha)
     struct err err;
     _cleanup_(ha_command_done) struct ha_command c = {
         .verb = HA_ENABLE, .json = json_pack("{s:b}", "until_revoked", true)};
-    REQUIRE(ha_apply_command(ha, &c, &(ProtobufCBinaryData){0}, (struct ha_time){1, 1}, &err) == 0);
+    REQUIRE(ha_apply_command(ha, &c, &(ProtobufCBinaryData){0},
+                             (struct ha_time){.index = 1, .at = 1}, &err) == 0);
 }
 
 static void add_vm(struct ha *ha, char *host, unsigned number)
@@ -47,7 +48,7 @@ static void add_vm(struct ha *ha, char *host, unsigned number)
     m.vms = reports;
     m.n_vms = 1;
     m.sequence = ha_host(ha, host) != NULL ? ha_host(ha, host)->sequence + 1 : 1;
-    if (ha_apply_statement(ha, host, &m, (struct ha_time){number + 2, 1}, &err) < 0)
+    if (ha_apply_statement(ha, host, &m, (struct ha_time){.index = number + 2, .at = 1}, &err) < 0)
         REQUIRE(err.code == ERR_LIMIT);
 }
 

@@ -47,34 +47,17 @@ const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *
                : HA_OBSTACLE_PENDING;
 }
 
-/* A holder that is not lost has claimed the VM in order to start it. */
-static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
-                        const struct err *why)
-{
-    return why->code == ERR_UNAVAILABLE &&
-           !ha_is_lost(ha_host(state_ha(c->state), vm->holders[0]->host));
-}
-
-bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why)
-{
-    if (!vm->protect || (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED)))
-        return false;
-    if (vm->state == HA_RECORD(CRASHED))
-        return err_set(ret_why, ERR_DENIED, "VM %s has crashed; to start it, run: %s", vm->name,
-                       SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid))) < 0;
-    if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0)
-        return !is_starting(c, vm, ret_why);
-    const char *why = c->duty != NULL ? leader_restart_waits(c->duty, vm->uuid) : NULL;
-    return why != NULL && err_set(ret_why, ERR_CAPACITY, "VM %s waits: %s", vm->name, why) < 0;
-}
-
 static const char *availability_of(const struct api_context *c, const Skein__VmRecord *vm)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         return "down";
     if (vm->state == HA_RECORD(STOPPED))
         return "stopped";
-    return remembered_host(view_find(c->view, vm->host), c->step->conf) ? "unknown" : "running";
+    if (remembered_host(view_find(c->view, vm->host), c->step->conf))
+        return "unknown";
+    if (ha_fault(vm) == HA_FAULT(PANIC))
+        return "panicked";
+    return ha_fault(vm) == HA_FAULT(IO_ERROR) ? "io-error" : "running";
 }
 
 void api_mark_vms(const struct api_context *c, json_t *vms)

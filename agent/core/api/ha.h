@@ -14,7 +14,9 @@ int api_check_ha(const struct api_context *c, const struct ha_command *command, 
 /* Why the VM is not protected (ha/protection.h); NULL if it is. */
 const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm);
 
-/* True if the protected VM is down and is not being restarted. */
+/* ---- api/ha_waits.c ---- */
+
+/* True if the protected VM is down, and something is in the way of its restart. */
 bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why);
 
 /* ---- api/ha_protection.c ---- */

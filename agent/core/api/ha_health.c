@@ -70,6 +70,8 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
     _cleanup_(names_done) struct names names = {0};
     Skein__VmRecord *const *vms;
     const struct view_host *seen = view_find(c->view, h->host);
+    if (!remembered_host(seen, c->step->conf)) /* its next statement closes the loss */
+        return 0;
     for (size_t i = 0, n = ha_vms_of(state_ha(c->state), h->host, &vms); i < n; i++)
         if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
             names_add(&names, vms[i]);
@@ -116,7 +118,10 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
              n == 1 ? "is" : "are", names_text(&names));
     if (crashed > 0)
         buf_addf(&text, "; %zu crashed", crashed);
-    if (restarting > 0)
+    /* Only the leader knows whether a host can take the VMs. */
+    if (restarting > 0 && (c->duty == NULL || !leader_leads(c->duty)))
+        buf_addf(&text, "; %zu not restarted yet (see skein ha status)", restarting);
+    else if (restarting > 0)
         buf_addf(&text, "; Skein is restarting %zu (see skein ha status)", restarting);
     if (waits.code != ERR_OK)
         buf_addf(&text, "; %s", waits.msg);
@@ -124,20 +129,53 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
                           health_finding(CHECK_VMS_DOWN, vms[0]->host, api_text(text.data)));
 }
 
-/* A host that was removed from the cluster is no longer in the view. */
-static void check_down(const struct api_context *c, json_t *health)
+/* A VM that is about to be restarted counts as down instead. */
+static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
+                                 json_t *health)
 {
-    Skein__VmRecord *const *down;
-    size_t n = ha_down_vms(state_ha(c->state), &down);
+    static const struct {
+        Skein__VmFault fault;
+        enum check check;
+        const char *text;
+    } kinds[] = {{HA_FAULT(PANIC), CHECK_VMS_PANICKED, "stopped by a kernel panic"},
+                 {HA_FAULT(IO_ERROR), CHECK_VMS_IO_ERROR, "paused by an I/O error"}};
+
+    const char *host = vms[0]->host;
+    if (remembered_host(view_find(c->view, host), c->step->conf))
+        return;
+    for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
+        _cleanup_(names_done) struct names names = {0};
+        for (size_t i = 0; i < n; i++)
+            if (ha_fault(vms[i]) == kinds[k].fault && vms[i]->state != HA_RECORD(INTERRUPTED))
+                names_add(&names, vms[i]);
+        if (names.n == 0)
+            continue;
+        json_t *message =
+            json_sprintf("%zu %s on %s %s %s: %s", names.n, vms_word(names.n), host,
+                         names.n == 1 ? "is" : "are", kinds[k].text, names_text(&names));
+        json_array_append_new(health, health_finding(kinds[k].check, host, message));
+    }
+}
+
+typedef size_t list_vms(const struct ha *ha, Skein__VmRecord *const **ret);
+typedef void check_vms(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
+                       json_t *health);
+
+/* A host that was removed from the cluster is no longer in the view. */
+static void check_by_host(const struct api_context *c, list_vms *list, check_vms *check,
+                          json_t *health)
+{
+    Skein__VmRecord *const *listed;
+    size_t n = list(state_ha(c->state), &listed);
     if (n == 0)
         return;
-    _cleanup_(freep) Skein__VmRecord **vms = xmemdup(down, n * sizeof(Skein__VmRecord *));
+    _cleanup_(freep) Skein__VmRecord **vms = xmemdup(listed, n * sizeof(Skein__VmRecord *));
     qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
     for (size_t first = 0, end = 0; first < n; first = end) {
         while (end < n && strcmp(vms[end]->host, vms[first]->host) == 0)
             end++;
         if (view_find(c->view, vms[first]->host) != NULL)
-            check_down_on_host(c, &vms[first], end - first, health);
+            check(c, &vms[first], end - first, health);
     }
 }
 
@@ -196,7 +234,8 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
     for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
         if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]))
             unproven += check_loss(c, hosts[i], health);
-    check_down(c, health);
+    check_by_host(c, ha_down_vms, check_down_on_host, health);
+    check_by_host(c, ha_faulty_vms, check_faults_on_host, health);
     count_coverage(ha, &coverage);
     if (ha_consent(ha) != NULL)
         check_protection(c, &coverage.unprotected, health);

@@ -23,6 +23,10 @@
     X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \
       "start the VMs (see skein ha status), or accept that they are down: skein ha acknowledge "   \
       "--host @")                                                                                  \
+    X(VMS_PANICKED, "error", "guests have panicked",                                               \
+      "restart a protected VM with skein ha restart, or on @, run virsh destroy and virsh start")  \
+    X(VMS_IO_ERROR, "error", "VMs are paused by an I/O error",                                     \
+      "repair the storage or free space on it, then on @, run virsh resume for each VM")           \
     X(HA_UNPROTECTED, "warning", "high availability does not cover all selected VMs",              \
       "for the reasons and remedies, run: skein ha status")                                        \
     X(HA_SHORTFALL, "warning", "protected VMs would not restart if their host failed",             \

@@ -151,6 +151,7 @@ enum hv_forget {
     HV_FORGET_DEFINITION, /* of a VM that is shut off */
     HV_FORGET_COPY,       /* the definition, after destroying the VM if it is active */
     HV_FORGET_MIGRATION,  /* destroy one half of an unfinished migration; keep the definition */
+    HV_FORGET_PANIC,      /* destroy a guest that has panicked; keep the definition */
 };
 
 /* One move. Empty strings and 0 mean "not asked for". */

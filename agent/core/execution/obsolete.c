@@ -49,8 +49,9 @@ static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail
     bool is_whole =
         (vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_postcopy) || vm->paused_by_user;
     bool is_alone = record->n_holders == 1 && ha_holder(record, host) != NULL;
-    return record->state == HA_RECORD(INTERRUPTED) && is_alone && !is_whole ? HV_FORGET_MIGRATION
-                                                                            : HV_FORGET_NOTHING;
+    if (record->state != HA_RECORD(INTERRUPTED) || !is_alone || is_whole)
+        return HV_FORGET_NOTHING;
+    return vm->state == SKEIN__VM_STATE__VM_CRASHED ? HV_FORGET_PANIC : HV_FORGET_MIGRATION;
 }
 
 static void note_copy(struct obsolete *o, const struct step *s, const Skein__VmRecord *record,
@@ -105,7 +106,8 @@ void obsolete_hv(struct obsolete *o, struct step *s, const struct hv_result *res
 {
     static const char *const removed[] = {[HV_FORGET_DEFINITION] = "definition",
                                           [HV_FORGET_COPY] = "second copy",
-                                          [HV_FORGET_MIGRATION] = "incomplete migration"};
+                                          [HV_FORGET_MIGRATION] = "incomplete migration",
+                                          [HV_FORGET_PANIC] = "panicked guest"};
     for (struct copy *c = o->copies; c < o->copies + o->n; c++) {
         if (c->job != result->job)
             continue;

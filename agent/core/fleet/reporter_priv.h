@@ -10,6 +10,7 @@
 struct local_vm {
     char uuid[UUID_SIZE];
     Skein__VmPresence presence;
+    Skein__VmFault fault;
     uint64_t observed;       /* the last observation that listed it */
     Skein__VmDetail *detail; /* owned: without measurements; NULL if the VM has disappeared */
     uint64_t fingerprint;    /* of the current definition and detail */

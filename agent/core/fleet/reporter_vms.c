@@ -91,6 +91,13 @@ static Skein__VmPresence presence_of(const Skein__VmDetail *vm)
     return HA_PRESENCE(ACTIVE);
 }
 
+static Skein__VmFault fault_of(const Skein__VmDetail *vm)
+{
+    if (vm->state == SKEIN__VM_STATE__VM_CRASHED)
+        return HA_FAULT(PANIC);
+    return vm->paused_by_io_error ? HA_FAULT(IO_ERROR) : HA_FAULT(NONE);
+}
+
 /* A shallow copy without the fields that change while the VM runs. */
 static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
 {
@@ -98,7 +105,7 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
     d.has_state = d.has_migrated = d.has_leaving = d.has_paused_by_user = d.has_crashed = 0;
     d.state = SKEIN__VM_STATE__VM_RUNNING;
     d.migrated = d.leaving = d.paused_by_user = d.crashed = 0;
-    d.has_in_postcopy = d.in_postcopy = 0;
+    d.has_in_postcopy = d.in_postcopy = d.has_paused_by_io_error = d.paused_by_io_error = 0;
 #define X(member, wire, ...) d.has_##wire = 0;
     VM_METRICS(X)
 #undef X
@@ -130,6 +137,7 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_
                            (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
+    vm->fault = fault_of(observed);
     if (vm->detail != NULL && fingerprint == vm->fingerprint)
         return;
     skein__vm_detail__free_unpacked(vm->detail, NULL);
@@ -364,6 +372,13 @@ static bool presence_differs(const struct node_conf *conf, const Skein__VmRecord
                               strcmp(record->host, conf->host) == 0);
 }
 
+static bool fault_differs(const struct node_conf *conf, const Skein__VmRecord *record,
+                          Skein__VmFault fault)
+{
+    const Skein__VmHolder *holder = ha_holder(record, conf->host);
+    return holder != NULL && holder->fault != fault;
+}
+
 /* Would a report that the VM is not defined here change its record (ha/statement.c)? */
 static bool absence_differs(const struct node_conf *conf, const Skein__VmRecord *record,
                             Skein__VmPresence presence)
@@ -409,13 +424,16 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     report.name = vm->detail->name;
     report.has_presence = report.has_vcpus = report.has_memory_mib = 1;
     report.presence = vm->presence;
+    report.has_fault = vm->fault != HA_FAULT(NONE);
+    report.fault = vm->fault;
     report.vcpus = vm->detail->vcpus;
     report.memory_mib = vm->detail->memory_mib;
     /* Descriptions wait until all definitions are read, so that they share a statement. */
     bool described = r->job == 0 && *definition_bytes < STATEMENT_DEFINITION_BYTES &&
                      describe(r, s, vm, record, &report);
     *definition_bytes += host_signed_size(report.definition);
-    if (described || record == NULL || presence_differs(s->conf, record, vm->presence))
+    if (described || record == NULL || presence_differs(s->conf, record, vm->presence) ||
+        fault_differs(s->conf, record, vm->fault))
         add_report(m, &report);
 }
 

@@ -7,7 +7,8 @@
  * - Only the holder's own statement or a proof of loss removes a holder. Time removes none.
  * - A proof names one loss. A statement of the lost host closes the loss, and a statement that was
  *   signed before the loss or its proof is refused.
- * - Only an interrupted VM is restarted. A stopped VM needs an operator's command.
+ * - Only an interrupted VM is restarted. A crash counts as an interruption up to a limit. A stopped
+ * VM needs an operator's command.
  *
  * Returned records are borrowed until the next change, ha_tidy() or ha_pack_again(). */
 #ifndef SKEIN_AGENT_CORE_HA_HA_H
@@ -31,10 +32,12 @@
 
 #define HA_RECORD(state) SKEIN__RECORD_STATE__RECORD_##state
 #define HA_PRESENCE(presence) SKEIN__VM_PRESENCE__PRESENCE_##presence
+#define HA_FAULT(fault) SKEIN__VM_FAULT__FAULT_##fault
 #define HA_CLAIM(kind) SKEIN__CLAIM_KIND__CLAIM_##kind
 #define HA_PROOF(kind) SKEIN__PROOF_KIND__PROOF_##kind
 
 struct ha; /* opaque */
+struct ha_rules;
 
 struct ha *ha_new(void);
 void ha_free(struct ha *ha);
@@ -49,6 +52,8 @@ const Skein__Vote *ha_consent_vote(const struct ha *ha); /* with the signed enve
 const Skein__VmRecord *ha_vm(const struct ha *ha, const char *uuid);   /* or NULL */
 size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret);      /* sorted by UUID */
 size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interrupted or crashed */
+/* The VMs that have panicked or are paused by an I/O error. */
+size_t ha_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret);
 /* The records that name this host as their host, a holder or a former host. */
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
 void ha_list_protected(const struct ha *ha, struct buf *list); /* appends one UUID per line */
@@ -67,6 +72,7 @@ bool ha_is_lost(const Skein__HostRecord *host);
 bool ha_is_proven_lost(const Skein__HostRecord *host);
 
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
+Skein__VmFault ha_fault(const Skein__VmRecord *vm); /* as a holder has reported it */
 /* True if the VM was interrupted on this host and belongs to another host now. */
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
 bool ha_record_is_complete(const Skein__VmRecord *vm); /* of a record from another agent */
@@ -89,6 +95,7 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
 struct ha_time {
     uint64_t index; /* of the log entry */
     msec at;
+    const struct ha_rules *rules; /* failures.h; NULL: the entry follows the rules of 0.3.0 */
 };
 
 /* The caller has verified that host signed the statement. */

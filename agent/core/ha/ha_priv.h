@@ -14,6 +14,8 @@
         (message)->has_##field = (message)->field != 0;                                            \
     } while (0)
 
+#define HA_HOUR_MS ((msec)3600000)
+
 struct vm_set {
     Skein__VmRecord **items; /* sorted by UUID */
     size_t n, cap;
@@ -33,9 +35,9 @@ struct packed_vms {
 };
 
 struct ha {
-    struct vm_set vms;         /* owned */
-    struct vm_set down;        /* borrowed */
-    Skein__HostRecord **hosts; /* each is a struct ha_host; owned, sorted by name */
+    struct vm_set vms;          /* owned */
+    struct vm_set down, faulty; /* borrowed */
+    Skein__HostRecord **hosts;  /* each is a struct ha_host; owned, sorted by name */
     size_t n_hosts, cap_hosts;
     struct dictionaries dictionaries;
     struct packed_vms packed;
@@ -44,6 +46,7 @@ struct ha {
     Skein__Vote *consent_vote;                                /* owned; NULL: disabled */
     struct ha_consent consent;
     uint64_t consent_revision, protected_revision;
+    uint64_t outage; /* as in InventoryImage */
     size_t n_protected;
     bool was_protected; /* the record that is being edited */
 };
@@ -68,6 +71,18 @@ void ha_set_text(char **field, const char *text); /* text may be NULL */
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 /* The holder's copy has ended without a shutdown. */
-void ha_interrupt(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at);
+void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
+                  msec at);
+/* The copy on this healthy holder has crashed. False if the VM is not to be restarted. */
+bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now);
+
+/* ---- failures.c ---- */
+
+void ha_note_failure(Skein__HostRecord *host, struct ha_time now);
+void ha_note_outage(struct ha *ha, struct ha_time now);
+/* ERR_DENIED if the VM may be the cause of its interruptions. */
+int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+/* False if the VM is not to be restarted after this crash. */
+bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
 
 #endif

@@ -122,7 +122,8 @@ void ha_use_vms(const struct ha *ha)
 
 static bool can_pack(const struct ha *ha, size_t bytes_max)
 {
-    return ha->vms.n > 0 && ha->down.n == 0 && ha->record_bytes + ha->definition_bytes <= bytes_max;
+    return ha->vms.n > 0 && ha->down.n == 0 && ha->faulty.n == 0 &&
+           ha->record_bytes + ha->definition_bytes <= bytes_max;
 }
 
 void ha_tidy(struct ha *ha)
@@ -153,6 +154,7 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
         m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
     HA_SET(m, consent_revision, ha->consent_revision);
     HA_SET(m, protected_revision, ha->protected_revision);
+    HA_SET(m, outage, ha->outage);
     return m;
 }
 
@@ -182,5 +184,6 @@ int ha_restore(struct ha *ha, const Skein__InventoryImage *image, struct err *er
         return -(int)err->code;
     ha->consent_revision = image->consent_revision;
     ha->protected_revision = image->protected_revision;
+    ha->outage = image->outage;
     return image->consent != NULL ? restore_consent(ha, image->consent, err) : 0;
 }

@@ -4,8 +4,6 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-#define HOUR_MS ((msec)3600000)
-
 /* ---- interruptions ---- */
 
 static void forget_interruptions(Skein__VmRecord *vm, msec before)
@@ -21,14 +19,17 @@ static void forget_interruptions(Skein__VmRecord *vm, msec before)
     vm->n_interruptions = kept;
 }
 
-static void add_interruption(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at)
+static void add_interruption(Skein__VmRecord *vm, const Skein__HostRecord *host,
+                             Skein__ProofKind proof, msec at)
 {
     Skein__VmInterruption event = SKEIN__VM_INTERRUPTION__INIT;
     bool by_operator = proof == HA_PROOF(OPERATOR) || proof == HA_PROOF(REQUEST);
-    event.host = (char *)host;
+    event.host = host->host;
+    HA_SET(&event, failure, host->failure);
+    HA_SET(&event, failed_at_ms, host->failed_at_ms);
     HA_SET(&event, at_ms, (uint64_t)at);
     HA_SET(&event, proof, proof);
-    forget_interruptions(vm, by_operator ? INT64_MAX : at - HOUR_MS);
+    forget_interruptions(vm, by_operator ? INT64_MAX : at - HA_HOUR_MS);
     vm->interruptions =
         xrealloc(vm->interruptions, vm->n_interruptions + 1, sizeof(Skein__VmInterruption *));
     vm->interruptions[vm->n_interruptions++] = (Skein__VmInterruption *)codec_copy(&event.base);
@@ -48,22 +49,42 @@ static void add_former_host(Skein__VmRecord *vm, const char *host)
 }
 
 /* If the VM was being migrated, it may have survived on the other holder. That holder then reports
- * again that the VM runs, which ends the interruption. A stopped VM has a holder only if a user has
- * started it, and the host may have failed before it could report that. */
-void ha_interrupt(Skein__VmRecord *vm, const char *host, Skein__ProofKind proof, msec at)
+ * again that the VM runs, which ends the interruption. */
+static void set_interrupted(Skein__VmRecord *vm, msec at)
 {
-    ha_drop_holder(vm, host);
+    ha_set_state(vm, HA_RECORD(INTERRUPTED), at);
+    for (size_t i = 0; i < vm->n_holders; i++)
+        HA_SET(vm->holders[i], runs, 0);
+}
+
+/* A stopped VM has a holder only if a user has started it, and the host may have failed before it
+ * could report that. */
+void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
+                  msec at)
+{
+    ha_drop_holder(vm, host->host);
     if (vm->protect)
-        add_former_host(vm, host);
+        add_former_host(vm, host->host);
     if (vm->state == HA_RECORD(INTERRUPTED) || (vm->state != HA_RECORD(RUNNING) && !vm->protect))
         return;
     if (vm->protect) {
         add_former_host(vm, vm->host);
         add_interruption(vm, host, proof, at);
     }
-    ha_set_state(vm, HA_RECORD(INTERRUPTED), at);
-    for (size_t i = 0; i < vm->n_holders; i++)
-        HA_SET(vm->holders[i], runs, 0);
+    set_interrupted(vm, at);
+}
+
+/* As above, the VM may have crashed before its host could report a user's start. */
+bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
+{
+    if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
+        !ha_count_crash(vm, now))
+        return false;
+    forget_interruptions(vm, INT64_MAX); /* the VM has run since */
+    add_former_host(vm, host);
+    add_former_host(vm, vm->host);
+    set_interrupted(vm, now.at);
+    return true;
 }
 
 /* ---- losses ---- */
@@ -82,6 +103,8 @@ bool ha_open_loss(struct ha *ha, const char *host, struct ha_time now)
         return false;
     HA_SET(h, loss, now.index);
     HA_SET(h, lost_at_ms, (uint64_t)now.at);
+    ha_note_failure(h, now);
+    ha_note_outage(ha, now);
     void_statements(h, now);
     return true;
 }
@@ -95,7 +118,7 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
         return;
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
     bool was_interrupted = vm->state == HA_RECORD(INTERRUPTED);
-    ha_interrupt(vm, host, proof, now.at);
+    ha_interrupt(vm, h, proof, now.at);
     if (!was_interrupted && vm->state == HA_RECORD(INTERRUPTED) && ha_is_lost(h))
         HA_SET(vm, down_since_ms, h->lost_at_ms);
     ha_commit(ha, vm, now);
@@ -212,6 +235,9 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
                            "VM %s is not protected, so Skein does not start it; to define it on "
                            "another host yourself, run: %s",
                            vm->name, SHELL("skein ha definition %s", shell_vm(vm->name, vm->uuid)));
+        /* The holder destroys a panicked guest when its record is interrupted. */
+        if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_fault(vm) == HA_FAULT(PANIC))
+            continue;
         if (vm->protect && check_not_held(ha, vm, err) < 0)
             return -(int)err->code;
     }
@@ -222,8 +248,9 @@ static void request_restart(struct ha *ha, const char *uuid, struct ha_time now)
 {
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     add_former_host(vm, vm->host);
-    add_interruption(vm, vm->host, HA_PROOF(REQUEST), now.at);
-    ha_set_state(vm, HA_RECORD(INTERRUPTED), now.at);
+    add_interruption(vm, &(Skein__HostRecord){.host = vm->host}, HA_PROOF(REQUEST), now.at);
+    vm->n_crashes_ms = 0;
+    set_interrupted(vm, now.at);
     ha_commit(ha, vm, now);
 }
 

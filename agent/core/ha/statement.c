@@ -1,33 +1,9 @@
 /* statement.c - what a host's reports and claims do to the records. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
-#include "proto/base/shell.h"
 
 /* ---- may the VM start? ---- */
-
-/* A VM that was on two hosts when they failed may be the cause. An operator who confirms a loss has
- * already made that decision. */
-static int check_interruptions(const Skein__VmRecord *vm, struct err *err)
-{
-    const char *first = NULL;
-    if (vm->n_interruptions >= HA_INTERRUPTIONS_MAX)
-        return err_set(err, ERR_DENIED,
-                       "VM %s was interrupted %zu times within an hour; to restart it, run: %s",
-                       vm->name, vm->n_interruptions,
-                       SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
-    for (size_t i = 0; i < vm->n_interruptions; i++) {
-        const Skein__VmInterruption *event = vm->interruptions[i];
-        if (first != NULL && strcmp(first, event->host) != 0)
-            return err_set(err, ERR_DENIED,
-                           "VM %s was running on both %s and %s when they failed within an hour, "
-                           "so it may be the cause; to restart it, run: %s",
-                           vm->name, first, event->host,
-                           SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
-        if (event->proof != HA_PROOF(REQUEST))
-            first = event->host;
-    }
-    return 0;
-}
 
 static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
 {
@@ -38,7 +14,7 @@ static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, str
     if (vm->state != HA_RECORD(INTERRUPTED))
         return err_set(err, ERR_CONFLICT, "VM %s is recorded as %s on %s", vm->name,
                        ha_state_name(vm->state), vm->host);
-    return check_interruptions(vm, err);
+    return ha_check_interruptions(ha, vm, err);
 }
 
 int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
@@ -127,11 +103,12 @@ static void drop_former_host(Skein__VmRecord *vm, const char *host)
 }
 
 /* A claim or report after a reboot proves that the copy of the earlier boot has ended. */
-static void notice_reboot(Skein__VmRecord *vm, const char *host, uint64_t boot, msec at)
+static void notice_reboot(const struct ha *ha, Skein__VmRecord *vm, const char *host, uint64_t boot,
+                          msec at)
 {
     const Skein__VmHolder *holder = ha_holder(vm, host);
     if (holder != NULL && holder->boot != boot)
-        ha_interrupt(vm, host, HA_PROOF(REBOOT), at);
+        ha_interrupt(vm, ha_host(ha, host), HA_PROOF(REBOOT), at);
 }
 
 static bool has_space_for(const struct ha *ha, const char *uuid)
@@ -145,7 +122,7 @@ static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Sk
     if (!has_space_for(ha, claim->uuid))
         return;
     Skein__VmRecord *vm = ha_edit(ha, claim->uuid, host, now);
-    notice_reboot(vm, host, boot, now.at);
+    notice_reboot(ha, vm, host, boot, now.at);
     add_holder(vm, host, boot);
     if (claim->kind != HA_CLAIM(START))
         drop_former_host(vm, host);
@@ -200,6 +177,18 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     ha_set_state(vm, HA_RECORD(RUNNING), at);
 }
 
+/* The holder of a panicked guest stays a holder until it has destroyed the guest (obsolete.h). */
+static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault fault,
+                         struct ha_time now)
+{
+    Skein__VmHolder *holder = (Skein__VmHolder *)ha_holder(vm, host);
+    if (holder == NULL || now.rules == NULL || holder->fault == fault)
+        return;
+    HA_SET(holder, fault, fault);
+    if (fault == HA_FAULT(PANIC) && now.rules->restarts_panicked)
+        ha_interrupt_by_crash(vm, host, now);
+}
+
 /* One host of a migration has released the VM, and the other has not reported yet. The record stays
  * with a host that has the definition, because a record whose host has no definition is deleted,
  * and the VM would lose its protection. */
@@ -217,13 +206,14 @@ static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined
 }
 
 static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__VmReport *r,
-                            uint64_t boot, msec at)
+                            struct ha_time now)
 {
-    notice_reboot(vm, host, boot, at);
     const Skein__VmHolder *holder = ha_holder(vm, host);
     bool is_involved = holder != NULL || strcmp(vm->host, host) == 0;
     bool has_run = holder != NULL && holder->runs, crashed = r->presence == HA_PRESENCE(CRASHED);
     bool defined = (crashed || r->presence == HA_PRESENCE(STOPPED)) && !ha_is_superseded(vm, host);
+    if (crashed && holder != NULL)
+        ha_interrupt_by_crash(vm, host, now);
     ha_drop_holder(vm, host);
     if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;
@@ -233,7 +223,7 @@ static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__
     }
     if (defined)
         ha_set_text(&vm->host, host);
-    ha_set_state(vm, crashed ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), at);
+    ha_set_state(vm, crashed ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), now.at);
 }
 
 /* The host has no definition of the VM. Returns true if the record is obsolete. An interrupted VM
@@ -257,10 +247,13 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
     if (!has_space_for(ha, r->uuid) || (absent && ha_vm(ha, r->uuid) == NULL))
         return;
     Skein__VmRecord *vm = ha_edit(ha, r->uuid, host, now);
-    if (runs || r->presence == HA_PRESENCE(ACTIVE))
+    if (runs || r->presence == HA_PRESENCE(ACTIVE)) {
         report_active(vm, host, boot, runs, now.at);
-    else
-        report_inactive(vm, host, r, boot, now.at);
+        report_fault(vm, host, r->fault, now);
+    } else {
+        notice_reboot(ha, vm, host, boot, now.at);
+        report_inactive(vm, host, r, now);
+    }
     if (absent && report_absent(vm, host, removed, now.at)) {
         ha_delete(ha, vm, now);
         return;
@@ -302,12 +295,35 @@ int ha_check_statement(const struct ha *ha, const char *host, const Skein__HostS
     return 0;
 }
 
+static bool holds_vms_of_other_boot(const struct ha *ha, const char *host, uint64_t boot)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = ha_vms_of(ha, host, &vms); i-- > 0;) {
+        const Skein__VmHolder *holder = ha_holder(vms[i], host);
+        if (holder != NULL && holder->boot != boot)
+            return true;
+    }
+    return false;
+}
+
+/* A host can fail and return without a loss, for example while the voters have no quorum. */
+static void note_boot(const struct ha *ha, Skein__HostRecord *h, uint64_t boot, struct ha_time now)
+{
+    if (now.rules == NULL || h->boot == boot)
+        return;
+    if (!ha_is_lost(h) && holds_vms_of_other_boot(ha, h->host, boot))
+        ha_note_failure(h, now);
+    HA_SET(h, boot, boot);
+}
+
 int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStatement *m,
                        struct ha_time now, struct err *err)
 {
     if (ha_check_statement(ha, host, m, err) < 0)
         return -(int)err->code;
     Skein__HostRecord *h = &ha_add_host(ha, host)->record;
+    note_boot(ha, h, m->boot, now);
+    ha_note_outage(ha, now);
     HA_SET(h, sequence, m->sequence);
     HA_SET(h, revision, now.index);
     HA_SET(h, loss, 0);

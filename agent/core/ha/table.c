@@ -92,6 +92,7 @@ static void free_vms(struct ha *ha)
         set_done(&((struct ha_host *)ha->hosts[i])->vms);
     set_done(&ha->vms);
     set_done(&ha->down);
+    set_done(&ha->faulty);
     dictionaries_done(&ha->dictionaries);
 }
 
@@ -164,6 +165,8 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         index_on_host(ha, vm->former_hosts[i], vm, included, revision);
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         set_include(&ha->down, vm, included);
+    if (ha_fault(vm) != HA_FAULT(NONE))
+        set_include(&ha->faulty, vm, included);
     if (vm->protect)
         ha->n_protected = included ? ha->n_protected + 1 : ha->n_protected - 1;
     count_bytes(ha, vm, included);
@@ -268,6 +271,12 @@ size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret)
     return ha->down.n;
 }
 
+size_t ha_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret)
+{
+    *ret = ha->faulty.items; /* likewise */
+    return ha->faulty.n;
+}
+
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret)
 {
     const struct ha_host *h = ha_find_host(ha, host);
@@ -338,6 +347,14 @@ const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host)
         if (strcmp(vm->holders[i]->host, host) == 0)
             return vm->holders[i];
     return NULL;
+}
+
+Skein__VmFault ha_fault(const Skein__VmRecord *vm)
+{
+    for (size_t i = 0; i < vm->n_holders; i++)
+        if (vm->holders[i]->fault != HA_FAULT(NONE))
+            return vm->holders[i]->fault;
+    return HA_FAULT(NONE);
 }
 
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host)

@@ -9,6 +9,31 @@
 #define UNHEARD_HOST_MS 10000
 /* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
 #define PROPOSALS_MAX 256
+/* An ordinary election is shorter than this. */
+#define OUTAGE_MS 10000
+/* After an outage, the hosts report their reboots and the leader opens its losses within this time.
+ */
+#define AFTER_OUTAGE_MS (2 * (msec)UNHEARD_HOST_MS)
+
+void leader_note_outage(struct leader *d, const struct step *s, const char *leader)
+{
+    if (d->leader[0] != '\0')
+        d->leader_lost = s->now.mono;
+    else if (leader[0] != '\0' &&
+             (d->leader_lost == 0 || s->now.mono - d->leader_lost >= OUTAGE_MS))
+        d->outage_ended = s->now.mono;
+}
+
+static Skein__Entry entry_with_rules(const struct leader *d, const struct step *s,
+                                     const struct view *view)
+{
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
+        return entry;
+    entry.has_with_ha_rules = entry.with_ha_rules = 1;
+    entry.has_after_outage = entry.after_outage = s->now.mono - d->outage_ended < AFTER_OUTAGE_MS;
+    return entry;
+}
 
 static void reply_synced(struct step *s, const struct state *state, const char *host, uint64_t id,
                          const Skein__InventorySync *sync)
@@ -62,7 +87,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
         reply_synced(s, state, host, id, sync);
         return;
     }
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    Skein__Entry entry = entry_with_rules(d, s, view);
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
     struct proposal *p = leader_propose(d, s, "statement", &entry);
@@ -106,7 +131,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     const struct ha *ha = state_ha(state);
     if (ha_consent(ha) == NULL || leader_busy(d, "losses"))
         return;
-    char *names[LOSSES_PER_ENTRY];
+    char *names[LOSSES_PER_ENTRY], *stopped[LOSSES_PER_ENTRY];
     Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;
     Skein__HostRecord *const *hosts;
     size_t n = ha_hosts(ha, &hosts);
@@ -116,8 +141,14 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
             names[lost.n_hosts++] = hosts[i]->host;
     if (lost.n_hosts == 0)
         return;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    for (size_t i = 0; i < lost.n_hosts; i++) {
+        const struct view_host *h = view_find(view, names[i]);
+        if (h != NULL && h->left)
+            stopped[lost.n_stopped++] = names[i];
+    }
+    Skein__Entry entry = entry_with_rules(d, s, view);
     lost.hosts = names;
+    lost.stopped = stopped;
     entry.kind_case = SKEIN__ENTRY__KIND_LOST;
     entry.lost = &lost;
     leader_propose(d, s, "losses", &entry);

@@ -65,6 +65,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
         d->trusted_since = s->now.mono;
     if (!d->leads && leads)
         d->began = s->now.mono;
+    leader_note_outage(d, s, leader);
     d->leads = leads;
     d->term = term;
     snprintf(d->leader, sizeof d->leader, "%s", leader);

@@ -249,6 +249,8 @@ struct leader {
     msec led_until;     /* mono: it last planned then; 0: never */
     msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
     msec began;         /* mono: leads since then */
+    msec leader_lost;   /* mono: this agent last knew a leader then; 0: it never did */
+    msec outage_ended;  /* mono: it learned of a leader then, after a long time without one */
     msec voters_at;     /* mono: when it is looked again who should vote */
     struct leader_absence absences[GROUP_VOTERS_MAX];
     size_t n_absences;
@@ -515,6 +517,8 @@ void leader_validations_forget(struct leader *d, const struct state *state);
 
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
                                 const struct err *err);
+/* Call it before d->leader changes. */
+void leader_note_outage(struct leader *d, const struct step *s, const char *leader);
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
 void leader_inventory_audit(struct step *s, const struct state_change *change);

@@ -1,5 +1,6 @@
 /* leader/recover_attempts.c - what earlier recovery plans and the VM's record mean for its next
  * restart. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
 
 #define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
@@ -78,6 +79,13 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
 {
     json_t *hosts = json_object();
     _cleanup_json_ json_t *failures = json_object();
+    /* If no other host takes a VM that keeps crashing, its own host gets another chance. */
+    if (ha_is_down_by_crash(vm) &&
+        vm->n_crashes_ms > ha_rules_read(state_settings(r->state)).crash_restarts &&
+        is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
+        json_object_set_new(hosts, vm->host,
+                            json_sprintf("the VM has crashed %zu times within an hour, last on %s",
+                                         vm->n_crashes_ms, vm->host));
     for (size_t i, end = recovery_find_attempts(r, vm->uuid, &i); i < end; i++) {
         const struct recovery_attempt *a = &r->attempts[i];
         const Skein__ActionReport *report = a->item->report;
@@ -108,6 +116,8 @@ json_t *recovery_proof_text(const struct recovery_round *r, const Skein__VmRecor
     const Skein__HostRecord *h = ha_host(state_ha(r->state), host);
     const char *by = h != NULL && h->proof != NULL && h->proof->by != NULL ? h->proof->by : "?";
     Skein__ProofKind proof = last != NULL ? last->proof : HA_PROOF(REQUEST);
+    if (ha_is_down_by_crash(vm))
+        return json_sprintf("%s reported that the VM has crashed", vm->host);
     if (last == NULL)
         return json_sprintf("the VM was interrupted on %s, and no host holds it", host);
     if (proof == HA_PROOF(REBOOT))

@@ -1,5 +1,7 @@
 /* state/inventory.c - the log entries of the VM inventory and of high availability. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/state/state_priv.h"
+#include "agent/core/state/timeline.h"
 
 const struct ha *state_ha(const struct state *st)
 {
@@ -13,12 +15,54 @@ void state_tidy(struct state *st)
 
 struct ha_time state_ha_time(const struct state *st)
 {
-    return (struct ha_time){st->index, st->last.at};
+    return (struct ha_time){.index = st->index, .at = st->last.at};
 }
 
-int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct err *err)
+/* The result points to *rules. */
+static struct ha_time time_with_rules(const struct state *st, const Skein__Entry *entry,
+                                      struct ha_rules *rules)
 {
+    struct ha_time now = state_ha_time(st);
+    *rules = ha_rules_read(st->settings);
+    rules->after_outage = entry->after_outage;
+    now.rules = entry->with_ha_rules ? rules : NULL;
+    return now;
+}
+
+static void note_host(struct state *st, const char *event, const char *host, const char *reason)
+{
+    timeline_note_event(st->timeline,
+                        &(struct timeline_event){.event = event, .host = host, .reason = reason},
+                        st->last.at);
+}
+
+/* Call it before the report is applied. */
+static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
+                            const Skein__VmReport *r)
+{
+    struct timeline_event e = {.host = host, .vm = ha_vm(st->ha, r->uuid)};
+    const Skein__VmHolder *holder = e.vm != NULL ? ha_holder(e.vm, host) : NULL;
+    if (holder == NULL || holder->boot != boot)
+        return;
+    if (r->presence == HA_PRESENCE(CRASHED) && e.vm->state == HA_RECORD(RUNNING)) {
+        e.event = "vm-crashed";
+        e.reason = "the VM's process ended without a shutdown";
+    } else if (r->fault != holder->fault && r->fault == HA_FAULT(PANIC)) {
+        e.event = "vm-panicked";
+        e.reason = "the guest reported a kernel panic";
+    } else if (r->fault != holder->fault && r->fault == HA_FAULT(IO_ERROR)) {
+        e.event = "vm-io-error";
+        e.reason = "QEMU paused the VM after an I/O error";
+    }
+    if (e.event != NULL)
+        timeline_note_event(st->timeline, &e, st->last.at);
+}
+
+int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)
+{
+    const Skein__HostSigned *m = entry->statement;
     const struct trust *trust;
+    struct ha_rules rules;
     _cleanup_(decoded_freep) ProtobufCMessage *statement = NULL;
     if (state_trust(st, &trust, err) < 0 ||
         host_signed_open(trust, m, &skein__host_statement__descriptor, st->last.at, &statement,
@@ -26,9 +70,17 @@ int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct e
         return -(int)err->code;
     st->last.repeated = !ha_is_lost(ha_host(st->ha, m->host));
     bool was_packed = ha_is_packed(st->ha);
-    if (ha_apply_statement(st->ha, m->host, (const Skein__HostStatement *)statement,
-                           state_ha_time(st), err) < 0)
+    const Skein__HostStatement *said = (const Skein__HostStatement *)statement;
+    if (ha_check_statement(st->ha, m->host, said, err) < 0)
         return -(int)err->code;
+    for (size_t i = 0; entry->with_ha_rules && i < said->n_vms; i++)
+        note_vm_failure(st, m->host, said->boot, said->vms[i]);
+    if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
+        return -(int)err->code;
+    if (!st->last.repeated)
+        note_host(st, "host-returned", m->host, "the agent is reporting again");
+    else if (ha_host(st->ha, m->host)->failure == st->index)
+        note_host(st, "host-rebooted", m->host, "the host has rebooted while it was running VMs");
     if (was_packed)
         ha_pack_again(st->ha);
     st->last.kind = STATE_INVENTORY;
@@ -42,11 +94,28 @@ static void add_about(struct state *st, const char *name)
     snprintf(st->last.about + len, sizeof st->last.about - len, "%s%s", len > 0 ? ", " : "", name);
 }
 
-int state_apply_lost(struct state *st, const Skein__HostsLost *m, struct err *err)
+static void note_loss(struct state *st, const Skein__HostsLost *m, const char *host)
 {
-    for (size_t i = 0; i < m->n_hosts; i++)
-        if (ha_open_loss(st->ha, m->hosts[i], state_ha_time(st)))
-            add_about(st, m->hosts[i]);
+    for (size_t i = 0; i < m->n_stopped; i++)
+        if (strcmp(m->stopped[i], host) == 0) {
+            note_host(st, "agent-stopped", host,
+                      "the agent was stopped while the host was running VMs");
+            return;
+        }
+    note_host(st, "host-lost", host, "the host became unreachable while it was running VMs");
+}
+
+int state_apply_lost(struct state *st, const Skein__Entry *entry, struct err *err)
+{
+    const Skein__HostsLost *m = entry->lost;
+    struct ha_rules rules;
+    struct ha_time now = time_with_rules(st, entry, &rules);
+    for (size_t i = 0; i < m->n_hosts; i++) {
+        if (!ha_open_loss(st->ha, m->hosts[i], now))
+            continue;
+        add_about(st, m->hosts[i]);
+        note_loss(st, m, m->hosts[i]);
+    }
     if (st->last.about[0] == '\0')
         return err_set(err, ERR_STALE, "the entry opens no new loss");
     st->last.kind = STATE_LOST;

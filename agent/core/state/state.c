@@ -277,9 +277,9 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
     case SKEIN__ENTRY__KIND_SHUTDOWN:
         return apply_shutdown(st, entry->shutdown, err);
     case SKEIN__ENTRY__KIND_STATEMENT:
-        return state_apply_statement(st, entry->statement, err);
+        return state_apply_statement(st, entry, err);
     case SKEIN__ENTRY__KIND_LOST:
-        return state_apply_lost(st, entry->lost, err);
+        return state_apply_lost(st, entry, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;

@@ -165,8 +165,8 @@ void state_reservations_image(const struct state *st, Skein__StateImage *m);
 /* ---- state/inventory.c ---- */
 
 struct ha_time state_ha_time(const struct state *st); /* of the entry that is being applied */
-int state_apply_statement(struct state *st, const Skein__HostSigned *m, struct err *err);
-int state_apply_lost(struct state *st, const Skein__HostsLost *m, struct err *err);
+int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err);
+int state_apply_lost(struct state *st, const Skein__Entry *entry, struct err *err);
 int state_apply_ha(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
                    struct err *err);
 

@@ -273,6 +273,42 @@ void timeline_note_roots(struct state *st)
     add(st->timeline, r);
 }
 
+void timeline_note_event(struct timeline *t, const struct timeline_event *e, msec at)
+{
+    Skein__TimelineRecord *r = record_new(e->event, at, NULL);
+    r->host = label(e->host);
+    r->vm = e->vm != NULL ? label(e->vm->name) : NULL;
+    r->uuid = e->vm != NULL ? label(e->vm->uuid) : NULL;
+    r->cause = label("failure");
+    r->reason = label(e->reason);
+    add(t, r);
+}
+
+static void note_fence(struct state *st)
+{
+    static const struct {
+        const char *stage, *event, *text;
+    } rows[] = {
+        {"fence.granted", "fence-power-off", "may power the host off"},
+        {"fence.proven", "host-fenced", "has verified that the host is off"},
+        {"fence.lease_expired", "lease-expired", "has acquired the storage lease of a VM"},
+        {"fence.drill_passed", "fence-drill-passed", "has tested the fence devices"},
+        {"fence.drill_failed", "fence-drill-failed", "has ended the drill"},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+        if (strcmp(rows[i].stage, st->last.stage) != 0)
+            continue;
+        _cleanup_(freep) char *why =
+            xasprintf("fencer %s %s%s%s", st->last.who, rows[i].text,
+                      st->last.reason[0] != '\0' ? ": " : "", st->last.reason);
+        timeline_note_event(
+            st->timeline,
+            &(struct timeline_event){.event = rows[i].event, .host = st->last.about, .reason = why},
+            st->last.at);
+    }
+}
+
 /* host NULL: the record is about the whole rolling update. */
 static void note_roll(struct state *st, const char *event, const char *person, const char *host)
 {
@@ -304,6 +340,8 @@ void state_note_change(struct state *st)
         note_roll(st, roll_verb_name(st->last.roll), st->last.who, NULL);
     else if (st->last.kind == STATE_ROLL_STEP)
         note_roll_step(st);
+    else if (st->last.kind == STATE_FENCE)
+        note_fence(st);
 }
 
 /* ---- migrations outside Skein ---- */

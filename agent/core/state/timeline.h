@@ -24,6 +24,14 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
 void timeline_note_signed(struct state *st, const struct trust_command *c);
 void timeline_note_roots(struct state *st); /* the roster or the revocation list has changed */
 
+/* A failure, or a step in its handling that no user has signed. vm may be NULL. */
+struct timeline_event {
+    const char *event, *host, *reason;
+    const Skein__VmRecord *vm;
+};
+
+void timeline_note_event(struct timeline *t, const struct timeline_event *e, msec at);
+
 /* In the order of recording, which is not the order of time; borrowed until the next change. */
 size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret);
 /* The VM's last recorded migration if that happened outside Skein, or NULL. */

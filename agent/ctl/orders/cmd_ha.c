@@ -312,6 +312,11 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
         if (strcmp(text_or(vm, "availability", ""), "running") == 0)
             return err_set(err, ERR_CONFLICT, "VM %.64s is running on %s", cli->operands[k],
                            text_or(vm, "host", "?"));
+        if (strcmp(text_or(vm, "availability", ""), "io-error") == 0)
+            return err_set(err, ERR_CONFLICT,
+                           "VM %.64s is paused by an I/O error; repair its storage, then run virsh "
+                           "resume on %s",
+                           cli->operands[k], text_or(vm, "host", "?"));
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }
     json_array_foreach(host != NULL ? vms : NULL, i, vm)
@@ -356,10 +361,9 @@ static CLI_COMMAND(
     (.name = "ha restart", .formats = CLI_JSON, .max = VMS_PER_COMMAND),
     "usage: skein ha restart VM...\n"
     "       skein ha restart --host HOST\n\n"
-    "Start protected VMs that Skein does not restart automatically: a VM that has crashed, a VM\n"
-    "that was interrupted repeatedly, or a VM that was shut off when its host failed. Skein "
-    "chooses\n"
-    "the host. Requires the operator or admin role.\n\n",
+    "Start protected VMs that Skein does not restart automatically: a VM that has panicked,\n"
+    "a VM that has crashed or was interrupted repeatedly, or a VM that was shut off when its host\n"
+    "failed. Skein chooses the host. Requires the operator or admin role.\n\n",
     OPTION("--host HOST", a.host, "all VMs of this host that are down"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha restart db1\n"))
 {

@@ -243,8 +243,8 @@ const char *text_state_color(const char *state)
         const char *color, *states;
     } colors[] = {
         {"green", " up running holds SUCCEEDED ROLLED_BACK "},
-        {"red",
-         " offline crashed violated quarantine FAILED PARTIAL NEEDS_OPERATOR REJECTED error "},
+        {"red", " offline crashed panicked io-error violated quarantine FAILED PARTIAL "
+                "NEEDS_OPERATOR REJECTED error "},
         {"yellow", " cordoned draining maintenance paused PENDING_APPROVAL APPROVED ONGOING "
                    "CANCELLING ROLLING_BACK PERMITTED RUNNING UNKNOWN warning "},
     };

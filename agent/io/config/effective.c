@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "agent/core/fleet/sites.h"
+#include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
@@ -359,16 +360,25 @@ static void describe_drain_policy(struct effective *e, json_t *values, struct er
                 LEADER_DRAIN_SETTING);
 }
 
-static void describe_storage(struct effective *e, json_t *values, struct err *problem)
+/* The settings that the core reads from the store, and that agent.conf does not have. */
+static const struct {
+    const char *key, *fallback;
+    int (*check)(const char *key, const char *text, struct err *err);
+} stored[] = {
+    {STORAGE_LOCAL_KEY, "stay", storage_check_setting},
+    {STORAGE_UNLOCKED_KEY, "refuse", storage_check_setting},
+    {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_check_setting},
+    {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_check_setting},
+};
+
+static void describe_stored(struct effective *e, json_t *values, struct err *problem)
 {
-    static const char *const defaults[][2] = {{STORAGE_LOCAL_KEY, "stay"},
-                                              {STORAGE_UNLOCKED_KEY, "refuse"}};
-    for (size_t i = 0; i < ARRAY_SIZE(defaults); i++) {
-        const char *key = defaults[i][0], *text = json_string_value(json_object_get(values, key));
+    for (size_t i = 0; i < ARRAY_SIZE(stored); i++) {
+        const char *key = stored[i].key, *text = json_string_value(json_object_get(values, key));
         struct err err;
         if (text == NULL)
-            show(e, key, json_string(defaults[i][1]), "default", false);
-        else if (storage_check_setting(key, text, &err) == 0)
+            show(e, key, json_string(stored[i].fallback), "default", false);
+        else if (stored[i].check(key, text, &err) == 0)
             show(e, key, json_string(text), "cluster", false);
         else if (problem->code == ERR_OK)
             *problem = err;
@@ -420,7 +430,7 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
         describe(e, &shared[i], file, accepted);
     describe_prometheus(e, values, problem);
     describe_sites(e, values, problem);
-    describe_storage(e, values, problem);
+    describe_stored(e, values, problem);
     describe_drain_policy(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
@@ -458,12 +468,16 @@ json_t *effective_compared(const struct effective *e)
 
 static int check_key(const char *key, struct err *err)
 {
-    const char *names[ARRAY_SIZE(shared) + 4] = {STORAGE_LOCAL_KEY, STORAGE_UNLOCKED_KEY,
-                                                 LEADER_DRAIN_SETTING};
+    const char *names[ARRAY_SIZE(shared) + ARRAY_SIZE(stored) + 2] = {LEADER_DRAIN_SETTING};
+    for (size_t i = 0; i < ARRAY_SIZE(stored); i++) {
+        if (strcmp(key, stored[i].key) == 0)
+            return 0;
+        names[i + 1] = stored[i].key;
+    }
     for (size_t i = 0; i < ARRAY_SIZE(foreign_prefixes); i++)
         if (starts_with(key, foreign_prefixes[i]))
             return 0;
-    if (shared_of(key) != NULL || storage_is_setting(key) || strcmp(key, LEADER_DRAIN_SETTING) == 0)
+    if (shared_of(key) != NULL || strcmp(key, LEADER_DRAIN_SETTING) == 0)
         return 0;
     if (sites_is_setting(key))
         return sites_check_setting(key, NULL, err);
@@ -474,7 +488,7 @@ static int check_key(const char *key, struct err *err)
                        "%.*s is not a cluster setting; change it in each host's agent.conf",
                        (int)strspn(key, NAME_CHARACTERS "[]"), key);
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-        names[i + 3] = shared[i].name;
+        names[i + 1 + ARRAY_SIZE(stored)] = shared[i].name;
     const char *near = nearest_word(key, names);
     /* What follows the name could be a secret in the wrong place. */
     return err_set(err, ERR_NOT_FOUND, "there is no setting \"%.*s%s\"; %s%s%s",

@@ -354,6 +354,8 @@ static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_
             (ProtobufCBinaryData){strlen(job->definition), (uint8_t *)job->definition};
     if (job->kind == HV_FORGET && job->move.forget == HV_FORGET_MIGRATION)
         return err_set(&ret->err, ERR_CONFLICT, "the simulator ends broken migrations by itself");
+    if (job->kind == HV_FORGET && job->move.forget == HV_FORGET_PANIC)
+        return err_set(&ret->err, ERR_CONFLICT, "simulated guests do not panic");
     if (job->kind == HV_FORGET) {
         request.kind_case = SKEIN__SIM_REQUEST__KIND_FORGET;
         request.forget = start.uuid;

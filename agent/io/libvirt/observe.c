@@ -567,6 +567,8 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->has_leaving = vm->leaving = is_leaving(k, r->dom);
     vm->has_crashed = vm->crashed =
         state == VIR_DOMAIN_SHUTOFF && reason == VIR_DOMAIN_SHUTOFF_CRASHED;
+    vm->has_paused_by_io_error = vm->paused_by_io_error =
+        state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
     vm->persistent = k->persistent;
     vm->autostart = k->autostart;
     vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);

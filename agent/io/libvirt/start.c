@@ -122,6 +122,17 @@ static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
     return 0;
 }
 
+static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
+{
+    if (what == HV_FORGET_PANIC) /* a job is the core dump that on_crash asks for */
+        return seen->state == SKEIN__VM_STATE__VM_CRASHED && !seen->job;
+    if (what == HV_FORGET_MIGRATION)
+        return strcmp(seen->reason, HV_REASON_MIGRATING) == 0 ||
+               strcmp(seen->reason, HV_REASON_POSTCOPY) == 0 ||
+               strcmp(seen->reason, HV_REASON_POSTCOPY_FAILED) == 0;
+    return what == HV_FORGET_COPY || seen->state == SKEIN__VM_STATE__VM_STOPPED;
+}
+
 static int forget(virConnectPtr conn, const struct hv_move *move, struct err *err)
 {
     const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
@@ -135,15 +146,12 @@ static int forget(virConnectPtr conn, const struct hv_move *move, struct err *er
     if (libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     bool active = seen.state != SKEIN__VM_STATE__VM_STOPPED;
-    bool migrates = strcmp(seen.reason, HV_REASON_MIGRATING) == 0 ||
-                    strcmp(seen.reason, HV_REASON_POSTCOPY) == 0 ||
-                    strcmp(seen.reason, HV_REASON_POSTCOPY_FAILED) == 0;
-    if (move->forget == HV_FORGET_MIGRATION ? !migrates : active && move->forget != HV_FORGET_COPY)
+    bool undefines = move->forget == HV_FORGET_DEFINITION || move->forget == HV_FORGET_COPY;
+    if (!may_forget(move->forget, &seen))
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
     if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
-    if (seen.persistent && move->forget != HV_FORGET_MIGRATION &&
-        virDomainUndefineFlags(dom, flags) < 0)
+    if (seen.persistent && undefines && virDomainUndefineFlags(dom, flags) < 0)
         return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
     return 0;
 }

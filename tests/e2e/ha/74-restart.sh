@@ -19,6 +19,8 @@ witnessed web1 hv1
 witnessed db1 hv3 --meta priority=90
 witnessed app1 hv3 --disk shared
 witnessed off1 hv3
+virsh_on hv3 dumpxml --inactive off1 | sed "s#</devices>#<panic model='isa'/>&#; s#<on_crash>destroy#<on_crash>preserve#" >"$WORK/off1.xml"
+virsh_on hv3 define "$WORK/off1.xml"
 witnessed scratch1 hv1
 lab exec hv1 sh -c 'truncate -s 1M /var/lib/libvirt/images/scratch1.raw &&
     virsh attach-disk scratch1 /var/lib/libvirt/images/scratch1.raw vdb --config'
@@ -104,6 +106,34 @@ ASK=hv1
 check "incident 17: autostart on the returning host starts no second copy" booted 2 db1
 check "the returning host drops its obsolete definitions" wait_until 10 eval 'lacks_vm hv3 db1 && lacks_vm hv3 app1'
 check "the VMs are protected again" wait_until 10 are_protected db1 app1 off1
+
+check "the history has the failure, the confirmation and the return" eval 'admin history hv3 -o json |
+    jq -e "[.records[].event | select(IN(\"host-lost\", \"ha-confirm\", \"host-returned\"))] == [\"host-lost\", \"ha-confirm\", \"host-returned\"]"'
+
+# ---- VMs fail on healthy hosts ----
+
+# The limit grows with the load of the machine, like every timeout. tests/bench/ha.sh measures the time.
+restarts_in_place() {
+    local host
+    host=$(host_of db1)
+    # shellcheck disable=SC2016 # the host's shell
+    lab exec "$host" sh -c 'kill -KILL "$(cat /run/libvirt/qemu/db1.pid)"'
+    wait_until 3 booted 3 db1
+    guest_is db1 "$host"
+    wait_until 5 recovery_has '.state == "SUCCEEDED" and (.moves[0].reason | test("has crashed"))'
+}
+check "a VM whose QEMU is killed runs again on its host within 3 s" restarts_in_place
+
+# A Linux guest writes this port when it panics.
+panic_off1() { virsh_on "$(host_of off1)" qemu-monitor-command off1 --hmp 'o /b 0x505 1'; }
+panic_off1
+check "a panicked guest is shown as such" wait_until 5 vm_has off1 '.availability == "panicked"'
+check "it raises a finding" wait_until 5 prints "stopped by a kernel panic: off1" admin status
+check "the operator restarts it" eval 'admin ha restart off1 && wait_until 10 booted 3 off1'
+wait_until 10 are_protected off1
+check "panicked guests are to be restarted" step "skein config set ha.on_panic"
+panic_off1
+check "a panicked guest then restarts" wait_until 10 booted 4 off1
 
 check "high availability is disabled" step "skein ha disable"
 check "the hook is gone" wait_until 10 eval '! has_hook hv1 && ! has_hook hv2 && ! has_hook hv3'

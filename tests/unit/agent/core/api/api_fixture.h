@@ -52,6 +52,11 @@ json_t *leader_objections(const struct leader *d _unused_, const struct step *s 
     return json_array();
 }
 
+bool leader_leads(const struct leader *d _unused_)
+{
+    return true;
+}
+
 const char *leader_restart_waits(const struct leader *d _unused_, const char *uuid _unused_)
 {
     return NULL;

@@ -52,7 +52,9 @@ static void record(struct fleet *f, const char *host)
     statement.sequence = 1;
     statement.vms = list;
     statement.n_vms = 1;
-    assert_ok(ha_apply_statement(f->ha, host, &statement, (struct ha_time){1, 1}, &err), &err);
+    assert_ok(
+        ha_apply_statement(f->ha, host, &statement, (struct ha_time){.index = 1, .at = 1}, &err),
+        &err);
 }
 
 /* Returns the only host that may start the VM, "any", or the refusal. */

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "agent/core/ha/ha.h"
+#include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
 #include "proto/codec.h"
 #include "tests/lib/shell_run.h"
@@ -23,6 +23,8 @@ struct fixture {
     const char *dictionary; /* of the next definition; NULL: none */
     const char *name;       /* of the next reported VM; NULL: db1 */
     bool keeps_state;       /* no snapshot after each change */
+    struct ha_rules rules;  /* in force if now points to them */
+    Skein__VmFault fault;   /* of the next report */
     struct err err;
 };
 
@@ -94,6 +96,7 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
     r.uuid = (char *)uuid;
     r.name = (char *)(f->name != NULL ? f->name : "db1");
     r.presence = presence;
+    r.fault = f->fault;
     r.protect = protect;
     r.fingerprint = FINGERPRINT;
     r.definition = &definition;
@@ -397,6 +400,127 @@ static void a_vm_that_may_kill_hosts_waits(void **arg)
     assert_ok(check_restart(f), &f->err);
 }
 
+static void use_rules(struct fixture *f)
+{
+    f->rules = ha_rules_read(NULL);
+    f->now.rules = &f->rules;
+}
+
+/* db1 was rescued from hv1, and hv2 has failed under it ten minutes later. db2 runs on hv3. */
+static void fail_twice(struct fixture *f)
+{
+    use_rules(f);
+    report_vm(f, "hv3", DB2, HA_PRESENCE(RUNS), true);
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    f->now.at += 10 * MINUTE;
+    fence(f, "hv2");
+    assert_err(check_restart(f), &f->err, ERR_DENIED, "may be the cause");
+}
+
+static void a_failure_of_several_hosts_does_not_count(void **arg)
+{
+    struct fixture *f = *arg;
+    fail_twice(f);
+    f->now.at += 5000;
+    lose(f, "hv3");
+    restart_on(f, "hv4");
+}
+
+static void a_later_failure_of_another_host_excuses_nothing(void **arg)
+{
+    struct fixture *f = *arg;
+    fail_twice(f);
+    f->now.at += 5 * MINUTE;
+    lose(f, "hv3");
+    assert_err(check_restart(f), &f->err, ERR_DENIED, "may be the cause");
+}
+
+static void no_failure_before_the_return_of_the_quorum_counts(void **arg)
+{
+    struct fixture *f = *arg;
+    fail_twice(f);
+    f->rules.after_outage = true;
+    for (int cut = 0; cut < 2 * HA_INTERRUPTIONS_MAX; cut++) {
+        f->now.at += 2 * MINUTE;
+        f->boot++;
+        report(f, "hv2", HA_PRESENCE(STOPPED));
+        restart_on(f, "hv2");
+    }
+}
+
+static void a_crashed_vm_restarts_up_to_a_limit(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    for (int crash = 0; crash < 8; crash++) { /* only the crashes of one hour count */
+        f->now.at += crash == 4 ? 61 * MINUTE : MINUTE;
+        report(f, "hv1", HA_PRESENCE(CRASHED));
+        assert_true(ha_is_down_by_crash(db1(f)));
+        restart_on(f, "hv1");
+    }
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as crashed");
+    assert_ok(sign(f, "{\"type\": \"ha-restart\", \"uuids\": [\"" DB1 "\"]}"), &f->err);
+    restart_on(f, "hv1");
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    restart_on(f, "hv2");
+    assert_true(ha_is_superseded(db1(f), "hv1"));
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as stopped");
+}
+
+static void a_crash_stays_a_crash_with_older_voters_or_by_setting(void **arg)
+{
+    struct fixture *f = *arg;
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as crashed");
+    use_rules(f);
+    f->rules.crash_restarts = 0;
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as crashed");
+    assert_ok(ha_check_setting(HA_CRASH_RESTARTS_KEY, "0", &f->err), &f->err);
+    assert_err(ha_check_setting(HA_CRASH_RESTARTS_KEY, "11", &f->err), &f->err, ERR_INVALID,
+               "to 10");
+    assert_err(ha_check_setting(HA_ON_PANIC_KEY, "yes", &f->err), &f->err, ERR_INVALID,
+               "alert or restart");
+}
+
+static void a_crash_of_the_source_of_a_migration_is_restarted(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_err(check_restart(f), &f->err, ERR_UNAVAILABLE, "may still be running on hv2");
+    report(f, "hv2", HA_PRESENCE(ABSENT));
+    restart_on(f, "hv1");
+}
+
+static void only_a_panic_is_restarted_and_only_by_setting(void **arg)
+{
+    struct fixture *f = *arg;
+    Skein__VmRecord *const *faulty;
+    use_rules(f);
+    f->fault = HA_FAULT(PANIC);
+    report(f, "hv1", HA_PRESENCE(ACTIVE));
+    next_entry(f);
+    assert_int_equal(ha_faulty_vms(f->ha, &faulty), 1);
+    assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
+    f->rules.restarts_panicked = true;
+    f->fault = HA_FAULT(IO_ERROR);
+    report(f, "hv1", HA_PRESENCE(ACTIVE));
+    assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
+    f->fault = HA_FAULT(PANIC);
+    report(f, "hv1", HA_PRESENCE(ACTIVE));
+    assert_err(check_restart(f), &f->err, ERR_UNAVAILABLE, "may still be running on hv1");
+    f->fault = HA_FAULT(NONE);
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    restart_on(f, "hv1");
+    assert_int_equal(ha_faulty_vms(f->ha, &faulty), 0);
+}
+
 static void commands_need_their_role(void **arg)
 {
     struct fixture *f = *arg;
@@ -526,6 +650,13 @@ int main(void)
         TEST(a_shutdown_after_a_migration_keeps_the_protection),
         TEST(a_vm_that_may_kill_hosts_waits),
         TEST(the_command_to_restart_a_vm_quotes_its_name),
+        TEST(a_failure_of_several_hosts_does_not_count),
+        TEST(a_later_failure_of_another_host_excuses_nothing),
+        TEST(no_failure_before_the_return_of_the_quorum_counts),
+        TEST(a_crashed_vm_restarts_up_to_a_limit),
+        TEST(a_crash_stays_a_crash_with_older_voters_or_by_setting),
+        TEST(a_crash_of_the_source_of_a_migration_is_restarted),
+        TEST(only_a_panic_is_restarted_and_only_by_setting),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
         TEST(a_dictionary_is_stored_once_while_it_is_used),

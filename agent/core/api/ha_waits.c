@@ -1,0 +1,75 @@
+/* api/ha_waits.c - why a protected VM is still down. */
+#include "agent/core/api/ha.h"
+#include "agent/core/ha/failures.h"
+#include "proto/base/shell.h"
+
+/* A holder that is not lost has claimed the VM in order to start it. */
+static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
+                        const struct err *why)
+{
+    return why->code == ERR_UNAVAILABLE &&
+           !ha_is_lost(ha_host(state_ha(c->state), vm->holders[0]->host));
+}
+
+static int explain_crash(const Skein__VmRecord *vm, struct err *err)
+{
+    const struct shell_line command =
+        shell_line("skein ha restart %s", shell_vm(vm->name, vm->uuid));
+    if (ha_is_down_by_crash(vm))
+        return err_set(err, ERR_DENIED,
+                       "VM %s has crashed %zu times within an hour, so Skein no longer restarts "
+                       "it; to start it, run: %s",
+                       vm->name, vm->n_crashes_ms, command.text);
+    return err_set(err, ERR_DENIED, "VM %s has crashed; to start it, run: %s", vm->name,
+                   command.text);
+}
+
+static int explain_attempt(const struct api_context *c, const struct plan *p,
+                           const struct plan_item *item, struct err *err)
+{
+    const struct plan_move *m = item->move;
+    const Skein__Progress *progress =
+        c->duty != NULL ? leader_progress_of(c->duty, p->body->id, m->id) : NULL;
+    if (plan_state_waits(p->state))
+        return err_set(err, ERR_DENIED, "VM %s waits for the approval of plan %s", m->vm,
+                       p->body->id);
+    if (progress != NULL && progress->phase != NULL &&
+        strncmp(progress->phase, "waiting", strlen("waiting")) == 0)
+        return err_set(err, ERR_UNAVAILABLE, "VM %s is %s on %s", m->vm, progress->phase, m->to);
+    if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_FAILED &&
+        item->report->message != NULL)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "the last start of VM %s on %s failed, and Skein tries again: %s", m->vm,
+                       m->to, item->report->message);
+    return 0;
+}
+
+/* The newest attempt during this outage that has met an obstacle. */
+static int explain_attempts(const struct api_context *c, const Skein__VmRecord *vm, struct err *err)
+{
+    struct plan *const *plans;
+    for (size_t i = state_plans(c->state, &plans); i-- > 0;) {
+        const struct plan *p = plans[i];
+        for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
+            const struct plan_move *m = p->items[k].move;
+            if (m->type == PLAN_START && m->down_since == (msec)vm->down_since_ms &&
+                strcmp(m->uuid, vm->uuid) == 0 && explain_attempt(c, p, &p->items[k], err) < 0)
+                return -(int)err->code;
+        }
+    }
+    return 0;
+}
+
+bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why)
+{
+    if (!vm->protect || (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED)))
+        return false;
+    if (vm->state == HA_RECORD(CRASHED))
+        return explain_crash(vm, ret_why) < 0;
+    if (ha_check_restart(state_ha(c->state), vm, ret_why) < 0 && !is_starting(c, vm, ret_why))
+        return true;
+    const char *why = c->duty != NULL ? leader_restart_waits(c->duty, vm->uuid) : NULL;
+    if (why != NULL)
+        return err_set(ret_why, ERR_CAPACITY, "VM %s waits: %s", vm->name, why) < 0;
+    return explain_attempts(c, vm, ret_why) < 0;
+}

@@ -1,0 +1,30 @@
+/* failures.h - which failures count against a VM, and how often a crashed VM is restarted. Pure.
+ *
+ * Voters older than 0.4.0 do not know these rules, so they apply only to log entries that the
+ * leader has marked. Such an entry has a struct ha_rules in its struct ha_time. */
+#ifndef SKEIN_AGENT_CORE_HA_FAILURES_H
+#define SKEIN_AGENT_CORE_HA_FAILURES_H
+
+#include "agent/core/ha/ha.h"
+#include "agent/core/orders/settings.h"
+
+#define HA_CRASH_RESTARTS_KEY "ha.crash_restarts"
+#define HA_CRASH_RESTARTS_DEFAULT "3"
+#define HA_ON_PANIC_KEY "ha.on_panic"
+#define HA_ON_PANIC_DEFAULT "alert"
+
+struct ha_rules {
+    size_t crash_restarts; /* per hour on the VM's own host; one on another host follows; 0: none */
+    bool restarts_panicked;
+    bool after_outage; /* the quorum has only just returned */
+};
+
+/* An invalid setting has its default value. */
+struct ha_rules ha_rules_read(const struct settings *settings);
+/* key is one of the two keys above. */
+int ha_check_setting(const char *key, const char *text, struct err *err);
+
+/* True if the VM is down because it crashed on a healthy host, and its crashes were counted. */
+bool ha_is_down_by_crash(const Skein__VmRecord *vm);
+
+#endif
