@@ -8,6 +8,7 @@
 #include "agent/core/leader/needed.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
+#include "proto/json_read.h"
 
 #define LOOK_MS 1000
 #define WAVE_AGAIN_MS 5000 /* between two searches that find no host to be next */
@@ -277,7 +278,8 @@ void leader_roll_prefer(const struct state *state, json_t *snapshot)
 }
 
 /* The first of what is in the way is told; in the end it stops the roll. */
-static void be_stuck(const struct rolling *v, const json_t *blocked, const char *failure)
+static void be_stuck(const struct rolling *v, const json_t *blocked, const char *failure,
+                     msec limit)
 {
     struct leader_roll *r = &v->d->roll;
     const char *host = "", *vm = NULL, *code = "", *message = failure;
@@ -293,7 +295,7 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
     r->wave_at = v->s->now.mono + WAVE_AGAIN_MS;
     if (r->stuck_since == 0)
         r->stuck_since = v->s->now.mono;
-    if (v->s->now.mono - r->stuck_since >= MIN(v->terms->timeout, (msec)STUCK_MS))
+    if (v->s->now.mono - r->stuck_since >= MIN(v->terms->timeout, limit))
         stop(v, roll_host(v->roll, host), false, "cannot be emptied", why);
 }
 
@@ -319,11 +321,30 @@ static void ask_for_wave(const struct rolling *v)
         (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
     add_fallbacks(request, &v->terms->fallbacks);
     if (leader_request_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
-        be_stuck(v, NULL, err.msg);
+        be_stuck(v, NULL, err.msg, STUCK_MS);
         return;
     }
     r->asked = v->s->now.mono;
     r->token = effect_evaluate(v->s, OWNER_LEADER, e);
+}
+
+/* The backup of a VM on a host that has no other obstacle, or NULL. */
+static const json_t *find_backup(const json_t *blocked)
+{
+    _cleanup_json_ json_t *hindered = json_object();
+    const json_t *one;
+    size_t i;
+    json_array_foreach(blocked, i, one)
+    {
+        if (strcmp(text_of(one, "code"), "BACKUP") != 0)
+            json_object_set_new(hindered, text_of(one, "host"), json_true());
+    }
+    json_array_foreach(blocked, i, one)
+    {
+        if (json_object_get(hindered, text_of(one, "host")) == NULL)
+            return one;
+    }
+    return NULL;
 }
 
 static void begin_wave(const struct rolling *v, const json_t *wave, const char *failure)
@@ -337,7 +358,11 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
             plan_request_names(hosts, v->roll->hosts[i]->host))
             names[step.n_hosts++] = v->roll->hosts[i]->host;
     if (step.n_hosts == 0) {
-        be_stuck(v, json_array_get(json_object_get(wave, "blocked"), 0), failure);
+        const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);
+        if (backup != NULL) /* a backup ends by itself, so only the update's timeout applies */
+            be_stuck(v, backup, failure, v->terms->timeout);
+        else
+            be_stuck(v, json_array_get(blocked, 0), failure, STUCK_MS);
         return;
     }
     step.hosts = names;

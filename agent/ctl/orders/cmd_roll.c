@@ -162,7 +162,11 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         cli_print_json(doc);
     else
         roll_print_forecast(cli->format == CLI_JSON ? stderr : stdout, doc);
-    if (a->dry_run || a->force || json_array_size(json_object_get(doc, "blocked")) == 0)
+    const json_t *blocked = json_object_get(doc, "blocked");
+    size_t backups = 0;
+    for (size_t i = 0; i < json_array_size(blocked); i++)
+        backups += strcmp(text_of(json_array_get(blocked, i), "code"), "BACKUP") == 0;
+    if (a->dry_run || a->force || backups == json_array_size(blocked))
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "some hosts cannot be drained; list only the other hosts, or start with --force "

@@ -45,9 +45,11 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
     json_array_foreach(json_object_get(forecast, "blocked"), i, one)
     {
         const char *vm = text_at(one, "vm");
-        fprintf(to, "%s cannot be drained: %s%s%s%s: %s\n", text_or(one, "host", "?"),
-                vm != NULL ? "VM " : "", vm != NULL ? vm : "", vm != NULL ? ": " : "",
-                text_or(one, "code", "?"), text_or(one, "message", "?"));
+        bool waits = strcmp(text_of(one, "code"), "BACKUP") == 0;
+        fprintf(to, "%s %s: %s%s%s%s: %s\n", text_or(one, "host", "?"),
+                waits ? "is updated after a backup" : "cannot be drained", vm != NULL ? "VM " : "",
+                vm != NULL ? vm : "", vm != NULL ? ": " : "", text_or(one, "code", "?"),
+                text_or(one, "message", "?"));
         if (text_at(one, "relax") != NULL)
             fprintf(to, "  it could move if: %s\n", text_at(one, "relax"));
     }
