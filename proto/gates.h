@@ -79,7 +79,8 @@ struct gate_rule {
 struct gate_rules {
     struct gate_rule *rules;
     size_t n;
-    bool one_person; /* who asked for a plan may approve it */
+    bool one_person;    /* who asked for a plan may approve it */
+    unsigned threshold; /* the roster's: this many admins must agree to grant access to hosts */
 };
 
 /* A list of rules; NULL reads as none. ERR_INVALID names the rule and the member. */

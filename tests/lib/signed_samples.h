@@ -57,6 +57,7 @@ static const struct {
                  "'suspend':'off'"},
     {"rule-remove", "'rule':'sample'"},
     {"token-create", "'host':'new', 'role':'host', 'hash':'" SAMPLE_HASH "'"},
+    {"token-approve", "'host':'new', 'role':'host', 'hash':'" SAMPLE_HASH "'"},
     {"token-revoke", "'token':'" SAMPLE_TOKEN "'"},
     {"roll", "'hosts':['$HOST'], 'program':'update'"},
     {"roll-pause", "'roll':'sample'"},

@@ -466,7 +466,7 @@ static int parse_body(json_t *body, struct roster *roster, struct err *err)
                        "roster: the signature threshold is %" PRId64
                        ", but must be between 1 and the number of admins (%zu)",
                        (int64_t)threshold, admins);
-    roster->threshold = (unsigned)threshold;
+    roster->threshold = roster->gates->threshold = (unsigned)threshold;
     return 0;
 }
 

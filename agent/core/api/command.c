@@ -190,6 +190,9 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
                                                  "requests for VMs that a rule keeps together",
                                                  "drain the host", err) < 0)
         return -(int)err->code;
+    if (vote->privileged && view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
+                                                 "privileged VMs", "omit --privileged", err) < 0)
+        return -(int)err->code;
     if (start_request_is(vote->parameters))
         return check_start(c, vote->to, err);
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);

@@ -10,15 +10,52 @@ static json_t *vote_json(const Skein__Vote *v)
                      api_text(v->reason != NULL ? v->reason : ""));
 }
 
-/* Without its hash: that would do no harm, and is of no use. */
-static json_t *token_json(const Skein__Token *token, msec wall)
+static int open_token(const struct api_context *c, const Skein__Token *token,
+                      struct trust_command *ret, struct err *err)
 {
+    const struct node_conf *conf = c->step->conf;
+    return command_open(conf->trust, conf->cluster_uuid, token->vote->envelope.data,
+                        token->vote->envelope.len, c->step->now.wall, ret, err);
+}
+
+/* The issuer checks the same. The leader's check keeps the token from being spent in vain. */
+static int check_threshold(const struct api_context *c, const Skein__Token *token, struct err *err)
+{
+    const struct node_conf *conf = c->step->conf;
+    _cleanup_(trust_command_done) struct trust_command create = {0};
+    _cleanup_json_ json_t *approvals = tokens_approvals_json(token);
+    if (trust_threshold(conf->trust) <= 1)
+        return 0;
+    if (open_token(c, token, &create, err) < 0)
+        return -(int)err->code;
+    return tokens_check_threshold(conf->trust, conf->cluster_uuid, &create, approvals,
+                                  c->step->now.wall, err);
+}
+
+/* An open token that lacks approvals shows the terms that an approval must repeat. */
+static void add_approvals(const struct api_context *c, const Skein__Token *token, json_t *o)
+{
+    _cleanup_(trust_command_done) struct trust_command create = {0};
+    json_t *approvals = json_array();
+    struct err err;
+    for (size_t i = 0; i < token->n_approvals; i++)
+        json_array_append_new(approvals, vote_json(token->approvals[i]));
+    json_object_set_new(o, "approvals", approvals);
+    if (strcmp(tokens_status(token, c->step->now.wall), "open") == 0 &&
+        check_threshold(c, token, &err) < 0 && open_token(c, token, &create, &err) == 0)
+        json_object_set(o, "unapproved", create.command);
+}
+
+static json_t *token_json(const struct api_context *c, const Skein__Token *token)
+{
+    msec wall = c->step->now.wall;
     char until[TIME_TEXT_SIZE], used[TIME_TEXT_SIZE];
     time_format((msec)token->vote->expires_at_ms, until);
     json_t *o =
         json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", token->hash,
                   (size_t)(TOKENS_ID_SIZE - 1), "host", token->host, "role", token->role, "until",
                   until, "status", tokens_status(token, wall), "created", vote_json(token->vote));
+    add_approvals(c, token, o);
     if (token->revoked != NULL)
         json_object_set_new(o, "revoked", vote_json(token->revoked));
     if (token->has_used_at_ms) {
@@ -38,7 +75,7 @@ int api_show_tokens(const struct api_context *c, const struct api_request *r, js
     size_t n = tokens_all(state_tokens(c->state), &tokens);
     json_t *list = json_array();
     for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, token_json(tokens[i], c->step->now.wall));
+        json_array_append_new(list, token_json(c, tokens[i]));
     *ret = json_pack("{s:o}", "tokens", list);
     return 0;
 }
@@ -99,6 +136,7 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
                                (size_t)(TOKENS_ID_SIZE - 1), "hash", token->hash, "envelope",
                                (const char *)token->vote->envelope.data, token->vote->envelope.len);
     REQUIRE(answer != NULL); /* envelopes are JSON, verified */
+    json_object_set_new(answer, "approvals", tokens_approvals_json(token));
     struct call call = {.stage = CALL_PROPOSED, .caller = *caller, .answer = answer};
     call.key = effect_propose(c->step, OWNER_API, &entry);
     api_add_call(api, &call);
@@ -118,7 +156,8 @@ void api_token_use(struct api *api, struct api_context *c, const struct caller *
     } else if (!api_leads(c)) {
         if (api_hand_on(api, c, caller, r, false, &err) < 0)
             api_answer_err(c, caller, &err);
-    } else if (tokens_judge(state_tokens(c->state), &use, c->step->now.wall, &token, &err) < 0) {
+    } else if (tokens_judge(state_tokens(c->state), &use, c->step->now.wall, &token, &err) < 0 ||
+               check_threshold(c, token, &err) < 0) {
         refuse(api, c, caller, &err);
     } else if (api_can_wait(api, &err)) {
         propose(api, c, caller, &use, token);

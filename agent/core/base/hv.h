@@ -171,6 +171,7 @@ struct hv_move {
     bool starts;              /* ADMIT: the VM is started, not migrated */
     bool restarts;            /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
                                * NVRAM and TPM state must be on shared storage */
+    bool privileged;          /* DESCRIBE, START: the definition may give access to the host */
     bool autostart;           /* START, with a definition: set the autostart flag */
     bool console_password;    /* START, with a definition: give the console a random password */
     enum hv_forget forget;    /* FORGET */

@@ -81,4 +81,10 @@ static inline const struct gate_rules *trust_gates(const struct trust *trust)
     return trust->gates != NULL ? trust->gates(trust) : NULL;
 }
 
+static inline unsigned trust_threshold(const struct trust *trust)
+{
+    const struct gate_rules *rules = trust_gates(trust);
+    return rules != NULL ? rules->threshold : 1;
+}
+
 #endif

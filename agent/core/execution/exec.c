@@ -392,6 +392,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
     take_parameters(a, move);
+    a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
         restart_take(a, definition, start->fingerprint);
     skein__vm_definition__free_unpacked(definition, NULL);

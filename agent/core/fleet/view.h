@@ -107,6 +107,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_GROUP_REQUESTS 14 /* the command "migrate" with "with" */
 #define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
 #define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
+#define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and starts with "privileged" */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* For a feature that sources and destinations verify too: all voters and all reachable hosts must

@@ -38,6 +38,9 @@
 #define SINCE_SWITCHES                                                                             \
     VIEW_SPEAKS_SWITCHES,                                                                          \
         "not all voters are known to support this command; start or upgrade their agents"
+#define SINCE_THRESHOLDS                                                                           \
+    VIEW_SPEAKS_THRESHOLDS,                                                                        \
+        "not all voters are known to support approvals of tokens; start or upgrade their agents"
 
 // clang-format off
 
@@ -49,7 +52,7 @@
     X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, \
       "plan digest ticket") \
     X(GATE_MIGRATE, "migrate", "/v1/migrations", BY_OPERATOR, SINCE_ALWAYS, \
-      "vm uuid to parameters start source placement with") \
+      "vm uuid to parameters start source placement with privileged") \
     X(GATE_ORDER, "order", "/v1/orders", BY_ADMIN, SINCE_ALWAYS, \
       "name policy policy_digest classes hosts max_actions moves_per_hour windows rollback " \
       "alerts_from until_revoked") \
@@ -107,7 +110,9 @@
 #define TOKENS_COMMANDS(X) \
     X(TOKENS_CREATE, "token-create", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, \
       "hash host role dns addresses replace") \
-    X(TOKENS_REVOKE, "token-revoke", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, "token")
+    X(TOKENS_REVOKE, "token-revoke", "/v1/tokens", BY_ADMIN, SINCE_ALWAYS, "token") \
+    X(TOKENS_APPROVE, "token-approve", "/v1/tokens", BY_ADMIN, SINCE_THRESHOLDS, \
+      "hash host role dns addresses replace")
 
 #define ROLL_COMMANDS(X) \
     X(ROLL_START, "roll", "/v1/roll", BY_ADMIN, SINCE_ROLLS, \

@@ -86,6 +86,7 @@ static int read_group(const json_t *command, struct gate_vote *v, struct err *er
 static int read_request(const json_t *command, struct gate_vote *v, struct err *err)
 {
     if (command_text(command, "vm", false, v->vm, sizeof v->vm, err) < 0 ||
+        command_flag(command, "privileged", &v->privileged, err) < 0 ||
         command_text(command, "uuid", true, v->uuid, sizeof v->uuid, err) < 0 ||
         command_text(command, "to", true, v->to, sizeof v->to, err) < 0)
         return -(int)err->code;
@@ -464,6 +465,27 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
     return rc;
 }
 
+/* The author counts too, because the author has signed the definition itself. */
+static int judge_threshold(const struct gate_rules *rules, const struct gate_vote *author,
+                           const struct plan_body *body, const struct ballots *b,
+                           struct gate_verdict *ret, struct err *err)
+{
+    unsigned threshold = rules != NULL ? rules->threshold : 1;
+    unsigned admins = author != NULL && (author->roles & TRUST_ADMIN) != 0;
+    for (size_t i = 0; i < b->n; i++)
+        admins += (b->yes[i]->roles & TRUST_ADMIN) != 0 &&
+                  (author == NULL || !same_person(b->yes[i], author));
+    ret->has_threshold = threshold <= 1 || admins >= threshold;
+    if (ret->has_threshold || author == NULL || !author->privileged)
+        return 0;
+    ret->approvals = (unsigned)b->n;
+    ret->needed = MAX(ret->needed, ret->approvals + threshold - admins);
+    ret->open_until = 0;
+    return err_set(err, ERR_DENIED,
+                   "plan %s defines a privileged VM, and only %u of %u admins have signed it",
+                   body->id, admins, threshold);
+}
+
 static void name_approvers(const struct ballots *b, struct gate_verdict *ret)
 {
     for (size_t i = 0; i < b->n; i++) {
@@ -551,6 +573,8 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                    ? -(int)err->code
                    : -(int)ERR_DENIED;
     }
+    if (judge_threshold(rules, author, body, &ballots, ret, err) < 0)
+        return -(int)ERR_DENIED;
     if (author != NULL)
         ret->open_until = MIN(ret->open_until, author->expires_at);
     ret->open = true;

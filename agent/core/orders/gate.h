@@ -54,6 +54,7 @@ struct gate_vote {
     char parameters[GATE_PARAMETERS_MAX];           /* migrate: how, as JSON; "": as is best */
     char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: the VMs that go along to the same host */
     size_t n_with;
+    bool privileged; /* migrate: the start waits for the roster's threshold of admins */
     char reason[GATE_REASON_MAX];      /* may be empty */
     char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */
     struct order order;                /* order; order-remove: its id is in digest */
@@ -86,8 +87,9 @@ struct gate_verdict {
     char order[HASH_HEX_SIZE];  /* of the standing order that approves it; "": people do */
     char order_name[65];
     unsigned order_moves_per_hour;
-    msec open_until; /* open: when the approvals that count have expired */
-    bool one_person; /* who asked for it approved it, as the roster allows */
+    msec open_until;    /* open: when the approvals that count have expired */
+    bool one_person;    /* who asked for it approved it, as the roster allows */
+    bool has_threshold; /* the roster's threshold of admins has requested or approved the plan */
 };
 
 /* What gate rules ask about VMs and hosts, which a body does not say. */

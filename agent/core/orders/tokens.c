@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 struct tokens {
     Skein__Token **items; /* sorted by hash */
@@ -23,6 +25,7 @@ const char *tokens_event(enum tokens_verb v)
     static const char *const events[] = {
         [TOKENS_CREATE] = "token.created",
         [TOKENS_REVOKE] = "token.revoked",
+        [TOKENS_APPROVE] = "token.approved",
         [TOKENS_USE] = "token.used",
     };
     REQUIRE((size_t)v < ARRAY_SIZE(events));
@@ -123,11 +126,64 @@ int tokens_read(const struct trust_command *t, struct tokens_command *ret, struc
     if (verb < 0)
         return verb;
     c.verb = (enum tokens_verb)verb;
-    if ((c.verb == TOKENS_CREATE ? read_create(t->command, &c, err)
+    if ((c.verb != TOKENS_REVOKE ? read_create(t->command, &c, err)
                                  : read_revoke(t->command, &c, err)) < 0)
         return -(int)err->code;
     *ret = c;
     return 0;
+}
+
+/* ---- the roster's threshold ---- */
+
+static bool has_same_terms(const json_t *a, const json_t *b)
+{
+    static const char *const terms[] = {"hash", "host", "role", "dns", "addresses", "replace"};
+    for (size_t i = 0; i < ARRAY_SIZE(terms); i++) {
+        const json_t *x = json_object_get(a, terms[i]), *y = json_object_get(b, terms[i]);
+        if (x != y && !json_equal(x, y))
+            return false;
+    }
+    return true;
+}
+
+int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
+                           const struct trust_command *create, const json_t *approvals, msec wall,
+                           struct err *err)
+{
+    _cleanup_json_ json_t *people = json_pack("[s]", create->person);
+    _cleanup_json_ json_t *keys = json_pack("[s]", create->key);
+    for (size_t i = 0; i < MIN(json_array_size(approvals), (size_t)TOKENS_APPROVALS_MAX); i++) {
+        _cleanup_(trust_command_done) struct trust_command t = {0};
+        const json_t *envelope = json_array_get(approvals, i);
+        struct tokens_command c;
+        struct err ignored;
+        if (!json_is_string(envelope) ||
+            command_open(trust, cluster_uuid, (const uint8_t *)json_string_value(envelope),
+                         json_string_length(envelope), wall, &t, &ignored) < 0 ||
+            tokens_read(&t, &c, &ignored) < 0 || c.verb != TOKENS_APPROVE ||
+            !has_same_terms(create->command, t.command) || json_lists(people, t.person) ||
+            json_lists(keys, t.key))
+            continue;
+        json_array_append_new(people, json_string(t.person));
+        json_array_append_new(keys, json_string(t.key));
+    }
+    if (json_array_size(people) >= trust_threshold(trust))
+        return 0;
+    return err_set(err, ERR_DENIED,
+                   "only %zu of %u admins have signed the token; ask another admin to run: skein "
+                   "token approve %.12s",
+                   json_array_size(people), trust_threshold(trust),
+                   text_of(create->command, "hash"));
+}
+
+json_t *tokens_approvals_json(const Skein__Token *token)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < token->n_approvals; i++) {
+        const ProtobufCBinaryData *envelope = &token->approvals[i]->envelope;
+        json_array_append_new(list, json_stringn((const char *)envelope->data, envelope->len));
+    }
+    return list;
 }
 
 /* ---- what is held ---- */
@@ -286,6 +342,26 @@ static int create(struct tokens *t, const struct tokens_command *c,
     return 0;
 }
 
+/* A later approval by the same admin replaces the earlier one, which may have expired. */
+static int approve(Skein__Token *token, const struct tokens_command *c,
+                   const ProtobufCBinaryData *envelope, msec at, struct err *err)
+{
+    size_t i = 0;
+    if (strcmp(token->vote->person, c->person) == 0)
+        return err_set(err, ERR_DENIED, "%s created the token, so another admin must approve it",
+                       c->person);
+    while (i < token->n_approvals && strcmp(token->approvals[i]->person, c->person) != 0)
+        i++;
+    if (i == TOKENS_APPROVALS_MAX)
+        return err_set(err, ERR_LIMIT, "the token has %d approvals", TOKENS_APPROVALS_MAX);
+    if (i < token->n_approvals)
+        skein__vote__free_unpacked(token->approvals[i], NULL);
+    else
+        token->approvals = xrealloc(token->approvals, ++token->n_approvals, sizeof(Skein__Vote *));
+    token->approvals[i] = vote_new(c, envelope, at);
+    return 0;
+}
+
 int tokens_apply(struct tokens *t, const struct tokens_command *c,
                  const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
@@ -295,6 +371,8 @@ int tokens_apply(struct tokens *t, const struct tokens_command *c,
     if (token == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no token %s; try: skein token list", c->id);
     int rc = judge(token, at, err);
+    if (rc == 0 && c->verb == TOKENS_APPROVE)
+        return approve(token, c, envelope, at, err);
     if (rc == 0)
         token->revoked = vote_new(c, envelope, at);
     return rc;
@@ -333,6 +411,9 @@ static bool vote_is_whole(const Skein__Vote *v)
 
 static bool is_whole(const Skein__Token *t)
 {
+    for (size_t i = 0; i < t->n_approvals; i++)
+        if (!vote_is_whole(t->approvals[i]))
+            return false;
     return t->hash != NULL && is_hex(t->hash, HASH_HEX_SIZE - 1) && t->host != NULL &&
            name_ok(t->host) && t->role != NULL && role_ok(t->role) && vote_is_whole(t->vote) &&
            (t->revoked == NULL || vote_is_whole(t->revoked)) &&

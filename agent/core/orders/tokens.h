@@ -16,6 +16,7 @@
 #define TOKENS_KEEP_MS (7 * 86400 * (msec)1000) /* after their end, while there is room */
 #define TOKENS_NAMES_MAX 16                     /* DNS names, and as many addresses */
 #define TOKENS_NAME_SIZE 65                     /* of a host, as certificates have it */
+#define TOKENS_APPROVALS_MAX 63                 /* a roster's threshold is at most 64 */
 #define TOKENS_ID_SIZE 13                       /* the first digits of its hash */
 
 const char *tokens_verb_name(enum tokens_verb v); /* not for TOKENS_USE */
@@ -24,7 +25,8 @@ const char *tokens_event(enum tokens_verb v);     /* in the audit log */
 /* A verified command: {"type": "token-create", "host": NAME, "role": "host" (agent, libvirt and
  * QEMU) or "agent" (a host without libvirt), "hash": HEX, "dns": [NAME], "addresses": [IP],
  * "replace": true (though there is such a host already), "reason"} or {"type": "token-revoke",
- * "token": ID, "reason"}. */
+ * "token": ID, "reason"}. A "token-approve" has the members of the "token-create" that it approves.
+ */
 struct tokens_command {
     enum tokens_verb verb;
     char person[128], key[HASH_HEX_SIZE];
@@ -44,6 +46,13 @@ int tokens_read(const struct trust_command *c, struct tokens_command *ret, struc
  * them. */
 int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_NAMES_MAX],
                  size_t *ret_n, struct err *err);
+
+/* Have as many admins as the roster's threshold signed the terms of this "token-create"? An
+ * approval counts only if trust accepts it now. ERR_DENIED names the command that adds one. */
+int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
+                           const struct trust_command *create, const json_t *approvals, msec wall,
+                           struct err *err);
+json_t *tokens_approvals_json(const Skein__Token *token); /* a new list of envelopes */
 
 struct tokens; /* opaque */
 

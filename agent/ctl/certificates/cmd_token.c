@@ -1,4 +1,5 @@
 /* skein token: what lets a new host join, once. */
+#include <strings.h>
 #include <sys/random.h>
 
 #include "agent/ctl/common/cert_args.h"
@@ -9,6 +10,7 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/token.h"
 #include "tls/pki/file.h"
@@ -19,9 +21,16 @@
 
 /* ---- list ---- */
 
+static char *status_cell(const json_t *token)
+{
+    if (json_object_get(token, "unapproved") != NULL)
+        return xstrdup("needs approval");
+    return xstrdup(text_or(token, "status", "?"));
+}
+
 static const struct table_column columns[] = {
     {"TOKEN", .path = "id", .absent = "?"},    {"HOST", .path = "host", .absent = "?"},
-    {"ROLE", .path = "role", .absent = "?"},   {"STATUS", .path = "status", .absent = "?"},
+    {"ROLE", .path = "role", .absent = "?"},   {"STATUS", .cell = status_cell},
     {"UNTIL", .path = "until", .absent = "?"}, {"BY", .path = "created.person", .absent = "?"},
 };
 
@@ -31,12 +40,39 @@ static const struct listing token_listing = {"/v1/tokens", "tokens", columns, AR
 static CLI_PLAIN_COMMAND(
     cmd_token_list, (.name = "token list", .formats = CLI_JSON),
     "usage: skein token list [-o table|json] [--socket PATH]\n\n"
-    "List the join tokens and their status: open, used, revoked or expired. A token is removed\n"
-    "from the list one week after its expiry time.\n",
+    "List the join tokens and their status: needs approval, open, used, revoked or expired. A\n"
+    "token is removed from the list one week after its expiry time.\n",
     EXAMPLES("  skein token list\n"
              "  skein token list -o json | jq '.tokens[] | select(.status == \"open\")'\n"))
 {
     return listing_show(cli, &token_listing);
+}
+
+/* *ret is a new reference to the token's entry in the list. */
+static int fetch_token(const struct cli *cli, const char *id, json_t **ret, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    json_t *token;
+    size_t i;
+    if (cli_call(cli, "/v1/tokens", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    json_array_foreach(json_object_get(doc, "tokens"), i, token)
+    {
+        if (strcasecmp(text_of(token, "id"), id) == 0) {
+            *ret = json_incref(token);
+            return 0;
+        }
+    }
+    return err_set(err, ERR_NOT_FOUND, "there is no token %.12s; try: skein token list", id);
+}
+
+static void note_missing_approval(const struct cli *cli, const char *id)
+{
+    _cleanup_json_ json_t *token = NULL;
+    struct err ignored;
+    if (fetch_token(cli, id, &token, &ignored) == 0 && json_object_get(token, "unapproved") != NULL)
+        fprintf(stderr, "note: before the token works, another admin must run: %s\n",
+                SHELL("skein token approve %s", id));
 }
 
 /* ---- create ---- */
@@ -131,6 +167,7 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
         return rc;
     print_token(cli, a, &token, answer);
     explicit_bzero(&token, sizeof token);
+    note_missing_approval(cli, text_of(answer, "token"));
     return 0;
 }
 
@@ -139,7 +176,8 @@ static CLI_COMMAND(
     "usage: skein token create --host NAME [OPTION]...\n\n"
     "Create and print a single-use token with which a host can run skein join. Keep the token\n"
     "secret: anyone who has it can obtain that host's certificates. The token expires after\n"
-    "--lifetime (at most 7 days). Requires the admin role.\n\n",
+    "--lifetime (at most 7 days). Requires the admin role. If the roster threshold is above 1,\n"
+    "further admins must run skein token approve.\n\n",
     OPTION("--host NAME", args.host, "the host that may join"),
     OPTION("--role ROLE", args.role,
            "host: certificates for the agent, libvirt and QEMU (default);\n"
@@ -165,6 +203,47 @@ static CLI_COMMAND(
     return create(cli, &args, err) < 0 ? cli_failed(err) : 0;
 }
 
+/* ---- approve ---- */
+
+static int approve(const struct cli *cli, const struct sign_args *sign, struct err *err)
+{
+    _cleanup_json_ json_t *token = NULL, *answer = NULL;
+    if (fetch_token(cli, cli->operands[0], &token, err) < 0)
+        return -(int)err->code;
+    const char *id = text_of(token, "id");
+    const json_t *terms = json_object_get(token, "unapproved");
+    if (strncmp(text_of(terms, "hash"), id, strlen(id)) != 0)
+        return err_set(err, ERR_CONFLICT, "token %s is %.16s, and needs no approval", id,
+                       text_of(token, "status"));
+    json_t *command = json_deep_copy(terms);
+    json_object_set_new(command, "type", json_string("token-approve"));
+    json_object_del(command, "reason");
+    if (sign_command(cli, sign, command, "/v1/tokens", &answer, err) < 0)
+        return -(int)err->code;
+    if (cli->format == CLI_JSON)
+        cli_print_json(answer);
+    else
+        printf("Approved token %s.\n", id);
+    note_missing_approval(cli, id);
+    return 0;
+}
+
+static CLI_COMMAND(
+    cmd_token_approve, struct sign_args, sign,
+    (.name = "token approve", .formats = CLI_JSON, .min = 1, .max = 1),
+    "usage: skein token approve [--key FILE] [--cert FILE] [--reason TEXT] TOKEN\n\n"
+    "Approve a join token that another admin has created. A host has access to libvirt on all\n"
+    "hosts, so a token needs as many admins as the roster threshold. The approval must still be\n"
+    "valid when the host joins. TOKEN is the ID from skein token list. Requires the admin "
+    "role.\n\n",
+    SIGNING_OPTIONS(sign), EXAMPLES("  skein token approve --key admin2.key 1f0c93ab55d2\n"))
+{
+    int rc = sign_check(cli, &sign);
+    if (rc != 0)
+        return rc;
+    return approve(cli, &sign, err) < 0 ? cli_failed(err) : 0;
+}
+
 /* ---- revoke ---- */
 
 static CLI_COMMAND(
@@ -185,6 +264,7 @@ int cmd_token(int argc, char **argv)
     static const struct command commands[] = {
         {"list", "List join tokens and their status", cmd_token_list},
         {"create", "Create a single-use token with which a host can join", cmd_token_create},
+        {"approve", "Approve another admin's token", cmd_token_approve},
         {"revoke", "Revoke an unused token", cmd_token_revoke},
     };
     return commands_run("skein token", commands, ARRAY_SIZE(commands), NULL, argc, argv);

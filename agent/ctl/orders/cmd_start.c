@@ -99,6 +99,7 @@ static int request_start(const struct cli *cli, const struct signer *signer, jso
 }
 
 struct start_args {
+    bool privileged;
     struct sign_args sign;
     struct wait_args wait;
     const char *file, *host;
@@ -118,6 +119,10 @@ CLI_COMMAND(
     OPTION("--tag KEY=VALUE", a.tags,
            "give the new VM this tag, which counts for the choice of its\n"
            "host (repeatable)"),
+    OPTION("--privileged", a.privileged,
+           "allow XML that gives access to the host, such as QEMU arguments or\n"
+           "files outside the storage pools; the plan then waits for as many\n"
+           "admins as the roster threshold, and a threshold of 1 needs no option"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
@@ -135,12 +140,15 @@ CLI_COMMAND(
     _cleanup_json_ json_t *given = json_object();
     if (placement_put_tags(given, a.tags, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (a.privileged && a.file == NULL)
+        return cli_usage(cli, "--privileged requires --xml");
     if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
         placement_put_tags(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
         make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
+        (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||
         request_start(cli, signer, command, json_at(given, "tags"), &answer, err) < 0) {
         release_capacity(cli, placed);
         return cli_failed(err);

@@ -39,5 +39,30 @@ check "skein start moves the definition and starts the VM" start web --host hv2
 check "on the other host only" guest_is web hv2
 check "skein start defines and starts a new VM" start --xml /run/fresh.xml
 check "which runs" wait_until 20 vm_is fresh running
+
+# With a roster threshold of 2, one admin cannot give a guest a file of the host.
+PKI=$PEOPLE/../pki
+lab exec hv1 sh -ec 'skein cert issue --directory "$1" --person boss --roles admin --out "$2"
+    skein roster set --directory "$1" --threshold 2 --key "$2/admin.key"
+    skein roster sign --directory "$1" --key "$2/boss.key"
+    skein cert publish --directory "$1"' - "$PKI" "$PEOPLE" >/dev/null
+new_vm() { # NAME [FILE FORMAT]: a definition with at most one disk
+    local disk=""
+    [ $# = 1 ] || disk="<disk type='file'><driver type='$3'/><source file='$2'/><target dev='vda'/></disk>"
+    echo "<domain type='qemu'><name>$1</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>
+        <devices>$disk</devices></domain>" | put_file "$1.xml"
+}
+SHARED=$(dirname "$(virsh_on hv2 domblklist web | awk '$1 == "vda" { print $2 }')")
+lab exec hv1 sh -ec 'truncate -s 1M /run/of-host
+    qemu-img create -q -f qcow2 -b /run/of-host -F raw "$1/chained.qcow2"; qemu-img create -q -f qcow2 "$1/plain.qcow2" 1M' - "$SHARED"
+new_vm chained "$SHARED/chained.qcow2" qcow2
+new_vm plain "$SHARED/plain.qcow2" qcow2
+check "one admin starts a VM whose disk is in a pool" start --host hv1 --xml /run/plain.xml
+check "but none whose backing file is outside" prints "with --privileged" fails start --host hv1 --xml /run/chained.xml
+check "nothing is defined" fails virsh_on hv1 domstate chained
+plan=$(skein start -o json --privileged --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
+skein plan approve --yes "$plan" $(as approver) >/dev/null
+check "a privileged start waits after an approver's signature" plan_is "$plan" PENDING_APPROVAL hv1
+check "and runs with a second admin's" skein plan approve --yes --wait "$plan" $(as boss)
 check "no reservation remains" wait_until 20 prints "No capacity is reserved" skein place --list
 check "no sanitizer complains" sanitizer_is_silent

@@ -154,6 +154,22 @@ check "it renews them" tool cert rotate --directory "$FULL" --from "$NET.1:7444"
 check "libvirt's too" eval '[ "$(openssl x509 -noout -serial -in "$FULL/libvirt/servercert.pem")" != "$before" ]'
 check "and they verify" sound
 
+# ---- with a roster threshold of 2, one admin creates no host
+tool cert issue --directory "$PKI" --person boss --roles admin --out "$PKI/people" >/dev/null
+tool roster set --directory "$PKI" --threshold 2 --admin admin >/dev/null
+tool roster sign --directory "$PKI" --admin boss >/dev/null
+as_user cp "$PKI/roster.json" "$STATE/hosts/hv1/pki/skein/roster.json"
+hup hv1
+for h in hv2 hv3; do wait_until 20 cmp -s "$PKI/roster.json" "$STATE/hosts/$h/pki/skein/roster.json"; done
+token hv8 >"$WORK/second"
+check "the list shows that a token needs an approval" wait_until 10 prints "needs approval" skein token list
+id=$(skein token list -o json | jq -r '.tokens[] | select(.host == "hv8") | .id')
+check "such a token is refused" refused DENIED "$(cat "$WORK/second")" hv8
+check "with the command that approves it" grep -q "skein token approve $id" "$WORK/said"
+check "its creator cannot approve it" eval 'fails skein token approve $(as admin) "$id"'
+check "a second admin can" eval 'skein token approve $(as boss) "$id"'
+check "and the same token then works" eval 'OUT=$SIM_FOLDER/approved join "$(cat "$WORK/second")" hv8'
+
 # ---- and out again: what an issuer made is revoked by its file
 copies=("$STATE"/hosts/hv1/state/issued/hv4.*.pem)
 check "the issuer kept a copy of each" eval '[ ${#copies[@]} = 3 ]'

@@ -1,0 +1,26 @@
+/* xml_privileges.h - finds the parts of a domain definition that give the guest, or whoever wrote
+ * the definition, access to the host. libvirt grants QEMU every file that a definition names. Pure.
+ *
+ * Paths are checked wherever they occur, so that an element of a later libvirt version cannot hide
+ * one. A few harmless paths, such as firmware and /dev/urandom, are accepted by their elements. */
+#ifndef SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
+#define SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
+
+#include <stdbool.h>
+
+#include "proto/base/err.h"
+
+/* What the host knows. format is NULL if the definition states none. */
+struct privileges_host {
+    void *arg;
+    /* Is the file in a storage pool, with all files to which its header refers? */
+    bool (*file_is_in_pool)(void *arg, const char *path, const char *format);
+    bool (*volume_is_in_pool)(void *arg, const char *pool, const char *volume, const char *format);
+    bool (*has_emulator)(void *arg, const char *path);
+};
+
+/* ERR_DENIED if the definition is privileged. The message is a noun phrase for the first such part,
+ * such as "a script (<script>)". */
+int xml_privileges_check(const char *text, const struct privileges_host *host, struct err *err);
+
+#endif

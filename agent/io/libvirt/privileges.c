@@ -1,0 +1,106 @@
+/* libvirt/privileges.c - this host's answers for definition/xml_privileges.h. */
+#include <errno.h>
+#include <unistd.h>
+
+#include "agent/io/definition/xml_privileges.h"
+#include "agent/io/host/image.h"
+#include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/libvirt.h"
+
+#define CHAIN_MAX 32
+
+struct known_host {
+    virConnectPtr conn;
+    struct host_pools pools;
+    char *capabilities;
+};
+
+/* Is the file directly in the directory of a pool? A link must not lead out of the pools. */
+static bool is_pool_file(const struct known_host *host, const char *path)
+{
+    _cleanup_(freep) char *real = host_follow(&host->pools, path);
+    const char *slash = strrchr(real, '/');
+    for (size_t i = 0; slash != NULL && i < host->pools.n; i++) {
+        const struct pool_xml *pool = &host->pools.items[i].xml;
+        if (pool->path[0] != '/' || strncmp(pool->path, "/dev", strlen("/dev")) == 0)
+            continue;
+        _cleanup_(freep) char *directory = host_follow(&host->pools, pool->path);
+        if (strlen(directory) == (size_t)(slash - real) &&
+            strncmp(real, directory, strlen(directory)) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_pool_device(const struct known_host *host, const char *path)
+{
+    virStorageVolPtr volume = virStorageVolLookupByPath(host->conn, path);
+    virStorageVolInfo info;
+    if (volume == NULL)
+        return false;
+    bool is_block = virStorageVolGetInfo(volume, &info) == 0 && info.type == VIR_STORAGE_VOL_BLOCK;
+    virStorageVolFree(volume);
+    return is_block;
+}
+
+/* A guest can write a qcow2 header that names any file of the host to its raw disk. libvirt would
+ * follow that header for a second VM, so the whole chain must be in the pools. */
+static bool file_is_in_pool(void *arg, const char *path, const char *format)
+{
+    struct image image, overlay;
+    for (int depth = 0; depth < CHAIN_MAX; depth++) {
+        bool is_raw = format != NULL && strcmp(format, "raw") == 0;
+        if (!is_pool_file(arg, path))
+            return (is_raw || (format == NULL && depth == 0)) && is_pool_device(arg, path);
+        if (is_raw)
+            return true;
+        image_read(path, format, 0, &image);
+        if (!image.readable) /* libvirt creates some files, such as NVRAM */
+            return access(path, F_OK) < 0 && errno == ENOENT;
+        if (image.format[0] == '\0' || image.unsupported[0] != '\0')
+            return false;
+        if (image.backing[0] == '\0')
+            return true;
+        overlay = image;
+        path = overlay.backing;
+        format = overlay.backing_format[0] != '\0' ? overlay.backing_format : NULL;
+    }
+    return false;
+}
+
+static bool volume_is_in_pool(void *arg, const char *pool, const char *volume, const char *format)
+{
+    const struct known_host *host = arg;
+    _cleanup_(freep) char *path = host_volume_path(host->conn, pool, volume);
+    if (path != NULL && path[0] != '/') /* on the network, such as an RBD image */
+        return format == NULL || strcmp(format, "raw") == 0;
+    return path != NULL && file_is_in_pool(arg, path, format);
+}
+
+static bool has_emulator(void *arg, const char *path)
+{
+    const struct known_host *host = arg;
+    _cleanup_(freep) char *element = xasprintf("<emulator>%s</emulator>", path);
+    return strchr(path, '<') == NULL && strstr(host->capabilities, element) != NULL;
+}
+
+int libvirt_check_privileges(virConnectPtr conn, const char *vm, const char *definition,
+                             struct err *err)
+{
+    _cleanup_(freep) char *capabilities = virConnectGetCapabilities(conn);
+    struct known_host known = {.conn = conn, .capabilities = capabilities};
+    const struct privileges_host host = {&known, file_is_in_pool, volume_is_in_pool, has_emulator};
+    struct err found = {0};
+    if (capabilities == NULL)
+        return libvirt_error(err, "reading the host's capabilities");
+    if (host_pools_read(conn, &known.pools, err) < 0)
+        return -(int)err->code;
+    int rc = xml_privileges_check(definition, &host, &found);
+    host_pools_done(&known.pools);
+    if (rc != -ERR_DENIED)
+        return rc == 0 ? 0 : err_set(err, found.code, "%s", found.msg);
+    return err_set(err, ERR_DENIED,
+                   "the definition of VM %s has %s, so as many admins as the roster threshold must "
+                   "approve it; repeat the command with --privileged",
+                   vm, found.msg);
+}
