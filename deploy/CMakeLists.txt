@@ -5,6 +5,7 @@ set(SKEIN_UNIT_DIR lib/systemd CACHE STRING "The folder of systemd's system unit
 install(TARGETS skein skein-sim RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(TARGETS skein-agent RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(TARGETS skein-libvirt skein-curl LIBRARY DESTINATION lib/skein) # where agent/io/base/module.h looks
+install(TARGETS skein-image RUNTIME DESTINATION lib/skein)
 if(TARGET skein-bmc)
     install(TARGETS skein-bmc RUNTIME DESTINATION lib/skein)
 endif()

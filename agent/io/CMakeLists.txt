@@ -1,6 +1,7 @@
 # The agent's shell: everything that touches disk, network, hypervisor or clock.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/bmc/main.c)
+list(FILTER sources EXCLUDE REGEX "/io/image/")
 set(libvirt_sources ${sources})
 list(FILTER libvirt_sources INCLUDE REGEX "/io/(libvirt|definition)/")
 set(curl_sources ${sources})
@@ -46,6 +47,13 @@ set_target_properties(skein-libvirt skein-curl PROPERTIES
 add_executable(skein-agent main.c)
 target_link_libraries(skein-agent PRIVATE skein_agent_io)
 add_dependencies(skein-agent skein-libvirt skein-curl)
+
+# Parses disk images for host/image.h, in a confined process.
+add_executable(skein-image image/main.c image/parse.c ${CMAKE_SOURCE_DIR}/planner/worker/confine.c)
+target_link_libraries(skein-image PRIVATE skein_proto PkgConfig::libseccomp)
+target_link_options(skein-image PRIVATE LINKER:--as-needed)
+set_target_properties(skein-image PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
+add_dependencies(skein_agent_io skein-image)
 
 # Asks the machine's BMC (host/bmc.h). Without FreeIPMI all is there but that.
 pkg_check_modules(ipmi IMPORTED_TARGET libipmimonitoring libfreeipmi)

@@ -116,6 +116,7 @@ fi
 %{_bindir}/skein-sim
 %dir %{_prefix}/lib/skein
 %{_prefix}/lib/skein/*.so
+%{_prefix}/lib/skein/skein-image
 %{_datadir}/bash-completion/completions/skein
 %{_datadir}/skein
 %{_mandir}/man1/skein*.1*

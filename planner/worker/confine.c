@@ -94,15 +94,17 @@ static int allow_abort(scmp_filter_ctx ctx)
                             SCMP_A2(SCMP_CMP_EQ, SIGABRT));
 }
 
-static int load_filter(scmp_filter_ctx ctx)
+static int load_filter(scmp_filter_ctx ctx, bool seeks)
 {
     for (size_t i = 0; i < ARRAY_SIZE(allowed); i++) {
         int rc = seccomp_rule_add(ctx, SCMP_ACT_ALLOW, allowed[i], 0);
         if (rc < 0)
             return rc;
     }
-    int rc = 0;
-    if (!SANITIZED)
+    int rc = seeks ? seccomp_rule_add(ctx, SCMP_ACT_ALLOW, SCMP_SYS(pread64), 0) : 0;
+    if (rc == 0 && seeks)
+        rc = seccomp_rule_add(ctx, SCMP_ACT_ALLOW, SCMP_SYS(lseek), 0);
+    if (rc == 0 && !SANITIZED)
         rc = allow_memory(ctx, SCMP_SYS(mmap));
     if (rc == 0 && !SANITIZED)
         rc = allow_memory(ctx, SCMP_SYS(mprotect));
@@ -111,12 +113,12 @@ static int load_filter(scmp_filter_ctx ctx)
     return rc == 0 ? seccomp_load(ctx) : rc;
 }
 
-static int filter_calls(struct err *err)
+static int filter_calls(bool seeks, struct err *err)
 {
     scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_KILL_PROCESS);
     if (ctx == NULL)
         return err_set(err, ERR_IO, "seccomp: not enough memory to create the filter");
-    int rc = load_filter(ctx);
+    int rc = load_filter(ctx, seeks);
     seccomp_release(ctx);
     if (rc < 0)
         return err_set(err, ERR_UNSUPPORTED, "seccomp: %s", strerror(-rc));
@@ -133,5 +135,5 @@ int confine_self(const struct confine_limits *limits, int keep_fd, struct err *e
     int rc = limit_resources(limits, keep_fd, err);
     if (rc < 0)
         return rc;
-    return filter_calls(err);
+    return filter_calls(limits->seeks, err);
 }

@@ -4,6 +4,7 @@
 #ifndef SKEIN_PLANNER_WORKER_CONFINE_H
 #define SKEIN_PLANNER_WORKER_CONFINE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/err.h"
@@ -11,6 +12,7 @@
 struct confine_limits {
     uint64_t memory_bytes; /* of address space */
     uint64_t cpu_seconds;  /* a last resort: the parent's clock strikes first */
+    bool seeks;            /* also allow pread() and lseek() */
 };
 
 /* files up to keep_fd stay open. */

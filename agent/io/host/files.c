@@ -236,7 +236,7 @@ Skein__DiskFile *files_describe(const char *path)
     struct file_record record;
     if (lstat(path, &st) < 0 && errno == ENOENT)
         return NULL;
-    image_read(path, NULL, 0, &image);
+    image_read(path, NULL, IMAGE_BLANK, &image);
     Skein__DiskFile *file = xmalloc(sizeof *file);
     skein__disk_file__init(file);
     file->path = xstrdup(path);
@@ -245,7 +245,7 @@ Skein__DiskFile *files_describe(const char *path)
     file->capacity_bytes = image.capacity;
     file->allocated_mib = image.allocated >> 20;
     file->encrypted = image.encrypted;
-    file->blank = image_is_blank(path, &image);
+    file->blank = image.blank;
     if (image.backing[0] != '\0')
         file->backing = xstrdup(codec_text_ok(image.backing, CODEC_NAME_MAX) ? image.backing : "?");
     bool is_volume = strncmp(path, "/dev/", 5) == 0;

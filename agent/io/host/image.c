@@ -1,311 +1,162 @@
 #include "agent/io/host/image.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
-#include <unistd.h>
+#include <time.h>
 
 #include "proto/base/fd.h"
+#include "proto/base/hash.h"
+#include "proto/base/installed.h"
+#include "proto/base/process.h"
 #include "proto/base/util.h"
 
-#define HEADER_SIZE 8192          /* QEMU writes less than 2 KiB of header and extensions */
-#define L1_ENTRIES_MAX (4u << 20) /* QEMU's limit */
-#define SAMPLED_TABLES 16
-#define BLANK_READ_MAX ((off_t)64 << 20) /* bytes of zeros that are read to prove a file blank */
+#define CACHE_SLOTS 1021
+#define SETTLED_S 2 /* a later write certainly changes a timestamp that is older than this */
 
-#define QCOW2_MAGIC "QFI\xfb"
-#define QCOW2_OFFSET_MASK UINT64_C(0x00fffffffffffe00)
-#define QCOW2_COMPRESSED (UINT64_C(1) << 62)
-
-/* Byte offsets in the qcow2 header. */
-enum {
-    AT_VERSION = 4,
-    AT_BACKING = 8,
-    AT_BACKING_SIZE = 16,
-    AT_CLUSTER_BITS = 20,
-    AT_CAPACITY = 24,
-    AT_CRYPT_METHOD = 32,
-    AT_L1_SIZE = 36,
-    AT_L1 = 40,
-    AT_SNAPSHOTS = 60,
-    AT_INCOMPATIBLE = 72, /* a version 2 header ends here */
-    AT_COMPATIBLE = 80,
-    AT_HEADER_LENGTH = 100
+struct request {
+    int fd;
+    const char *path, *format;
+    unsigned flags;
+    struct stat st;
+    uint8_t header[IMAGE_HEADER_SIZE];
 };
 
-/* Incompatible feature bits. */
-enum { DIRTY = 1, CORRUPT = 2, DATA_FILE = 4, COMPRESSION_TYPE = 8, EXTENDED_L2 = 16 };
+/* ---- the parser's process ---- */
 
-#define EXTENSION_BACKING_FORMAT 0xe2792acau
-#define EXTENSION_FEATURE_NAMES 0x6803f857u
-#define EXTENSION_BITMAPS 0x23852875u
-#define EXTENSION_ENCRYPTION 0x0537be77u
-#define EXTENSION_DATA_FILE 0x44415441u
+#define TERMINATE(text) ((text)[sizeof(text) - 1] = '\0')
 
-#define LUKS_MAGIC "LUKS\xba\xbe\0\1" /* with version 1, the only one that QEMU opens */
-#define LUKS_HEADER_SIZE 592
-#define LUKS_SLOT_ACTIVE 0x00ac71f3u
-
-enum { LUKS_CIPHER = 8, LUKS_MODE = 40, LUKS_PAYLOAD = 104, LUKS_SLOTS = 208, LUKS_SLOT_SIZE = 48 };
-
-static uint32_t be32_at(const uint8_t *p)
+static void set_boolean(bool *value)
 {
-    uint32_t value;
-    memcpy(&value, p, sizeof value);
-    return be32toh(value);
+    uint8_t byte;
+    memcpy(&byte, value, sizeof byte);
+    *value = byte != 0;
 }
 
-static uint64_t be64_at(const uint8_t *p)
+/* A guest may have taken the parser over, so its answer is input too. */
+static void sanitise(struct image *image)
 {
-    return (uint64_t)be32_at(p) << 32 | be32_at(p + 4);
+    bool *const booleans[] = {&image->readable, &image->encrypted, &image->lazy_refcounts,
+                              &image->extended_l2, &image->blank};
+    for (size_t i = 0; i < ARRAY_SIZE(booleans); i++)
+        set_boolean(booleans[i]);
+    for (size_t i = 0; i < IMAGE_BITMAPS_MAX; i++)
+        TERMINATE(image->bitmap_names[i]);
+    TERMINATE(image->backing);
+    TERMINATE(image->backing_format);
+    TERMINATE(image->data_file);
+    TERMINATE(image->unsupported);
+    image->hidden_holes = 0;
 }
 
-static bool read_at(int fd, void *ret, size_t size, uint64_t offset)
+static bool run_parser(const struct request *r, struct image *ret)
 {
-    return offset <= INT64_MAX - size && pread(fd, ret, size, (off_t)offset) == (ssize_t)size;
+    _cleanup_(freep) char *program = installed_path("lib/skein/skein-image"),
+                          *flags = xasprintf("%u", r->flags);
+    int ends[2];
+    pid_t pid;
+    if (program == NULL || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+        return false;
+    _cleanup_(closep) int ours = ends[0];
+    const int files[] = {r->fd, ends[1], PROCESS_NULL};
+    const struct process_conf conf = {
+        .argv = (const char *const[]){program, r->path, r->format, flags, NULL},
+        .env = (const char *const[]){NULL},
+        .files = files,
+        .n_files = ARRAY_SIZE(files),
+        .close_others = true,
+        .group = PROCESS_NEW_GROUP,
+        .signals = PROCESS_SIGNALS_RESET_ALL};
+    int rc = process_spawn(&conf, &pid);
+    close(ends[1]);
+    if (rc != 0)
+        return false;
+    bool answered = TEMP_FAILURE_RETRY(recv(ours, ret, sizeof *ret, MSG_WAITALL)) == sizeof *ret;
+    process_kill_group(pid);
+    if (answered)
+        sanitise(ret);
+    return answered;
 }
 
-static void set_unsupported(struct image *image, const char *feature)
+/* ---- earlier results: the agent reads every image at each observation ---- */
+
+struct cached {
+    uint8_t key[HASH_SIZE];
+    struct image image;
+};
+
+static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct cached *cache[CACHE_SLOTS];
+
+static void key_of(const struct request *r, uint8_t ret[HASH_SIZE])
 {
-    if (image->unsupported[0] == '\0')
-        snprintf(image->unsupported, sizeof image->unsupported, "%s", feature);
+    _cleanup_(buf_done) struct buf b = {0};
+    buf_add(&b, r->header, sizeof r->header);
+    buf_addf(&b, "%s %u %ju %ju %s", r->format, r->flags, (uintmax_t)r->st.st_dev,
+             (uintmax_t)r->st.st_ino, r->path);
+    if (!(r->flags & IMAGE_BY_HEADER))
+        buf_add(&b, &r->st.st_ctim, sizeof r->st.st_ctim);
+    if (!(r->flags & IMAGE_BY_HEADER) || strcmp(r->format, "raw") == 0)
+        buf_add(&b, &r->st.st_size, sizeof r->st.st_size);
+    hash_sha256(b.data, b.len, ret);
 }
 
-/* A copy gets a new header with QEMU's default cipher and one key. Returns the size of the header
- * and key material in bytes. */
-static uint64_t read_luks(int fd, uint64_t offset, struct image *image)
+static bool parse(const struct request *r, struct image *ret)
 {
-    uint8_t h[LUKS_HEADER_SIZE];
-    unsigned keys = 0;
-    image->encrypted = true;
-    if (!read_at(fd, h, sizeof h, offset) || memcmp(h, LUKS_MAGIC, 8) != 0) {
-        set_unsupported(image, "an encryption header other than LUKS1");
-        return 0;
-    }
-    for (size_t at = LUKS_SLOTS; at < sizeof h; at += LUKS_SLOT_SIZE)
-        keys += be32_at(h + at) == LUKS_SLOT_ACTIVE;
-    if (keys > 1)
-        set_unsupported(image, "more than one LUKS key slot");
-    if (memcmp(h + LUKS_CIPHER, "aes", 4) != 0 || memcmp(h + LUKS_MODE, "xts-plain64", 12) != 0)
-        set_unsupported(image, "a LUKS cipher other than aes-xts-plain64");
-    return (uint64_t)be32_at(h + LUKS_PAYLOAD) * 512;
-}
-
-/* ---- qcow2 ---- */
-
-/* QEMU resolves a relative name against the directory of the image. */
-static void set_path(const char *image_path, const uint8_t *name, size_t len,
-                     char ret[IMAGE_PATH_MAX])
-{
-    const char *slash = strrchr(image_path, '/');
-    _cleanup_(freep) char *text = xasprintf("%.*s", (int)len, (const char *)name);
-    bool relative = text[0] != '/' && text[strcspn(text, ":/")] != ':' && slash != NULL;
-    snprintf(ret, IMAGE_PATH_MAX, "%.*s%s", relative ? (int)(slash - image_path + 1) : 0,
-             image_path, text);
-}
-
-static void read_bitmaps(int fd, const uint8_t *extension, struct image *image)
-{
-    uint8_t entry[24];
-    uint64_t at = be64_at(extension + 16);
-    image->bitmaps = be32_at(extension);
-    for (size_t i = 0; i < MIN(image->bitmaps, (uint32_t)IMAGE_BITMAPS_MAX); i++) {
-        if (!read_at(fd, entry, sizeof entry, at))
-            return;
-        size_t len = be32_at(entry + 16) & 0xffff;
-        uint64_t name = at + sizeof entry + be32_at(entry + 20);
-        if (len < sizeof image->bitmap_names[i] && !read_at(fd, image->bitmap_names[i], len, name))
-            return;
-        at = (name + len + 7) & ~UINT64_C(7);
-    }
-}
-
-static void read_extensions(int fd, const char *path, const uint8_t *h, size_t at,
-                            struct image *image)
-{
-    while (at <= HEADER_SIZE - 8 && at != be64_at(h + AT_BACKING)) {
-        uint32_t type = be32_at(h + at), len = be32_at(h + at + 4);
-        const uint8_t *data = h + at + 8;
-        if (type == 0)
-            return;
-        if (len > HEADER_SIZE - 8 - at)
-            break;
-        if (type == EXTENSION_BACKING_FORMAT)
-            snprintf(image->backing_format, sizeof image->backing_format, "%.*s", (int)len, data);
-        else if (type == EXTENSION_BITMAPS && len >= 24)
-            read_bitmaps(fd, data, image);
-        else if (type == EXTENSION_ENCRYPTION && len >= 16)
-            read_luks(fd, be64_at(data), image);
-        else if (type == EXTENSION_DATA_FILE)
-            set_path(path, data, len, image->data_file);
-        else if (type != EXTENSION_FEATURE_NAMES)
-            break;
-        at += 8 + ((len + 7) & ~7u);
-    }
-    if (at != be64_at(h + AT_BACKING))
-        set_unsupported(image, "an unknown qcow2 header extension");
-}
-
-/* Returns the offsets of the L2 tables that exist, or NULL. The caller frees the array. */
-static uint64_t *read_l1(int fd, const uint8_t *h, size_t *ret_n)
-{
-    size_t size = be32_at(h + AT_L1_SIZE);
-    if (size > L1_ENTRIES_MAX)
-        return NULL;
-    _cleanup_(freep) uint64_t *table = xcalloc(size + 1, sizeof *table);
-    if (!read_at(fd, table, size * sizeof *table, be64_at(h + AT_L1)))
-        return NULL;
-    *ret_n = 0;
-    for (size_t i = 0; i < size; i++)
-        if ((be64toh(table[i]) & QCOW2_OFFSET_MASK) != 0)
-            table[(*ret_n)++] = be64toh(table[i]) & QCOW2_OFFSET_MASK;
-    return TAKE_PTR(table);
-}
-
-/* Extrapolates from evenly spaced L2 tables. It is exact for up to 8 GiB with 64 KiB clusters. */
-static void estimate_compressed(int fd, const uint8_t *h, struct image *image)
-{
-    size_t n = 0, sampled = 0;
-    uint64_t clusters = 0;
-    _cleanup_(freep) uint64_t *tables = read_l1(fd, h, &n);
-    _cleanup_(freep) uint8_t *l2 = xmalloc(image->cluster_size);
-    for (size_t i = 0; tables != NULL && i < n; i += (n + SAMPLED_TABLES - 1) / SAMPLED_TABLES) {
-        if (!read_at(fd, l2, image->cluster_size, tables[i]))
-            continue;
-        sampled++;
-        for (size_t at = 0; at < image->cluster_size; at += image->extended_l2 ? 16 : 8)
-            clusters += (be64_at(l2 + at) & QCOW2_COMPRESSED) != 0;
-    }
-    if (sampled > 0)
-        image->compressed = clusters * n / sampled * image->cluster_size;
-}
-
-static void read_features(const uint8_t *h, struct image *image)
-{
-    uint64_t incompatible = be64_at(h + AT_INCOMPATIBLE);
-    image->extended_l2 = (incompatible & EXTENDED_L2) != 0;
-    image->lazy_refcounts = (be64_at(h + AT_COMPATIBLE) & 1) != 0;
-    if (incompatible & CORRUPT)
-        set_unsupported(image, "a qcow2 header that is marked corrupt");
-    if (incompatible & DATA_FILE)
-        set_unsupported(image, "an external data file");
-    if (incompatible & ~(uint64_t)(DIRTY | COMPRESSION_TYPE | EXTENDED_L2))
-        set_unsupported(image, "an unknown qcow2 feature");
-}
-
-static void read_qcow2(int fd, const char *path, const uint8_t *h, unsigned flags,
-                       struct image *image)
-{
-    uint8_t name[IMAGE_PATH_MAX];
-    uint32_t version = be32_at(h + AT_VERSION), bits = be32_at(h + AT_CLUSTER_BITS);
-    uint32_t name_size = be32_at(h + AT_BACKING_SIZE);
-    if (memcmp(h, QCOW2_MAGIC, 4) != 0 || version < 2 || version > 3 || bits < 9 || bits > 21) {
-        set_unsupported(image, "an invalid qcow2 header");
-        return;
-    }
-    image->capacity = be64_at(h + AT_CAPACITY);
-    image->cluster_size = 1u << bits;
-    image->snapshots = be32_at(h + AT_SNAPSHOTS);
-    if (be32_at(h + AT_CRYPT_METHOD) == 1)
-        set_unsupported(image, "legacy qcow2 AES encryption");
-    if (version == 3)
-        read_features(h, image);
-    read_extensions(fd, path, h, version == 3 ? be32_at(h + AT_HEADER_LENGTH) : AT_INCOMPATIBLE,
-                    image);
-    if (be64_at(h + AT_BACKING) != 0 && name_size > 0) {
-        if (name_size < sizeof name && read_at(fd, name, name_size, be64_at(h + AT_BACKING)))
-            set_path(path, name, name_size, image->backing);
-        else
-            set_unsupported(image, "an invalid backing file name");
-    }
-    if (flags & IMAGE_ESTIMATE)
-        estimate_compressed(fd, h, image);
-}
-
-void image_read(const char *path, const char *format, unsigned flags, struct image *ret)
-{
-    uint8_t h[HEADER_SIZE] = {0};
-    struct stat st;
-    *ret = (struct image){0};
-    if (stat(path, &st) < 0 || !S_ISREG(st.st_mode)) /* opening a device can have side effects */
-        return;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    bool raw = format != NULL && strcmp(format, "raw") == 0;
-    if (fd < 0 || (!raw && pread(fd, h, sizeof h, 0) < 0))
-        return;
-    if (format == NULL && memcmp(h, LUKS_MAGIC, 8) == 0)
-        flags |= IMAGE_LUKS;
-    if (format == NULL)
-        format = memcmp(h, QCOW2_MAGIC, 4) == 0 ? "qcow2" : "raw";
-    ret->readable = true;
-    ret->capacity = (uint64_t)st.st_size;
-    ret->allocated = (uint64_t)st.st_blocks * 512;
-    if (strcmp(format, "qcow2") == 0) {
-        strcpy(ret->format, "qcow2");
-        read_qcow2(fd, path, h, flags, ret);
-    } else if (strcmp(format, "raw") == 0) {
-        strcpy(ret->format, "raw");
-        uint64_t header = flags & IMAGE_LUKS ? read_luks(fd, 0, ret) : 0;
-        ret->capacity -= MIN(header, ret->capacity);
-        if ((flags & IMAGE_ESTIMATE) && lseek(fd, 0, SEEK_HOLE) == st.st_size)
-            ret->hidden_holes = ret->capacity - MIN(ret->allocated, ret->capacity);
-    }
-}
-
-/* ---- blank images ---- */
-
-/* *budget is the number of bytes that may still be read. */
-static bool range_is_zero(int fd, off_t at, off_t end, off_t *budget)
-{
-    uint8_t block[4096];
-    while (at < end) {
-        off_t data = lseek(fd, at, SEEK_DATA);
-        if (data >= end || (data < 0 && errno == ENXIO))
-            return true;
-        at = MAX(at, data);
-        ssize_t n = pread(fd, block, (size_t)MIN((off_t)sizeof block, end - at), at);
-        if (n <= 0 || (*budget -= n) < 0 || block[0] != 0 ||
-            memcmp(block, block + 1, (size_t)n - 1) != 0)
-            return false;
-        at += n;
+    struct cached **slot = &cache[(r->st.st_ino * 16 + r->flags) % CACHE_SLOTS], fresh;
+    bool may_keep = (r->flags & IMAGE_BY_HEADER) || r->st.st_ctime + SETTLED_S < time(NULL);
+    key_of(r, fresh.key);
+    pthread_mutex_lock(&cache_lock);
+    bool is_known = *slot != NULL && memcmp((*slot)->key, fresh.key, HASH_SIZE) == 0;
+    if (is_known)
+        *ret = (*slot)->image;
+    pthread_mutex_unlock(&cache_lock);
+    if (is_known)
+        return true;
+    if (!run_parser(r, &fresh.image))
+        return false;
+    *ret = fresh.image;
+    if (may_keep && ret->readable) {
+        pthread_mutex_lock(&cache_lock);
+        free(*slot);
+        *slot = xmemdup(&fresh, sizeof fresh);
+        pthread_mutex_unlock(&cache_lock);
     }
     return true;
 }
 
-/* An image with preallocated metadata maps clusters that were never written. */
-static bool qcow2_is_blank(int fd, const struct image *image, off_t *budget)
-{
-    uint8_t h[AT_INCOMPATIBLE];
-    size_t n = 0;
-    _cleanup_(freep) uint64_t *tables = read_at(fd, h, sizeof h, 0) ? read_l1(fd, h, &n) : NULL;
-    _cleanup_(freep) uint8_t *l2 = xmalloc(image->cluster_size);
-    for (size_t i = 0; tables != NULL && i < n; i++) {
-        *budget -= (off_t)image->cluster_size * 16; /* each entry costs a system call */
-        if (*budget < 0 || !read_at(fd, l2, image->cluster_size, tables[i]))
-            return false;
-        for (size_t at = 0; at < image->cluster_size; at += image->extended_l2 ? 16 : 8) {
-            off_t cluster = (off_t)(be64_at(l2 + at) & QCOW2_OFFSET_MASK);
-            if ((be64_at(l2 + at) & QCOW2_COMPRESSED) != 0 ||
-                (cluster != 0 &&
-                 !range_is_zero(fd, cluster, cluster + image->cluster_size, budget)))
-                return false;
-        }
-    }
-    return tables != NULL;
-}
+/* ---- the interface ---- */
 
-bool image_is_blank(const char *path, const struct image *image)
+bool image_read(const char *path, const char *format, unsigned flags, struct image *ret)
 {
-    off_t budget = BLANK_READ_MAX;
-    if (!image->readable || image->format[0] == '\0' || image->unsupported[0] != '\0' ||
-        image->snapshots > 0 || image->bitmaps > 0)
+    struct request r = {.path = path, .format = format, .flags = flags};
+    struct image image = {.readable = true};
+    *ret = (struct image){0};
+    /* Opening a device can have side effects. */
+    if (stat(path, &r.st) < 0 || !S_ISREG(r.st.st_mode))
+        return true;
+    _cleanup_(closep) int fd = r.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool is_plain = format != NULL && strcmp(format, "raw") == 0 && !(flags & IMAGE_LUKS);
+    if (fd < 0 || fstat(fd, &r.st) < 0 ||
+        (!is_plain && pread(fd, r.header, sizeof r.header, 0) < 0))
+        return true;
+    if (format == NULL && memcmp(r.header, LUKS_MAGIC, 8) == 0)
+        r.flags |= IMAGE_LUKS;
+    if (format == NULL)
+        r.format = memcmp(r.header, QCOW2_MAGIC, 4) == 0 ? "qcow2" : "raw";
+    bool is_raw = strcmp(r.format, "raw") == 0, is_qcow2 = strcmp(r.format, "qcow2") == 0;
+    image.capacity = (uint64_t)r.st.st_size;
+    if ((is_qcow2 || (is_raw && (r.flags & (IMAGE_LUKS | IMAGE_BLANK)))) && !parse(&r, &image))
         return false;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return false;
-    if (image->cluster_size != 0)
-        return qcow2_is_blank(fd, image, &budget);
-    return range_is_zero(fd, 0, lseek(fd, 0, SEEK_END), &budget);
+    if (!image.readable)
+        return true;
+    snprintf(image.format, sizeof image.format, "%s", is_raw || is_qcow2 ? r.format : "");
+    image.allocated = (uint64_t)r.st.st_blocks * 512;
+    if (is_raw && (flags & IMAGE_ESTIMATE) && lseek(fd, 0, SEEK_HOLE) == r.st.st_size)
+        image.hidden_holes = image.capacity - MIN(image.allocated, image.capacity);
+    *ret = image;
+    return true;
 }

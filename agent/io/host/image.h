@@ -1,8 +1,8 @@
 /* image.h - reads the headers of disk images: raw, LUKS and qcow2.
  *
  * libvirt does not report internal snapshots, bitmaps or key slots, and asking QEMU would taint the
- * VM. The layouts are those of QEMU's docs/interop/qcow2.txt and the LUKS1 specification. Headers
- * are untrusted input. The functions block; use host/mounts.h for files on shared storage. */
+ * VM. A guest can write headers, so a confined process parses them (agent/io/image). The function
+ * blocks; use host/mounts.h for files on shared storage. */
 #ifndef SKEIN_AGENT_IO_HOST_IMAGE_H
 #define SKEIN_AGENT_IO_HOST_IMAGE_H
 
@@ -11,12 +11,16 @@
 
 #define IMAGE_PATH_MAX 1024
 #define IMAGE_BITMAPS_MAX 16
+#define IMAGE_HEADER_SIZE 8192 /* QEMU writes less than 2 KiB of header and extensions */
+#define QCOW2_MAGIC "QFI\xfb"
+#define LUKS_MAGIC "LUKS\xba\xbe\0\1" /* with version 1, the only one that QEMU opens */
 
 /* Contains no pointers, so it can be copied. */
 struct image {
     bool readable;      /* a regular file whose header was read; if not, all else is zero */
     char format[8];     /* "raw" or "qcow2"; "" for any other format */
     bool encrypted;     /* with LUKS */
+    bool blank;         /* it is certain that the image holds no data and no snapshot */
     uint64_t capacity;  /* bytes, as the guest sees the disk */
     uint64_t allocated; /* bytes that the file occupies */
     uint64_t
@@ -33,16 +37,15 @@ struct image {
 };
 
 enum image_flags {
-    IMAGE_LUKS = 1,    /* the definition says that this raw file is encrypted */
-    IMAGE_ESTIMATE = 2 /* also fill compressed and hidden_holes, which reads up to 16 clusters */
+    IMAGE_LUKS = 1,     /* the definition says that this raw file is encrypted */
+    IMAGE_ESTIMATE = 2, /* also fill compressed and hidden_holes, which reads up to 16 clusters */
+    IMAGE_BLANK = 4,    /* also fill blank */
+    IMAGE_BY_HEADER = 8 /* an earlier result is good enough while the header is the same */
 };
 
 /* format is that of the VM's definition. NULL detects qcow2 and LUKS by their headers, which is
  * only safe if the result is used to refuse something: a guest can write any header to a raw disk.
- */
-void image_read(const char *path, const char *format, unsigned flags, struct image *ret);
-
-/* Returns true only if it is certain that the image holds no data and no snapshot. */
-bool image_is_blank(const char *path, const struct image *image);
+ * Returns false if the parser has failed, so that the image's references are unknown. */
+bool image_read(const char *path, const char *format, unsigned flags, struct image *ret);
 
 #endif

@@ -244,7 +244,8 @@ static void inspect_old_file(const struct disk_state *s, struct file_record *rec
     const char *mounts = s->places.pools.mounts;
     if (probe_is_shared(mounts, record->path))
         return;
-    image_read(record->path, s->xml.format, 0, &image);
+    if (!image_read(record->path, s->xml.format, 0, &image))
+        snprintf(record->keep, sizeof record->keep, "the agent cannot read it");
     if (image.bitmaps > 0)
         snprintf(record->keep, sizeof record->keep, "it holds dirty bitmaps that were not copied");
     if (image.backing[0] != '/' || probe_is_shared(mounts, image.backing) ||

@@ -413,7 +413,8 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         if (!disk_is_copied(disk, &full_copy))
             continue;
         if (disk->path != NULL && !disk->device) {
-            image_read(disk->path, disk->format, disk->encrypted ? IMAGE_LUKS : 0, &image);
+            image_read(disk->path, disk->format,
+                       IMAGE_BY_HEADER | (disk->encrypted ? IMAGE_LUKS : 0), &image);
             take_sizes(&image, disk);
             /* Other hosts report the files in their pools without being asked. */
             if (vm->state != SKEIN__VM_STATE__VM_STOPPED && !leftovers_pool_of(pools, disk->path))

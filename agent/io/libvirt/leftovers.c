@@ -176,8 +176,9 @@ static bool search_image(const char *path, void *arg)
 {
     struct search *s = arg;
     struct image image;
-    image_read(path, NULL, 0, &image);
-    if (s->user == NULL && (is_same_file(s, image.backing) || is_same_file(s, image.data_file)))
+    bool is_known = image_read(path, NULL, 0, &image);
+    if (s->user == NULL &&
+        (!is_known || is_same_file(s, image.backing) || is_same_file(s, image.data_file)))
         s->user = xasprintf("the image %s", path);
     return s->user == NULL;
 }

@@ -38,8 +38,8 @@ static int remove_directory(void **state)
 static bool is_blank(const char *path)
 {
     struct image image;
-    image_read(path, NULL, 0, &image);
-    return image_is_blank(path, &image);
+    image_read(path, NULL, IMAGE_BLANK, &image);
+    return image.blank;
 }
 
 static void qcow2_headers(void **state)
@@ -88,9 +88,9 @@ static void damaged_headers(void **state)
             uint8_t byte = (uint8_t)rand_r(&seed);
             assert_int_equal(pwrite(fd, &byte, 1, rand_r(&seed) % (int)sizeof header), 1);
         }
-        image_read("damaged", "qcow2", IMAGE_ESTIMATE, &image);
+        assert_true(image_read("damaged", "qcow2", IMAGE_ESTIMATE | IMAGE_BLANK, &image));
         refused += image.unsupported[0] != '\0';
-        assert_true(image.unsupported[0] == '\0' || !image_is_blank("damaged", &image));
+        assert_true(image.unsupported[0] == '\0' || !image.blank);
     }
     close(fd);
     assert_in_range(refused, 1, 999);

@@ -1,0 +1,12 @@
+/* parse.h - the parser of qcow2 and LUKS headers, which only skein-image runs.
+ * The layouts are those of QEMU's docs/interop/qcow2.txt and the LUKS1 specification. */
+#ifndef SKEIN_AGENT_IO_IMAGE_PARSE_H
+#define SKEIN_AGENT_IO_IMAGE_PARSE_H
+
+#include "agent/io/host/image.h"
+
+/* Fills all members except format, allocated and hidden_holes. The only system calls are pread()
+ * and lseek() on fd. path only resolves relative names in the header. */
+void image_parse(int fd, const char *path, bool is_qcow2, unsigned flags, struct image *ret);
+
+#endif
