@@ -1,6 +1,7 @@
 # One decoder of outside bytes a file: fuzz_LIBRARY_WHAT.c, its corpus in corpus/LIBRARY_WHAT.
 # Always built with replay.c, which runs the corpus as a plain test; with SKEIN_FUZZ as libFuzzer's, for ./search.
 option(SKEIN_FUZZ "Build the fuzzers (clang only)" OFF)
+pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
 file(GLOB targets CONFIGURE_DEPENDS fuzz_*.c)
 foreach(file ${targets})
     get_filename_component(name ${file} NAME_WE)
@@ -27,3 +28,6 @@ foreach(file ${targets})
     target_compile_definitions(${name} PRIVATE SKEIN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
 endforeach()
+target_sources(fuzz_agent_io_image PRIVATE ${CMAKE_SOURCE_DIR}/agent/io/image/parse.c)
+target_link_libraries(fuzz_agent_io_xml PRIVATE skein_libvirt)
+target_link_libraries(fuzz_agent_core_api PRIVATE PkgConfig::cmocka)
