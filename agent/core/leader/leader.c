@@ -4,6 +4,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/orders/start_request.h"
 #include "proto/base/tidy.h"
 
 struct leader *leader_new(const struct node_conf *conf)
@@ -205,7 +206,8 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
             for (size_t j = 0; j < plans[i]->body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[k], &plans[i]->body->moves[j])) {
+                if (plan_move_same_subject(&body->moves[k], &plans[i]->body->moves[j]) &&
+                    !start_request_shares_wake(body, &plans[i]->body->moves[j])) {
                     *ret_vm = body->moves[k].vm;
                     return plans[i];
                 }
@@ -234,7 +236,9 @@ static bool drain_taken_back(const struct leader *d, const struct state *state,
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (admin_drains(state_admin(state), p->body->moves[i].from))
             return false;
-    return true;
+    /* A plan that only wakes hosts serves a rolling update. */
+    return p->body->moves[p->body->n_moves - 1].type != PLAN_WAKE ||
+           roll_is_over(state_roll(state));
 }
 
 /* A plan within a standing order's bounds, budget included, waits for nobody. */
