@@ -55,20 +55,33 @@ static bool asks_for_version(const json_t *request)
     return strcmp(text_of(request, "kind"), "version") == 0;
 }
 
-/* Starts from the active version, or from the shipped policy if no version is active. */
+/* The active version, or else the one that a user would activate. NULL if there is none. */
+static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *record)
+{
+    if (record == NULL)
+        return NULL;
+    if (record->active != NULL)
+        return record->active;
+    if (record->shadow != NULL)
+        return record->shadow;
+    return record->previous;
+}
+
+/* Starts from the shipped policy if the cluster stores no version. */
 static int version_evaluation(const struct api_context *c, struct preview *p,
                               struct evaluation **ret, struct err *err)
 {
     const char *name = text_of(p->request, "policy"), *base;
-    const Skein__PolicyRecord *record = library_find(state_library(c->state), name);
+    const Skein__PolicyVersion *stored =
+        current_version(library_find(state_library(c->state), name));
     struct evaluation trial = {.is_trial = true, .shadow = true};
     size_t len;
-    if (record != NULL && record->active != NULL) {
-        base = (const char *)record->active->source.data;
-        len = record->active->source.len;
+    if (stored != NULL) {
+        base = (const char *)stored->source.data;
+        len = stored->source.len;
     } else if ((base = shipped_policy(name, &len)) == NULL) {
-        return err_set(err, ERR_NOT_FOUND,
-                       "policy %.64s has no active version; try: skein policy list", name);
+        return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
+                       name);
     }
     if (settings_write(base, len, json_at(p->request, "params"), &trial.source, &trial.source_len,
                        err) < 0)
