@@ -258,6 +258,23 @@ static bool turn_from(struct survive *x, int i)
     return false;
 }
 
+/* If the sums do not fit, turning back would use up all its turns in vain. */
+static bool fits_in_sum(const struct survive *x)
+{
+    size_t n = (size_t)x->s->in->n_resources;
+    for (size_t r = 0; r < n; r++) {
+        int64_t missing = 0;
+        for (int i = 0; i < x->n_vms && counts(x, r); i++)
+            missing = sat_add(missing, demand(x, x->vms[i], r));
+        for (int h = 0; h < x->s->in->n_hosts && missing > 0; h++)
+            if (x->up[h] && !x->lost[h])
+                missing -= MAX(x->left[(size_t)h * n + r], (int64_t)0);
+        if (missing > 0)
+            return false;
+    }
+    return true;
+}
+
 /* Where one finds no host by itself, turning back does not help, unless a rule links it to others.
  */
 static bool each_finds_a_host(const struct survive *x)
@@ -323,7 +340,7 @@ static unsigned ways_out(struct survive *x, unsigned asked)
     bool known = (asked >> MOST_LEFT & 1) != 0 && x->rules == NULL;
     bool most_left = known ? (good >> MOST_LEFT & 1) != 0 : pack(x, MOST_LEFT);
     x->turns = 1 + TURNS / x->s->in->n_hosts;
-    if (most_left || (each_finds_a_host(x) && turn_from(x, 0)))
+    if (most_left || (fits_in_sum(x) && each_finds_a_host(x) && turn_from(x, 0)))
         good |= 1U << TURN;
     return good;
 }
