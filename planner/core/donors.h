@@ -28,6 +28,9 @@ enum donors_order {
     DONORS_SMALLEST      /* which leaves the most slack for packing */
 };
 
+/* Packing fills the hosts that are in use, and the empty hosts that stay awake in any case. */
+bool donors_may_receive(const struct solve *x, int host);
+
 void donors_init(struct donors *d, struct solve *x);
 void donors_done(struct donors *d);
 

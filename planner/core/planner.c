@@ -21,6 +21,9 @@
 /* The default budget, in evaluations. */
 #define DEFAULT_EFFORT 5000000
 #define DEFAULT_EFFORT_PER_HOST 2000
+/* A lost reserve does not wait many seconds for a search that fails, if waking a host is possible.
+ */
+#define EFFORT_BEFORE_WAKING 100000
 
 const char *planner_mode_name(enum planner_mode mode)
 {
@@ -507,10 +510,21 @@ static void take_result(struct run *run, struct planner_result *r)
         solve_name_obstacle(&run->x, r->reason, sizeof r->reason);
 }
 
+static bool can_wake_a_host(const struct planner_problem *p)
+{
+    for (int h = 0; p->power && h < p->model->n_hosts; h++)
+        if (wake_can(p->model, h))
+            return true;
+    return false;
+}
+
 static int64_t effort_of(const struct planner_problem *p)
 {
-    return p->effort > 0 ? p->effort
-                         : DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
+    if (p->effort > 0)
+        return p->effort;
+    if (p->mode == PLANNER_SECURE && can_wake_a_host(p))
+        return EFFORT_BEFORE_WAKING;
+    return DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
 }
 
 static bool is_done(const struct planner_result *r)
@@ -558,7 +572,9 @@ static void spare_moves(const struct planner_problem *p, struct verdicts *verdic
     }
     other->proven = other->cheapest = false; /* it had fewer choices */
     if (other->n_actions == 0)
-        power_say_none_sleeps(p->model, other);
+        snprintf(other->reason, sizeof other->reason,
+                 "an emptied host would have to stay awake, for the loss of others (n_plus = %lld)",
+                 (long long)other->n_plus);
     planner_result_free(*r);
     *r = other;
 }
@@ -581,6 +597,34 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     else
         *ret = r;
     return rc;
+}
+
+/* Packs once more, with the light rules between failure domains as firm rules. That plan replaces
+ * *r if it costs no host. The effort is shared as in spare_moves(). */
+static int keep_domains_apart(const struct planner_problem *p, struct planner_result **r,
+                              struct err *err)
+{
+    struct model firm_model = *p->model;
+    _cleanup_(freep) struct model_rule *rules = tiers_with_firm_domains(p->model);
+    _cleanup_(planner_result_freep) struct planner_result *other = NULL;
+    if (rules == NULL)
+        return 0;
+    firm_model.rules = rules;
+    struct planner_problem firm = *p;
+    firm.model = &firm_model;
+    firm.should = tiers_first_pass(&firm);
+    firm.effort = effort_of(p) - (*r)->effort;
+    int rc = run_with_power(&firm, &other, err);
+    if (rc < 0)
+        return rc;
+    other->effort = (*r)->effort += other->effort;
+    (*r)->stopped_by = other->stopped_by;
+    if (is_done(other) && other->n_actions > 0 && power_saves_as_much(other, *r)) {
+        other->proven = other->cheapest = false; /* it had fewer choices */
+        planner_result_free(*r);
+        *r = TAKE_PTR(other);
+    }
+    return 0;
 }
 
 /* A migration that hardly converges is the last choice, and a VM whose cooldown is overridden
@@ -613,6 +657,9 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
     if (p->should == PLANNER_SHOULD_AUTO)
         with.should = tiers_first_pass(p);
     if ((rc = run_with_power(&with, &kept, err)) < 0)
+        return rc;
+    if (p->mode == PLANNER_CONSOLIDATE && p->should == PLANNER_SHOULD_AUTO && kept->n_actions > 0 &&
+        is_done(kept) && (rc = keep_domains_apart(&with, &kept, err)) < 0)
         return rc;
     if (p->should == PLANNER_SHOULD_AUTO && with.should == PLANNER_SHOULD_KEEP &&
         tiers_unmet(p, kept) > 0) {

@@ -142,29 +142,8 @@ bool power_saves_moves(const struct planner_result *r, const struct planner_resu
            count_actions(r, PLAN_MIGRATE) < count_actions(than, PLAN_MIGRATE);
 }
 
-/* A running VM that no other host that is up could run, or MODEL_NONE. */
-static int tied_vm(const struct model *m)
+bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than)
 {
-    for (int v = 0; v < m->n_vms; v++) {
-        bool tied = m->vms[v].state == VM_RUNNING && m->vms[v].host != MODEL_NONE;
-        for (int h = 0; h < m->n_hosts && tied; h++)
-            tied = h == m->vms[v].host || fit_compatible(m, v, h, true, NULL) != FIT_OK;
-        if (tied)
-            return v;
-    }
-    return MODEL_NONE;
-}
-
-void power_say_none_sleeps(const struct model *m, struct planner_result *r)
-{
-    int vm = r->n_plus_kept < r->n_plus ? tied_vm(m) : MODEL_NONE;
-    if (vm != MODEL_NONE)
-        snprintf(r->reason, sizeof r->reason,
-                 "no host sleeps while the fleet cannot bear the loss of hosts (n_plus = %lld): "
-                 "only %.60s can run %.60s",
-                 (long long)r->n_plus, m->hosts[m->vms[vm].host].name, vm_label(&m->vms[vm]));
-    else
-        snprintf(r->reason, sizeof r->reason,
-                 "an emptied host would have to stay awake, for the loss of others (n_plus = %lld)",
-                 (long long)r->n_plus);
+    return count_actions(r, PLAN_STANDBY) >= count_actions(than, PLAN_STANDBY) &&
+           (power_has_standby(than) || r->hosts_used_after <= than->hosts_used_after);
 }

@@ -17,8 +17,8 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 /* As many hosts go on standby, by fewer moves. */
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
 
-/* As r's reason: why packing would let no host sleep. */
-void power_say_none_sleeps(const struct model *m, struct planner_result *r);
+/* As many hosts go on standby. If none does, as few hosts stay in use. */
+bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than);
 
 bool power_has_standby(const struct planner_result *r);
 

@@ -97,6 +97,24 @@ enum planner_should tiers_first_pass(const struct planner_problem *p)
     return PLANNER_SHOULD_WEIGH;
 }
 
+struct model_rule *tiers_with_firm_domains(const struct model *m)
+{
+    struct model_rule *rules = NULL;
+    bool has_domains = false;
+    for (int h = 0; h < m->n_hosts; h++)
+        has_domains = has_domains || m->hosts[h].failure_domain != NULL;
+    for (int i = 0; i < m->n_rules && has_domains; i++) {
+        const struct model_rule *r = &m->rules[i];
+        if (r->must || r->type != RULE_ANTI_AFFINITY || r->scope == SCOPE_HOST || r->weight <= 0 ||
+            lower_rule_is_firm(r))
+            continue;
+        if (rules == NULL)
+            rules = xmemdup(m->rules, (size_t)m->n_rules * sizeof *rules);
+        rules[i].weight = 1000;
+    }
+    return rules;
+}
+
 int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result *r)
 {
     if (p->mode != PLANNER_DRAIN)

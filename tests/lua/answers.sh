@@ -135,7 +135,9 @@ make least "$tmp/each.lua" "$tmp/many.snapshot" --lua-ms 60000
 is least '[.body.steps[].actions[] | select(.type == "standby")] | length > 0' true
 
 fleet lone 6 '.hosts[0].networks = ["own"] | .vms[0].networks = ["own"]'
-says "only h1 can run vm1" plan make --snapshot "$tmp/lone.snapshot" --policy "$tmp/pack.lua"
+make lone "$tmp/pack.lua" "$tmp/lone.snapshot" # hosts sleep, and the plan promises no reserve for vm1
+is lone '[.body.steps[].actions[] | select(.type == "standby").host] | length > 0 and all(. != "h1")' true
+is lone .body.predicted.n_plus.kept 0
 
 # A host that cannot be woken is named.
 write waker 'goal = "balance"' <<<'function P.objective(c) return { wake = c.hosts:where{ state = "standby" } } end'

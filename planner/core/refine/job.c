@@ -206,7 +206,8 @@ static void find_worths(struct job *j)
     milli least = INT64_MAX, most = 0;
     for (int h = 0; h < l->in.n_hosts; h++) {
         int64_t unused;
-        bool stays = j->s->n_on[h] > 0 && !lower_may_empty(l, h, &unused);
+        bool stays = j->s->n_on[h] > 0 ? !lower_may_empty(l, h, &unused)
+                                       : l->p->power && l->p->awake != NULL && l->p->awake[h];
         j->worth[h] = stays ? 0 : lower_empty_worth(l, h);
         if (stays || j->s->n_on[h] == 0)
             continue;
