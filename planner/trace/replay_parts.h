@@ -21,6 +21,7 @@ struct fleet_host {
     double cores, curve[CURVE_POINTS];
     bool has_curve;
     msec wake_ms;
+    msec woken_at;     /* wall; 0: not during the replay */
     int64_t power_day; /* days since 1970 on which its power state last changed */
     int power_changes; /* on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */

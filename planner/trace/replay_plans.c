@@ -81,11 +81,15 @@ static bool is_admitted(const struct replay *r, const struct fleet_act *a)
 
 static void change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
 {
+    if (h->power == power || (power == FLEET_WAKING && h->power == FLEET_ON))
+        return; /* another plan was first */
     if (h->power_day != r->now / DAY)
         h->power_changes = 0;
     h->power_day = r->now / DAY;
     h->power_changes++;
     h->power = power;
+    if (power == FLEET_WAKING)
+        h->woken_at = r->now;
     r->totals.wakes += power == FLEET_WAKING;
     r->totals.most_power_changes = MAX(r->totals.most_power_changes, h->power_changes);
 }

@@ -29,17 +29,10 @@ static json_t *time_of(msec wall)
     return json_string(text);
 }
 
+/* As in a cluster, a host that is waking stays in standby until it is up. */
 static const char *state_of(const struct fleet_host *h)
 {
-    switch (h->power) {
-    case FLEET_STANDBY:
-        return "standby";
-    case FLEET_WAKING:
-        return "offline"; /* takes nothing yet */
-    case FLEET_ON:
-        break;
-    }
-    return "up";
+    return h->power == FLEET_ON ? "up" : "standby";
 }
 
 /* What operators had set (cordoned, draining) applies to a host that is awake. */
@@ -70,6 +63,8 @@ static void set_host(const struct replay *r, struct fleet_host *h)
     json_object_set_new(part(h->doc, "cpu"), "used_cores", real(MIN(h->asked, h->cores)));
     if (h->asked > 0)
         json_object_set_new(part(h->doc, "pressure"), "cpu", real(100 * missing / h->asked));
+    if (h->woken_at > 0)
+        json_object_set_new(part(h->doc, "power"), "woken_at", time_of(h->woken_at));
     if (h->has_curve)
         json_object_set_new(part(h->doc, "power"), "watts", real(h->watts));
     if (!isnan(h->celsius_per_watt) && !isnan(h->celsius))
