@@ -95,11 +95,14 @@ local function growth(c, time)
     return math.max(most / now, 1)
 end
 
--- The cores by which a load of `used` cores will rise within the time. Load above the usual does not grow with it.
+-- The cores by which a load of `used` cores will rise within the time. A load below the usual rises in proportion.
+-- A load above the usual may be a rise that has come early, so only a small lasting excess scales the forecast.
 local function rise(c, used, time)
     local factor = growth(c, time)
     if factor <= GROWS then return 0 end
-    return math.min(used, c:usual()) * (factor - 1)
+    local now = c:usual()
+    local scale = used < now and used / now or math.min(math.max(used / (now * growth(c, SLOT)), 1), RISES)
+    return math.max(now * factor * scale - used, 0)
 end
 
 -- A VM's part of a rise is proportional to its load, but limited by its idle vCPUs.
@@ -221,12 +224,15 @@ local function night(c)
     if ends_within(c, math.max(p.last_start, p.wake_all and p.wake_before or 0)) then return nil, "the window ends soon" end
     if p.wake_all and day_comes(c) then return nil, "the day's load usually comes now" end
     if soon_day(c) then return nil, "the day's load usually comes soon" end
+    if c.hosts:any(function(h) return h.state == "draining" and #h.vms:movable() > 0 end) then
+        return nil, "a drain has VMs left to move"
+    end
     local used = up(c):where(function(h) return #h.vms > 0 end)
     local idle = up(c):where(function(h) return #h.vms == 0 and h.power.can_wake and not stays_awake(h) end)
     if #idle == 0 and used:all(stays_awake) then
         return nil, "no host can be spared: each is a voter, must stay awake, or cannot be woken"
     end
-    if #used <= 1 + p.n_plus and #idle == 0 then return nil, "no host can be spared" end
+    if #up(c) <= 1 + p.n_plus and #idle == 0 then return nil, "no host can be spared" end
     return string.format("night: %d hosts in use, %d empty", #used, #idle)
 end
 

@@ -178,6 +178,57 @@ test("the hungry hosts are emptied although they have more VMs", function()
     expect.awake("h3")
 end)
 
+test("replicas stay in separate failure domains", function()
+    local snapshot, vms = fleet(6, 2), {}
+    for i, host in ipairs(snapshot.hosts) do host.failure_domain, host.voter = i <= 4 and "r1" or "r2", i <= 2 or i == 5 end
+    for _, host in ipairs(snapshot.hosts) do host.cpu.used_cores, host.cpu.overcommit = 1, 4 end
+    for _, vm in ipairs(snapshot.vms) do vm.cpu_used_cores, vm.memory_mib = 0.5, 4096 end
+    vms.vm1, vms.vm11 = { tags = { ha = "db" } }, { tags = { ha = "db" } }
+    vms.vm3 = { memory_mib = 30000 } -- h2 is the tightest fit, but it shares a rack with vm1
+    local world = given(snapshot):at("2026-11-22T01:30:00Z"):with{ vms = vms }:params{ n_plus = 0 }
+    world:run()
+    expect.move("vm11"):to("h5")
+    expect.standby("h6")
+    world:with{ hosts = { h5 = { voter = false } }, vms = { vm3 = { memory_mib = 4096 } } }:unchecked():run() -- unless that costs a host
+    expect.standby("h5")
+    expect.standby("h6")
+end)
+
+test("empty voters take the VMs of a host that can sleep", function()
+    local snapshot = fleet(4, 1)
+    for i, host in ipairs(snapshot.hosts) do host.voter = i <= 3 end
+    for _, vm in ipairs(snapshot.vms) do vm.host = "h4" end
+    given(snapshot):at("2026-11-22T01:30:00Z"):run()
+    expect.moves(4)
+    expect.standby("h4")
+end)
+
+test("a load that has come early does not grow by the usual factor", function()
+    local cores = {}
+    for slot = 0, 7 * 48 - 1 do cores[slot + 1] = slot % 48 < 24 and 4 or 20 end
+    given("six-hosts"):at("2026-11-22T11:30:00Z"):with{
+        history = { week = { every_s = 1800, used_cores = cores } },
+        hosts = { h1 = { cpu = { used_cores = 13 } } }, vms = { vm1 = { last_move = "2026-11-22T05:00:00Z" } },
+    }:run()
+    expect.no_moves()
+    expect.reason("outside its window")
+end)
+
+test("nothing is packed while a drain waits", function()
+    given("six-hosts"):with{ hosts = { h6 = { state = "draining" } } }:run()
+    expect.actions(0)
+    expect.reason("a drain has VMs left")
+end)
+
+test("a lost reserve wakes a host at any hour", function()
+    local vms = {}
+    for i = 1, 12 do vms["vm" .. i] = { memory_mib = 18000 } end
+    sleeping("2026-11-22T12:00:00Z"):with{ vms = vms }:run()
+    expect.wake("h5")
+    expect.sleeps("h6")
+    expect.no_moves()
+end)
+
 test("voters are never emptied", function()
     given("three-hosts"):with{ hosts = { h1 = { voter = true }, h2 = { voter = true }, h3 = { voter = true } } }:run()
     expect.no_moves()
@@ -213,7 +264,7 @@ end)
 
 test("a busy VM that no move can help wakes no host, and the others are still packed", function()
     sleeping("2026-11-22T02:00:00Z"):with{
-        hosts = { h4 = { cpu = { used_cores = 15 } } },
+        hosts = { h3 = { cpu = { overcommit = 4 } }, h2 = { cpu = { overcommit = 4 } }, h4 = { cpu = { used_cores = 15 } } },
         vms = { vm7 = { vcpus = 16, cpu_used_cores = 15 }, vm8 = { host = "h3" }, vm12 = { host = "h2" } },
     }:unchecked():run()
     expect.sleeps("h5")
