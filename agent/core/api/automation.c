@@ -68,6 +68,23 @@ static void check_admin_certificate(const struct api_context *c, json_t *health)
                                     s.person, left > 0 ? "expires" : "expired", at)));
 }
 
+/* An upgrade does not replace a stored policy, so the admin is told about the new behaviour. */
+static void check_night_policy(const struct library *library, json_t *health)
+{
+    const Skein__PolicyRecord *r = library_find(library, "night_consolidation");
+    if (r == NULL || r->active == NULL || r->switched_to != NULL ||
+        !shipped_wakes_by_clock(r->name, (const char *)r->active->source.data,
+                                r->active->source.len))
+        return;
+    json_array_append_new(
+        health,
+        health_finding(
+            CHECK_POLICY_OUTDATED, r->name,
+            json_string(
+                "night_consolidation still wakes all hosts every morning; the shipped version "
+                "wakes hosts only when they are needed, unless you set wake_all=true")));
+}
+
 void api_check_automation(const struct api_context *c, json_t *health)
 {
     check_admin_certificate(c, health);
@@ -81,6 +98,8 @@ void api_check_automation(const struct api_context *c, json_t *health)
             health_finding(CHECK_POLICIES_PAUSED, "",
                            json_sprintf("all policies were paused by %s%s%s", pause->person,
                                         pause->reason[0] != '\0' ? ": " : "", pause->reason)));
+    if (api_leads(c))
+        check_night_policy(library, health);
     size_t n = api_leads(c) ? list_orders(c, &list) : 0;
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);

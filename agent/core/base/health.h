@@ -119,6 +119,9 @@
       "approve the plan that repairs the rule, or find out why there is none: skein why rule/@")   \
     X(RULE_BLOCKS_DRAINS, "info", "a must rule leaves no spare host",                              \
       "add a host, or before a drain, run: skein rule set @ --should --for 2h")                    \
+    X(POLICY_OUTDATED, "info", "the shipped version of a policy behaves differently",              \
+      "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy promote " \
+      "@.lua)")                                                                                    \
     X(POLICIES_PAUSED, "warning", "all policies are paused",                                       \
       "as the user who paused the policies or as an admin, run: skein policy resume")              \
     X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \

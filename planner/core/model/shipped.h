@@ -24,4 +24,7 @@ const char *shipped_nearest(const char *name);
 /* Is there a shipped policy of this name with another source? Stored parameters are ignored. */
 bool shipped_differs(const char *name, const char *source, size_t len);
 
+/* Is this a version of night_consolidation before 0.4.0, which wakes all hosts every morning? */
+bool shipped_wakes_by_clock(const char *name, const char *source, size_t len);
+
 #endif

@@ -43,6 +43,13 @@ check "with the same parameters" policy thermal_relief '.automation.level == "au
 check "the list shows all parameter values" policy thermal_relief '.values | .limit == 70 and .inlet_limit == 32'
 check "and the same limits" eval 'skein order list -o json | jq -e "[.orders[].max_actions] == [9]"'
 
+outdated() { skein status -o json | jq -e 'any(.health[]; .code == "SKEIN_POLICY_OUTDATED")'; }
+check "a released night policy is active" skein policy auto "$REPO/tests/lua/released/night_consolidation.lua" $(as admin)
+check "and the status says that the shipped one behaves differently" wait_until 10 outdated
+check "the admin upgrades it, and keeps the morning" skein policy auto --upgrade --param wake_all=true night_consolidation $(as admin)
+check "which ends that finding" wait_until 10 fails outdated
+check "the night policy is made manual" skein policy manual night_consolidation $(as admin)
+
 openssl x509 -in "$ADA/ada.pem" -pubkey -noout >"$SIM_FOLDER/ada.pub"
 check "the admin's certificate is renewed" issue --public-key "$SIM_FOLDER/ada.pub" --out "$RENEWED"
 check "and signs the roster again" eval 'skein roster set --directory "$PKI" --resign --key "$ADA/ada.key" --cert "$RENEWED/ada.pem" && publish'
