@@ -5,16 +5,21 @@
  *   longrun night FILE [NIGHTS [SEED]]   20 hosts, 200 VMs that do little at night; wake_all
  *   longrun week FILE [NIGHTS [SEED]]    the same, and the day begins earlier on weekdays than the
  *                                        window ends: what a week without moves has taught
+ *   longrun weeks DIR [DAYS [SEED]]      all shipped policies of DIR, with a change to daylight
+ *                                        saving time, a host failure and a rolling update
  *
  * Prints a JSON object of figures; exit status 1 where a bar is missed, with the reason on stderr
  * and the command that repeats it. Virtual time: a month takes minutes. */
 #include <math.h>
 #include <stdio.h>
 
-#include "planner/trace/replay.h"
+#include "planner/core/model/shipped.h"
+#include "planner/core/place.h"
+#include "planner/trace/replay_parts.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define HOSTS 12
@@ -473,11 +478,223 @@ static int night(struct life *life, int nights, bool week, struct err *err)
     return bad;
 }
 
+/* ---- weeks: all shipped policies together ---- */
+
+#define WEEKS_HOSTS 12
+#define WEEKS_VMS (WEEKS_HOSTS * 10)
+#define WEEKS_STEP (3 * STEP)
+#define WEEKS_POLICIES_MAX 16
+#define HOUR ((msec)3600000)
+#define WAKE_MS 180000
+#define HOST_SLOTS (HOST_MIB / VM_MIB)
+#define CLOCKS_CHANGE 1806195600000 /* Sunday 2027-03-28T01:00:00Z, in Europe/Berlin */
+#define FAILS_AT (CLOCKS_CHANGE - DAY)
+#define REPAIRED_AT (FAILS_AT + 10 * HOUR)
+#define ROLLS_AT (CLOCKS_CHANGE + 21 * HOUR)
+#define WEEKS_END (CLOCKS_CHANGE + 2 * DAY + 11 * HOUR)
+
+struct weeks {
+    struct trace *t;
+    struct replay *r;
+    uint8_t state[WEEKS_HOSTS]; /* an enum host_state for each host that is awake */
+    int failed, rolled;         /* the host that fails; the hosts that are updated */
+    int unsafe, starts, starts_after_wake, starts_refused, lost_vms;
+    bool reserve_was_lost;
+};
+
+/* Working days from 07:00 to 19:00 local time. A sample follows the failure by one wake time. */
+static struct trace *weeks_trace(int days)
+{
+    struct trace *t = trace_of(WEEKS_HOSTS, 10, days * (int)(DAY / WEEKS_STEP));
+    double level[WEEKS_VMS];
+    for (int v = 0; v < WEEKS_VMS; v++)
+        level[v] = between(0.6, 2.6);
+    for (size_t h = 0; h < 3; h++)
+        json_object_set_new(json_array_get(json_object_get(t->base, "hosts"), h), "voter",
+                            json_true());
+    json_object_set_new(t->base, "limits", json_pack("{s:i}", "n_plus", 1));
+    t->ordered = xcalloc((size_t)t->n_samples, WEEKS_HOSTS);
+    for (int s = 0; s < t->n_samples; s++) {
+        msec at = WEEKS_END - days * (msec)DAY + s * (msec)WEEKS_STEP;
+        msec local = at + (at < CLOCKS_CHANGE ? HOUR : 2 * HOUR);
+        double busy = MAX(MIN(MIN(hour_of(local) - 7, 19 - hour_of(local)) / 2, 1.0), 0.0);
+        if ((local / DAY + 3) % 7 >= 5)
+            busy = 0;
+        t->at[s] = at == FAILS_AT + WEEKS_STEP ? FAILS_AT + WAKE_MS : at;
+        for (int v = 0; v < WEEKS_VMS; v++)
+            t->used[s * WEEKS_VMS + v] =
+                (milli)(1000 * level[v] * (0.2 + 0.8 * busy) * between(0.8, 1.2));
+    }
+    return t;
+}
+
+static bool serves(const struct weeks *w, int host)
+{
+    return w->r->hosts[host].power == FLEET_ON && w->state[host] == HOST_UP;
+}
+
+/* The host in service with the fewest VMs, or with the most. */
+static int extreme_host(const struct weeks *w, int sign)
+{
+    int best = -1;
+    fleet_count(w->r);
+    for (int h = 0; h < WEEKS_HOSTS; h++)
+        if (serves(w, h) &&
+            (best < 0 || sign * w->r->hosts[h].n_vms > sign * w->r->hosts[best].n_vms))
+            best = h;
+    return best;
+}
+
+/* The fullest host fails, and its VMs restart at once, as high availability would do it. */
+static void fail_host(struct weeks *w)
+{
+    w->failed = extreme_host(w, 1);
+    w->state[w->failed] = HOST_OFFLINE;
+    for (int v = 0; v < WEEKS_VMS; v++) {
+        if (w->r->vms[v].host != w->failed)
+            continue;
+        int to = extreme_host(w, -1);
+        w->lost_vms += w->r->hosts[to].n_vms >= HOST_SLOTS;
+        w->r->vms[v].host = to;
+    }
+}
+
+static void wake_host(struct weeks *w, const char *name)
+{
+    struct plan_action wake = {.type = PLAN_WAKE, .host = (char *)(uintptr_t)name};
+    replay_begin(w->r, &(struct plan_doc){.class = "user", .actions = &wake, .n_actions = 1});
+}
+
+/* Each host in turn is woken, drained by the drain policy, updated and restored. */
+static void roll_on(struct weeks *w)
+{
+    const struct fleet_host *h = &w->r->hosts[w->rolled];
+    uint8_t *state = &w->state[w->rolled];
+    fleet_count(w->r);
+    if (*state == HOST_MAINTENANCE) {
+        *state = HOST_UP;
+        w->rolled++;
+    } else if (*state == HOST_UP) {
+        *state = HOST_DRAINING;
+        if (h->power == FLEET_STANDBY)
+            wake_host(w, h->name);
+    } else if (h->power == FLEET_ON && h->n_vms == 0) {
+        *state = HOST_MAINTENANCE;
+    }
+}
+
+/* All VMs are of one size, so N+1 holds if the hosts in service but one have a slot for each. */
+static bool has_reserve(const struct weeks *w)
+{
+    int hosts = 0;
+    for (int h = 0; h < WEEKS_HOSTS; h++)
+        hosts += serves(w, h) || (w->state[h] == HOST_DRAINING && w->r->hosts[h].n_vms > 0);
+    return (hosts - 1) * HOST_SLOTS >= WEEKS_VMS;
+}
+
+/* Asks for a host for a VM that needs an empty one. */
+static int try_start(struct weeks *w, struct err *err)
+{
+    _cleanup_(freep) char *snapshot = NULL;
+    _cleanup_(model_base_freep) struct model_base *base = NULL;
+    _cleanup_(place_job_done) struct place_job job = {0};
+    _cleanup_json_ json_t *request =
+        json_pack("{s:i, s:i}", "vcpus", 16, "memory_mib", HOST_MIB - 4096);
+    size_t len;
+    int asleep = 0;
+    for (int h = 0; h < WEEKS_HOSTS; h++)
+        asleep += w->r->hosts[h].power == FLEET_STANDBY;
+    if (asleep < 2) /* one host for the VM, and one for its reserve */
+        return 0;
+    if (replay_snapshot(w->r, &snapshot, &len, err) < 0 ||
+        model_base_parse(snapshot, len, &base, err) < 0 ||
+        place_job_init(base, request, NULL, &job, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){0});
+    w->starts++;
+    w->starts_after_wake += text_at(answer, "wake.host") != NULL;
+    w->starts_refused += text_at(answer, "host") == NULL && text_at(answer, "wake.host") == NULL;
+    return 0;
+}
+
+static int weeks_step(struct weeks *w, struct life *lives, struct err *err)
+{
+    msec now = replay_now(w->r);
+    int rc = 0;
+    if (now == FAILS_AT)
+        fail_host(w);
+    if (now == REPAIRED_AT)
+        w->state[w->failed] = HOST_UP;
+    if (now >= ROLLS_AT && w->rolled < WEEKS_HOSTS)
+        roll_on(w);
+    memcpy(&w->t->ordered[w->r->sample * WEEKS_HOSTS], w->state, sizeof w->state);
+    fleet_count(w->r);
+    if (now == FAILS_AT)
+        w->reserve_was_lost = !has_reserve(w);
+    else
+        w->unsafe += !has_reserve(w);
+    if (now % (2 * HOUR) == 0)
+        rc = try_start(w, err);
+    for (struct life *life = lives; life->file != NULL && rc == 0; life++)
+        if (!replay_runs_plan_of(w->r, life->file))
+            rc = decide(life, w->r, err);
+    replay_advance(w->r);
+    return rc;
+}
+
+static int weeks(struct fork_server *stem, const char *directory, int days, struct err *err)
+{
+    struct life lives[WEEKS_POLICIES_MAX] = {0};
+    _cleanup_(trace_freep) struct trace *t = weeks_trace(days);
+    _cleanup_(replay_freep) struct replay *r = NULL;
+    int rc = replay_new(t, &r, err), errors = 0;
+    struct weeks w = {.t = t, .r = r};
+    memset(w.state, HOST_UP, sizeof w.state);
+    for (size_t i = 0; rc == 0 && shipped_name(i) != NULL; i++) {
+        _cleanup_(freep) char *path = xasprintf("%s/%s.lua", directory, shipped_name(i));
+        lives[i] = (struct life){.stem = stem, .file = shipped_name(i)};
+        if (strcmp(shipped_name(i), "night_consolidation") == 0)
+            lives[i].params = "{\"zone\":\"Europe/Berlin\"}";
+        rc = file_read(path, (size_t)1 << 20, &lives[i].policy, &lives[i].policy_len, err);
+    }
+    while (rc == 0 && !replay_ended(r))
+        rc = weeks_step(&w, lives, err);
+    for (struct life *life = lives; life->file != NULL; life++) {
+        errors += life->errors;
+        free(life->policy);
+    }
+    if (rc < 0)
+        return rc;
+    const struct replay_totals *sum = replay_totals(r);
+    double standby = 100 * sum->standby_s / (WEEKS_HOSTS * days * 86400.0);
+    printf(
+        "{\"days\":%d,\"standby_pct\":%.1f,\"wake_ups\":%ld,\"most_power_changes\":%d,"
+        "\"moves_per_vm_and_day\":%.2f,\"overloaded_minutes\":%.1f,\"samples_without_reserve\":%d,"
+        "\"starts\":%d,\"starts_after_wake\":%d,\"starts_refused\":%d,\"hosts_updated\":%d}\n",
+        days, standby, sum->wakes, sum->most_power_changes,
+        (double)sum->migrations / WEEKS_VMS / days, sum->overloaded_s / 60, w.unsafe, w.starts,
+        w.starts_after_wake, w.starts_refused, w.rolled);
+    bool bad = missed(sum->most_power_changes <= 4,
+                      "no host changes its power state more than four times a day");
+    bad |= missed(w.reserve_was_lost && w.lost_vms == 0,
+                  "the failure uses up the reserve, which suffices");
+    bad |= missed(w.unsafe == 0, "the reserve returns within one wake time, and holds otherwise");
+    bad |= missed(w.starts_after_wake > 0 && w.starts_refused == 0,
+                  "no start is refused while a suitable host sleeps");
+    bad |= missed(w.rolled == WEEKS_HOSTS, "the rolling update ends");
+    bad |= missed(standby >= 35, "hosts are in standby for 35 % of the time");
+    bad |=
+        missed(sum->overloaded_s / 60 <= 5.0 * days, "at most five overloaded host minutes a day");
+    bad |= missed(errors == 0, "no hook fails");
+    return bad;
+}
+
 int main(int argc, char **argv)
 {
     worker_main_if_asked(argc, argv);
     if (argc < 3 || argc > 5) {
-        fprintf(stderr, "usage: %s balance|thermal|night|week FILE [DAYS|SPOTS|NIGHTS [SEED]]\n",
+        fprintf(stderr,
+                "usage: %s balance|thermal|night|week|weeks FILE [DAYS|SPOTS|NIGHTS [SEED]]\n",
                 argv[0]);
         return 2;
     }
@@ -487,8 +704,10 @@ int main(int argc, char **argv)
     rng = argc > 4 ? strtoull(argv[4], NULL, 10) : 1;
     struct life life = {.stem = fork_server_new(), .file = argv[2]};
     struct err err = {0};
-    int rc = file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len, &err);
-    if (rc == 0)
+    int rc;
+    if (strcmp(argv[1], "weeks") == 0)
+        rc = weeks(life.stem, argv[2], argc > 3 ? n : 28, &err);
+    else if ((rc = file_read(argv[2], (size_t)1 << 20, &life.policy, &life.policy_len, &err)) == 0)
         rc = is_balance ? balance(&life, n, &err)
              : is_night ? night(&life, n, week, &err)
                         : thermal(&life, n, &err);
