@@ -198,20 +198,42 @@ static bool describe_tags(const json_t *command, const char *subject, struct buf
     return text->len > 0;
 }
 
+/* A removal names only the order's ID, so its policy comes from the record of the addition. */
+static void describe_order(const struct state *st, const json_t *command, struct buf *text)
+{
+    const struct timeline *t = st->timeline;
+    if (st->last.verb == GATE_ORDER) {
+        buf_addf(text, "standing order %s", st->last.about);
+        if (flag_at(command, "until_revoked"))
+            buf_adds(text, " makes the policy automatic");
+        return;
+    }
+    buf_addf(text, "standing order %s is removed", st->last.about);
+    for (size_t i = t->n; i-- > 0;) {
+        const Skein__TimelineRecord *r = t->records[i];
+        if (text_is(r->event, "order") && r->policy != NULL && r->reason != NULL &&
+            strstr(r->reason, st->last.about) != NULL) {
+            buf_addf(text, " from policy %s", r->policy);
+            return;
+        }
+    }
+}
+
 /* What the command has changed, and the signer's reason; to be freed. The values of settings can be
  * secrets, so only their keys appear. */
 static char *describe_command(const struct state *st, const json_t *command, const char *subject)
 {
     struct buf text = {0};
     const char *reason = text_of(command, "reason");
-    if (st->last.kind == STATE_ORDER && text_at(command, "policy") != NULL)
-        buf_addf(&text, "policy %s is automatic", text_at(command, "policy"));
+    if (st->last.kind == STATE_ORDER)
+        describe_order(st, command, &text);
     else if (!describe_tags(command, subject, &text))
         buf_adds(&text, st->last.about);
     if (st->last.kind == STATE_POLICY && text_at(command, "to") != NULL)
         buf_addf(&text, " is %s", text_at(command, "to"));
-    if (text_at(command, "suspend") != NULL)
-        buf_addf(&text, " is %s", text_at(command, "suspend"));
+    if (st->last.kind == STATE_RULE && st->last.rule == RULEBOOK_SET)
+        buf_addf(&text, " is %s",
+                 text_or(command, "suspend", text_or(command, "rule.enforcement", "must")));
     if (reason[0] != '\0')
         buf_addf(&text, "%s%s", text.len > 0 ? ": " : "", reason);
     return buf_take(&text);
