@@ -89,9 +89,12 @@ check "the history says who moved a VM and why" history_is '[.cause, .person]' \
     '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"], ["restore", "admin"]]' web1
 check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore", "drain", "restore"]' hv1
 check "it finds any name" history_is .to '["hv4"]' "büro 1"
-check "and filters by user" history_is .event '[]' --user operator
+check "and filters by user" history_is .event '["tag", "tag", "rule-add", "tag"]' --user operator
 check "a misspelt name is refused" prints 'did you mean "db1"' fails skein history dbb1
 check "every agent gives the same history" same_history
+check "the held VM is released" skein vm release db1 $(as admin)
+check "and then returns" skein restore --yes --wait=60 hv1 $(as admin)
+check "to its host" guest_on db1 hv1
 rolls_back_alone() {
     local plan
     plan=$(skein migrate --yes --wait=60 -o json db1 hv4 $(as admin) | jq -er .id)
