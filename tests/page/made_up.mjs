@@ -241,6 +241,30 @@ await run({
     quiet(page)
     await page.close()
   },
+  /** Each kind of failed VM gets the buttons that can help it, and a VM that would not restart is not called protected. */
+  async failures() {
+    answers = await answersOf(3)
+    const states = [{ availability: 'down', waiting: 'it has crashed' }, { availability: 'panicked' }, { availability: 'io-error' },
+      { availability: 'running', restartable: false, shortfall: { reason: 'no host has enough memory', remedy: 'add a host' } }]
+    const vms = states.map((state, i) => ({ ...answers['/v1/vms'].vms[10 + i], protected: true, obstacle: null, ...state }))
+    Object.assign(answers['/v1/ha'], { enabled: true, vms })
+    answers['/console/sign'] = {}
+    answers['/v1/status'].ha = { at_risk: 1 }
+    answers['/v1/vms'].vms[13].protected = true
+    const page = await openConsole()
+    await go(page, '#/ha')
+    await shows(page, 'main', /At risk1 VM.*3 failed VMs.*crashedRestartLeave down.*panicked.*memory\.Restart.*on its host\.Restart 2 VMsLeave 1 VM down.*enough memoryadd a host/)
+    await namesStayText(page)
+    await looks(page, 'failed vms')
+    const sent = page.waitForRequest((request) => request.url().endsWith('/console/sign'))
+    await page.click('text=Restart 2 VMs')
+    say(String((await sent).postDataJSON().uuids) === `${vms[0].uuid},${vms[1].uuid}`, 'the crashed and the panicked VM are restarted')
+    await go(page, '#/vms')
+    await page.fill('#search', 'at risk')
+    await shows(page, '#found', '1 to 1 of 1 VM')
+    quiet(page)
+    await page.close()
+  },
   async survey() {
     for (const n of [3, process.env.SHOTS || process.env.SKEIN_TEST_FORM === 'nightly' ? 300 : 30]) {
       const page = await openSurvey(n)

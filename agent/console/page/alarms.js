@@ -19,7 +19,7 @@ const EVENT_SECONDS = 86_400
 const REMEDIES = [
   ['HOST_LOST FENCE_BLOCKED', (about) => pageButton(`Confirm that ${about} is off …`, 'host', about)],
   ['HOST_SILENT', (about) => pageButton(`Open ${about}`, 'host', about)],
-  ['VMS_DOWN', () => pageButton('Restart the VMs …', 'ha')],
+  ['VMS_DOWN VMS_PANICKED', () => pageButton('Restart the VMs …', 'ha')],
   ['HA_UNPROTECTED HA_SHORTFALL', () => pageButton('Show the reasons', 'ha')],
   ['HA_INEFFECTIVE', () => pageButton('Sign again …', 'ha')],
   ['HOT_INLET HOT_CPU', (about) => pageButton(`Drain ${about} …`, 'drain', about)],
@@ -47,7 +47,7 @@ export async function alarmsPage(view) {
   const { status, plans } = view.fleet
   const [{ alerts = [] }, events] = await Promise.all([call('/v1/alerts').catch(() => ({})), readTimeline(`seconds=${EVENT_SECONDS}`)])
   const rows = [
-    ...worstFirst(status.health).map((one) => [badge(one.severity), 'now', withPlans(one.message), remedyButton(one, view) || one.remedy]),
+    ...worstFirst(status.health).map((one) => [badge(one.severity), 'now', withPlans(one.message), [remedyButton(one, view), h('p', { class: 'small' }, one.remedy)]]),
     ...alerts.map((/** @type {{name: string, host: string, since: string}} */ one) => [badge('alert'), time(one.since), [`${one.name} on `, hostLink(one.host)], pageButton(`Drain ${one.host} …`, 'drain', one.host)]),
     ...plans.filter((plan) => plan.state === 'PENDING_APPROVAL').map((plan) => [badge(plan.state), time(plan.made_at), plan.reason, pageButton('Review the plan', 'plan', plan.id)]),
   ]

@@ -13,12 +13,12 @@ import { badge, card, figures, hostLink, listed, longTable, orderButton, pageBut
  * @property {string} name
  * @property {string} uuid
  * @property {string} host
- * @property {string} availability running, stopped, down, or unknown if its host is unreachable
+ * @property {string} availability running, stopped, down, panicked, io-error, or unknown if its host is unreachable
  * @property {boolean} protected
  * @property {boolean | null} [restartable]
  * @property {Obstacle | null} obstacle
  * @property {Obstacle | null} [shortfall]
- * @property {{vms: string[]} | null} [start_after]
+ * @property {{vms: string[], problem: string | null} | null} [start_after]
  * @property {string | null} waiting
  *
  * @typedef {{host: string, reachable: boolean, agent_stopped: boolean, loss: number | null, lost_at: string | null, last_seen_at: string | null, proven: boolean, last_proof: {kind: string, by: string | null, at: string} | null}} HaHost
@@ -72,24 +72,35 @@ export function lossCards(ha, view) {
       h('div', {}, nextStep(ha, lost, view))))
 }
 
-/** @param {HaVm[]} down @param {View} view */
-function downButtons(down, view) {
-  /** @param {HaVm[]} vms */
-  const uuids = (vms) => vms.slice(0, PER_COMMAND).map((vm) => vm.uuid)
-  const waiting = down.filter((vm) => vm.protected && vm.waiting)
-  const all = down.length > 1 ? ' all' : ''
-  return [waiting.length > 0 && orderButton(view, `Restart${all}`, '/v1/ha', { type: 'ha-restart', uuids: uuids(waiting) }),
-    orderButton(view, `Leave${all} down`, '/v1/ha', { type: 'ha-acknowledge', uuids: uuids(down) }, `Record ${count(uuids(down).length, 'VM')} as stopped? Skein then neither reports nor restarts them.`)]
+/** @param {HaVm} vm */
+const hasFailed = (vm) => ['down', 'panicked', 'io-error'].includes(vm.availability)
+
+/** A VM that is paused by an I/O error gets no button, because its storage must be repaired first. @param {HaVm[]} failed @param {View} view */
+function failureButtons(failed, view) {
+  /** @param {(vm: HaVm) => unknown} wanted */
+  const uuids = (wanted) => failed.filter(wanted).slice(0, PER_COMMAND).map((vm) => vm.uuid)
+  const waiting = uuids((vm) => vm.protected && (vm.availability === 'panicked' || (vm.availability === 'down' && vm.waiting)))
+  const down = uuids((vm) => vm.availability === 'down')
+  /** @param {string[]} some */
+  const which = (some) => (failed.length > 1 ? ` ${count(some.length, 'VM')}` : '')
+  return [waiting.length > 0 && orderButton(view, `Restart${which(waiting)}`, '/v1/ha', { type: 'ha-restart', uuids: waiting }),
+    down.length > 0 && orderButton(view, `Leave${which(down)} down`, '/v1/ha', { type: 'ha-acknowledge', uuids: down },
+      `Record ${count(down.length, 'VM')} as stopped? Skein then neither reports nor restarts them.`)]
 }
 
-/** The VMs that stopped without a shutdown. @param {Ha} ha @param {View} view */
+/** @param {HaVm} vm */
+function failureOf(vm) {
+  if (vm.availability === 'io-error') return 'An I/O error has paused the VM. Repair its storage, then resume the VM on its host.'
+  if (vm.availability === 'panicked') return 'The guest has panicked. A restart discards its memory.'
+  return sentence(vm.waiting) || (vm.protected ? 'Skein is restarting this VM.' : `Not protected: ${vm.obstacle?.reason}`)
+}
+
+/** The VMs that stopped without a shutdown, have panicked, or are paused by an I/O error. @param {Ha} ha @param {View} view */
 export function downCard({ vms }, view) {
-  const down = vms.filter((vm) => vm.availability === 'down')
-  /** @param {HaVm} vm */
-  const status = (vm) => sentence(vm.waiting) || (vm.protected ? 'Skein is restarting this VM.' : `Not protected: ${vm.obstacle?.reason}`)
-  return down.length > 0 && card(`${count(down.length, 'VM')} down`,
-    longTable(['VM', 'Last host', 'Status', 'Action'], down.map((vm) => [vmLink(vm.name, vm.uuid), hostLink(vm.host), status(vm), downButtons([vm], view)]), 'VM'),
-    h('p', {}, down.length > 1 && downButtons(down, view)))
+  const failed = vms.filter(hasFailed)
+  return failed.length > 0 && card(count(failed.length, 'failed VM'),
+    longTable(['VM', 'Host', 'Status', 'Action'], failed.map((vm) => [vmLink(vm.name, vm.uuid), hostLink(vm.host), [badge(vm.availability), ' ', failureOf(vm)], failureButtons([vm], view)]), 'VM'),
+    h('p', {}, failed.length > 1 && failureButtons(failed, view)))
 }
 
 /** @param {HaVm} vm @param {View} view */
@@ -98,9 +109,9 @@ export function protectionCard(vm, view) {
   return card(['High availability ', badge(protectionOf(vm))],
     problem ? [h('p', {}, `Reason: ${problem.reason}`), h('p', { class: 'small' }, problem.remedy && `Remedy: ${problem.remedy}`)]
       : h('p', {}, `If ${vm.host} fails while this VM is running, Skein restarts the VM on another host.`),
-    h('p', {}, vm.start_after && `The VM starts after ${vm.start_after.vms.join(', ')}.`),
-    h('p', { class: 'warning' }, sentence(vm.waiting)),
-    h('p', {}, vm.availability === 'down' && downButtons([vm], view)))
+    h('p', {}, vm.start_after && `The VM starts after ${vm.start_after.vms.join(', ')}. ${vm.start_after.problem ?? ''}`),
+    h('p', { class: 'warning' }, hasFailed(vm) && failureOf(vm)),
+    h('p', {}, failureButtons([vm], view)))
 }
 
 /** One row for each reason. @param {HaVm[]} vms */

@@ -13,7 +13,7 @@ import { ACCEPTED, actionButton, card, longTable, signed, submit, vmLink } from 
 export const readHolds = () => callSeldom('/v1/holds').then(({ holds }) => holds)
 
 /** Only the VM's host can release the hold of a backup. @param {Hold} hold */
-const isReleasable = (hold) => hold.source !== 'backup'
+export const isReleasable = (hold) => hold.source !== 'backup'
 
 /** Ends all holds of one VM. @param {View} view @param {Hold[]} holds @param {string} uuid */
 export async function release(view, holds, uuid) {

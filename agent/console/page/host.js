@@ -21,10 +21,13 @@ function commands(host, view) {
   const { name, state } = host
   /** @param {string} label @param {string} type */
   const button = (label, type) => orderButton(view, label, '/v1/maintenance', { type, hosts: [name] })
-  if (state === 'standby') return []
+  /** @param {string} label @param {string} type */
+  const power = (label, type) => orderButton(view, label, '/v1/power', { type, host: name })
+  if (state === 'standby') return [power('Wake host', 'wake')]
   if (state === 'draining' || state === 'maintenance') return [pageButton('Show the drain, or restore the host', 'drain', name)]
   if (isDown(host)) return [button('The host is off on purpose: begin maintenance', 'maintenance')]
-  return [pageButton('Drain host …', 'drain', name), state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Cordon', 'cordon')]
+  const standby = host.power?.can_wake ? power('Put into standby', 'standby') : orderButton(view, 'Test standby and wake', '/v1/drills', { type: 'drill', host: name })
+  return [pageButton('Drain host …', 'drain', name), state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Cordon', 'cordon'), host.vms === 0 && standby]
 }
 
 /** @param {import('./types.js').View} view */

@@ -52,7 +52,7 @@ export const tileInWords = (tile) =>
 /** @type {[string, RegExp][]} */
 const TONES = [
   ['good', /^(enabled|protected|holds)$/],
-  ['bad', /^(error|warning|alert|violated|at risk)$/],
+  ['bad', /^(error|warning|alert|violated|at risk|panicked|io-error)$/],
   ['wants', /^(pending approval|ongoing|approved|draining|working|rolling back)$/],
   ['good', /^(succeeded|done|up|running|ok)$/],
   ['bad', /^(failed|partial|needs operator|offline|unreachable|quarantine|crashed|down|broken|fails|errors|suspended|too hot)$/],

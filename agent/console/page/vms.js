@@ -5,7 +5,7 @@ import { h } from './dom.js'
 import { byName, count, memory, quantity } from './format.js'
 import { choice, DURATIONS, field, form } from './forms.js'
 import { protectionOf } from './ha.js'
-import { release, readHolds } from './holds.js'
+import { isReleasable, readHolds, release } from './holds.js'
 import { isHeld, KEEPERS, keeps } from './measures.js'
 import { badge, hostLink, pageButton, say, signed, submit, unready, vmLink } from './parts.js'
 import { draftRule } from './rule.js'
@@ -88,13 +88,21 @@ async function moveAll(view, vms, start) {
   return done
 }
 
+/** @param {View} view @param {Vm[]} vms */
+async function releaseAll(view, vms) {
+  const holds = (await readHolds()).filter(isReleasable)
+  const held = new Set(holds.map((hold) => hold.uuid))
+  const affected = vms.filter((vm) => held.has(vm.uuid))
+  return affected.length === 0 ? 'None of these VMs has a hold that the console can release.' : forEach(affected, (vm) => release(view, holds, vm.uuid))
+}
+
 /** @type {Record<string, {label: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
 const ACTIONS = {
   move: { label: 'Migrate to the best hosts', run: (view, vms) => moveAll(view, vms, false) },
   start: { label: 'Start on the best hosts', run: (view, vms) => moveAll(view, vms, true) },
   hold: { label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
     run: (view, vms, { number }) => forEach(vms, (vm) => submit(view, '/v1/holds', holdCommand(vm, number('seconds')))) },
-  release: { label: 'Release their holds', run: (view, vms) => readHolds().then((holds) => forEach(vms, (vm) => release(view, holds, vm.uuid))) },
+  release: { label: 'Release their holds', run: releaseAll },
   tag: { label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
     run: (view, vms, { text }) => signed(view, '/v1/config', tagChange('vm', vms.map((vm) => vm.uuid), text('tag'))) },
   rule: { label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },
