@@ -50,14 +50,24 @@ export async function open(url) {
   const context = await browser.newContext({ viewport: { width: WIDTH, height: WIDTH < 800 ? 740 : 1000 }, locale: 'en-GB', timezoneId: 'Asia/Tokyo' })
   const page = Object.assign(await context.newPage(), { problems: /** @type {string[]} */ ([]) })
   page.setDefaultTimeout(PATIENCE)
-  page.on('pageerror', (error) => page.problems.push(error.message))
-  page.on('console', (message) => message.type() === 'error' && !message.text().includes(SCREENSHOT_STYLE) && page.problems.push(message.text()))
+  page.on('pageerror', (error) => !error.message.includes(SCREENSHOT_STYLE) && page.problems.push(error.message))
+  page.on('console', (message) => message.type() === 'error' && page.problems.push(message.text()))
   page.on('request', (request) => {
     const allowed = url.startsWith('file:') ? request.url() === url : new URL(request.url()).host === new URL(url).host
     if (!allowed) page.problems.push(`asks ${request.url()}`)
   })
   await page.goto(url)
   return page
+}
+
+/** Gives the page a virtual authenticator, and returns a function that sends commands to it. Chromium only. @param {Page} page */
+export async function authenticator(page) {
+  const cdp = await page.context().newCDPSession(page)
+  await cdp.send('WebAuthn.enable')
+  const { authenticatorId } = await cdp.send('WebAuthn.addVirtualAuthenticator', {
+    options: { protocol: 'ctap2', transport: 'internal', hasResidentKey: true, hasUserVerification: true, isUserVerified: true },
+  })
+  return (/** @type {string} */ what, more = {}) => cdp.send(`WebAuthn.${what}`, { authenticatorId, ...more })
 }
 
 /** Until the page says so. @param {Page} page @param {string} where a selector @param {string | RegExp} text */

@@ -65,6 +65,7 @@ await run({
     await shows(operator, 'main', 'Drain host')
     await looks(operator, 'host')
     await operator.click('text=Drain host')
+    await shows(operator, '#preview', /Can migrate\d+ VMs.*hv4 → hv/)
     await operator.click('button.drain')
     await shows(operator, '#said', 'accepted')
     await go(operator, '#/work')
@@ -106,7 +107,7 @@ await run({
     say(true, 'tagged, migrated, and in the history')
   },
   async others() {
-    for (const [name, text] of [['plans', 'succeeded'], ['rules', /Placement rules.*tier.*gold/], ['policies', /thermal_relief.*Not automatic.*In shadow.*limit = \d+.*would do/], ['history', /Highest CPU temperature.*highest.*\d+ moves?/]]) {
+    for (const [name, text] of [['plans', 'succeeded'], ['alarms', /Alarms and events.*drain.*by operator/], ['rules', /Placement rules.*tier.*gold/], ['policies', /thermal_relief.*Not automatic.*In shadow.*limit = \d+.*would do/], ['history', /Highest CPU temperature.*highest.*\d+ moves?/]]) {
       await operator.click(`#nav a[href="#/${name}"]`)
       await shows(operator, 'main', text)
       await looks(operator, name)

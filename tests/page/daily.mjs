@@ -1,15 +1,16 @@
 // An admin's daily tasks in the console, on the simulated cluster of tests/e2e/console/40-daily.sh.
-// ADMIN is the console's address. The script does nothing with the CLI. It uses the shell function `sim` to cause failures, and to
-// check what has happened in the simulated world.
+// ADMIN is the console's address. No task uses the CLI. The shell function `sim` causes failures, and
+// reports what has happened in the simulated world.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { promisify } from 'node:util'
-import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
+import { authenticator, chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
 
 const MARKUP = '<img src=x onerror=alert(1)>' // the name of a VM on hv4
 
-const sim = async (...words) => (await promisify(execFile)('bash', ['-c', 'sim "$@"', 'sim', ...words])).stdout
+const shell = async (name, ...words) => (await promisify(execFile)('bash', ['-c', `${name} "$@"`, name, ...words])).stdout
+const sim = (...words) => shell('sim', ...words)
 const guests = async () => JSON.parse(await sim('ctl', 'status', '-o', 'json')).guests
 
 /** The notifications that the cluster has sent. */
@@ -37,7 +38,7 @@ const row = (text) => page.locator('main tr').filter({ hasText: text })
 /** Clicks, and waits for the message. @param {import('playwright-core').Locator} what @param {string | RegExp} [message] */
 async function act(what, message = 'accepted') {
   await what.click()
-  await page.locator('#said p').filter({ hasNotText: /^Signing/ }).waitFor()
+  await page.locator('#said p').filter({ hasNotText: /^(Signing|Waiting)/ }).waitFor()
   const said = await page.innerText('#said')
   if (!said.match(message)) throw new Error(`the console says: ${said}`)
   await button('Close', page.locator('#said')).click()
@@ -81,6 +82,18 @@ async function switchTo(label, mode) {
 const choose = (action) => page.selectOption('.selection select[name=action]', action)
 
 await run({
+  /** At an agent's own address, all later tasks are signed with a passkey. */
+  async passkey() {
+    await authenticator(page)
+    await page.click('text=Register a passkey')
+    await page.fill('input[name=name]', 'admin')
+    await page.click('form button')
+    await shell('add_passkey', await page.textContent('#passkey'))
+    await go(page, '#/ha')
+    await page.click('text=Sign in with a passkey')
+    await shows(page, 'h1', 'High availability')
+    say(true, 'a link leads to its page after signing in')
+  },
   /** A receiver is tested and added, and gets links to the console. A receiver that refuses the test is not stored. */
   async receivers() {
     const address = `http://127.0.0.1:${receiver.address().port}`
@@ -99,23 +112,26 @@ await run({
   },
   async users() {
     await visit('settings')
-    const form = page.locator('form:has([name=user])')
     await page.fill('[name=user]', 'bob')
     await act(button('Add the user'), /Added bob.*bob-test/)
+    await row('bob').waitFor()
+    await check('settings')
+    say(await page.inputValue('[name=user]') === '', 'a user is added')
+  },
+  async roles() {
+    await visit('settings')
     await row('bob').getByLabel('operator').check()
     await act(button('Save the roles', row('bob')), 'in effect')
     await page.waitForSelector('form[data-key^="user bob"] [value=operator][checked]')
-    await check('settings')
     await act(button('Remove', row('bob')), 'in effect')
     await row('bob').waitFor({ state: 'detached' })
-    say(await form.locator('[name=user]').inputValue() === '', 'a user is added, changed and removed')
+    say(true, 'the user gets another role, and is removed')
   },
-  async protect() {
+  async enable() {
     await visit('ha')
     await shows(page, 'h1', 'disabled')
     await act(button('Enable high availability'))
-    await shows(page, 'main', /enabled.*Protected8 VMs/s)
-    await check('ha')
+    await shows(page, 'h1', 'enabled')
     say(true, 'high availability is enabled')
   },
   async policies() {
@@ -131,13 +147,18 @@ await run({
     await act(button('Save the parameters'))
     await visit('policies')
     await shows(page, 'main', /thermal_relief.*Automatic until revoked.*limit = 70, look_ahead = 120/s)
+    await switchTo('State of thermal_relief', 'manual')
+    say(true, 'a policy is made automatic, stays so with new parameters, and is made manual')
+  },
+  async switches() {
+    await visit('policies')
     for (const mode of ['off', 'shadow', 'manual']) await switchTo('State of thermal_relief', mode)
     await switchTo('State of balance', 'shadow')
     await check('policies')
     await act(button('Pause all policies'))
     await act(button('Resume the policies', page.locator('#health')))
     await button('Pause all policies').waitFor()
-    say(true, 'a policy gets parameters and each state, a shipped policy is put into shadow mode, and all are paused')
+    say(true, 'a policy is switched off and on, a shipped policy is put into shadow mode, and all are paused')
   },
   /** Two VMs of one host are selected in the table, and get a tag and a rule that they violate. */
   async rules() {
@@ -190,6 +211,18 @@ await run({
     await openHost('hv5')
     await act(button('Uncordon'))
     await button('Cordon').waitFor()
+  },
+  async wake() {
+    await openHost('hv5')
+    await button('Test standby and wake').click()
+    await approve()
+    await openHost('hv5')
+    await button('Put into standby').click()
+    await approve()
+    await openHost('hv5')
+    await button('Wake host').click()
+    await approve()
+    say(JSON.parse(await sim('ctl', 'status', '-o', 'json')).hosts.every((one) => one.power === 'on'), 'a host is tested, put into standby, and woken')
   },
   /** The alarm's button leads to the drain, whose preview, approval and result are on one page. */
   async drain() {
@@ -270,6 +303,9 @@ await run({
   },
   /** The notification links to the page on which the failure is confirmed. */
   async failure() {
+    await visit('ha')
+    await shows(page, 'main', /Protected9 VMs/)
+    await check('ha')
     await sim('power', 'hv4', 'off')
     const lost = () => notices.find((one) => one.code === 'SKEIN_HOST_LOST')
     while (!lost()) await once(receiver, 'notified', { signal: AbortSignal.timeout(90_000) })

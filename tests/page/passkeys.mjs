@@ -2,7 +2,7 @@
 // Files go to and come from FOLDER.
 import { generateKeyPairSync } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
-import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
+import { authenticator, chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
 
 /** @typedef {import('./browser.mjs').Page} Page */
 
@@ -14,13 +14,7 @@ const write = (name, value) => writeFile(`${chosen('FOLDER')}/${name}.json`, JSO
 /** @param {string} address @param {object} [credential] what its authenticator holds */
 async function openWith(address, credential) {
   const page = await open(address)
-  const cdp = await page.context().newCDPSession(page)
-  await cdp.send('WebAuthn.enable')
-  const { authenticatorId } = await cdp.send('WebAuthn.addVirtualAuthenticator', {
-    options: { protocol: 'ctap2', transport: 'internal', hasResidentKey: true, hasUserVerification: true, isUserVerified: true },
-  })
-  /** @param {string} what @param {object} [more] */
-  const tell = (what, more = {}) => cdp.send(`WebAuthn.${what}`, { authenticatorId, ...more })
+  const tell = await authenticator(page)
   if (credential) await tell('addCredential', { credential })
   return { page, tell }
 }

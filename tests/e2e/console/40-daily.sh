@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # An admin's daily tasks in the console at phone width, on simulated hosts whose VMs have hostile names.
-# The tasks that 40-console.sh covers are omitted, unless ALL_TASKS is set.
+#
+# ALL_TASKS adds the variants of these tasks, and the tasks that 40-console.sh covers.
+# With PASSKEY, the console is that of an agent, and a passkey signs.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
@@ -22,24 +24,29 @@ echo "power = { driver = \"command\"; command = \"$SIM_FOLDER/power\"; };" >"$SI
 chmod 755 "$SIM_FOLDER/power"
 chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --policies thermal_relief \
-    --agent-config "$SIM_FOLDER/agents"
-echo hv1 >"$WORK/eye"
+    --agent-config "$SIM_FOLDER/agents" ${PASSKEY:+--https}
 IDENTITY=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/pki
-one_person() {
-    skein roster set --directory "$IDENTITY" --one-person yes
-    skein cert publish --directory "$IDENTITY"
+change_roster() { # OPTION...
+    sim skein hv1 roster set --directory "$IDENTITY" "$@" && sim skein hv1 cert publish --directory "$IDENTITY"
 }
-check "the admin may approve their own plans" one_person
+add_passkey() { echo "$1" >"$SIM_FOLDER/passkey.json" && change_roster --passkey "$SIM_FOLDER/passkey.json"; }
+check "the admin may approve their own plans" change_roster --one-person yes
 
 end() { kill "$1" 2>/dev/null || true; }
-env -C "$WORK" "$SKEIN" console --no-browser --socket "$IDENTITY/../hosts/hv1/agent.sock" --key "$PEOPLE/admin.key" \
-    --directory "$IDENTITY" </dev/null >"$WORK/address" &
-at_exit end $!
-check "the console prints its address" wait_until 30 grep -q '#key=' "$WORK/address"
-ADMIN=$(cat "$WORK/address")
-export ADMIN REPO SIM_FOLDER
-export -f sim as_user unprivileged
+if [ -n "${PASSKEY-}" ]; then
+    trust_root "$IDENTITY/machines.pem"
+    RESOLVE="MAP hv1 127.$(cat "$IDENTITY/../net").0.1"
+    ADMIN=https://hv1:7443/ tasks=(passkey enable receivers)
+else
+    env -C "$WORK" "$SKEIN" console --no-browser --socket "$IDENTITY/../hosts/hv1/agent.sock" --key "$PEOPLE/admin.key" \
+        --directory "$IDENTITY" </dev/null >"$WORK/address" &
+    at_exit end $!
+    check "the console prints its address" wait_until 30 grep -q '#key=' "$WORK/address"
+    ADMIN=$(cat "$WORK/address") tasks=(enable receivers users)
+fi
+export ADMIN IDENTITY REPO RESOLVE SIM_FOLDER
+export -f sim as_user unprivileged change_roster add_passkey
 
-tasks=(receivers users protect policies rules hold start drain)
-[ -z "${ALL_TASKS-}" ] || tasks+=(restore migrate heat place freeze)
+tasks+=(policies rules hold start)
+[ -z "${ALL_TASKS-}" ] || tasks+=(roles switches drain restore wake migrate heat place freeze)
 check "the tasks are done without the CLI" page daily "${tasks[@]}" failure end

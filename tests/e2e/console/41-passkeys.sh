@@ -16,9 +16,7 @@ lab heat hv1 80
 
 # The browser sits on hv3, and trusts the machines' root. To it hv2 is another site with the same page.
 export BROWSER_ON=hv3 FOLDER=$WORK ADDRESS=https://hv1:7443/ ELSEWHERE=https://hv2:7443/ RESOLVE="MAP hv1 10.77.0.1, MAP hv2 10.77.0.2"
-mkdir -p "$WORK/home/.pki/nssdb"
-certutil -d "sql:$WORK/home/.pki/nssdb" -N --empty-password
-certutil -d "sql:$WORK/home/.pki/nssdb" -A -t C,, -n skein -i "$STATE/hosts/hv1/etc/pki/skein/machines.pem"
+trust_root "$STATE/hosts/hv1/etc/pki/skein/machines.pem"
 
 holds() { cmp -s "$STATE/pki/$2" "$STATE/hosts/$1/etc/pki/skein/$2"; }
 give() { # FILE: to hv1, which tells the others

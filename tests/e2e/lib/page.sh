@@ -17,6 +17,13 @@ page() {
     "${where[@]}" env HOME="$WORK/home" timeout "$limit" "$(command -v node)" "$script" "$@" 2>&1 | tee -a "$WORK/pages"
 }
 
+# trust_root FILE: Chromium trusts this CA certificate.
+trust_root() {
+    mkdir -p "$WORK/home/.pki/nssdb"
+    certutil -d "sql:$WORK/home/.pki/nssdb" -N --empty-password
+    certutil -d "sql:$WORK/home/.pki/nssdb" -A -t C,, -n skein -i "$1"
+}
+
 # All daily tasks and the table of 10,000 VMs, at desktop and phone width. FIREFOX selects that browser.
 every_task_in_both_widths() {
     for WIDTH in 1400 390; do
