@@ -20,21 +20,25 @@ static json_t *member(json_t *o, const char *key, json_t *(*make)(void))
     return json_object_get(o, key);
 }
 
-void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus)
+int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err)
 {
+    json_t *all_hosts = NULL, *all_vms = NULL;
+    if (json_read_objects(snapshot, "hosts", &all_hosts, err) < 0 ||
+        json_read_objects(snapshot, "vms", &all_vms, err) < 0)
+        return err_wrap(err, "rolling update");
     _cleanup_json_ json_t *draining = json_array(), *avoided = json_array(), *vms = json_array();
     json_t *one, *limits = member(snapshot, "limits", json_object);
     size_t i;
     if (n_plus > json_integer_value(json_object_get(limits, "n_plus")))
         json_object_set_new(limits, "n_plus", json_integer(n_plus));
-    json_array_foreach(json_object_get(snapshot, "hosts"), i, one)
+    json_array_foreach(all_hosts, i, one)
     {
         if (strcmp(text_of(one, "state"), "draining") == 0)
             json_array_append(draining, json_object_get(one, "name"));
         else if (json_lists(waiting, text_of(one, "name")))
             json_array_append(avoided, json_object_get(one, "name"));
     }
-    json_array_foreach(json_object_get(snapshot, "vms"), i, one)
+    json_array_foreach(all_vms, i, one)
     {
         if (json_lists(draining, text_of(one, "host")))
             json_array_append_new(vms, json_string(id_of(one)));
@@ -44,6 +48,7 @@ void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus)
                               json_pack("{s:s, s:s, s:s, s:i, s:O, s:O}", "name", RULE_NAME, "type",
                                         "not-on", "enforcement", "should", "weight", RULE_WEIGHT,
                                         "vms", vms, "hosts", avoided));
+    return 0;
 }
 
 void round_prefer_in_model(struct model *m, const struct plan_request *request)

@@ -12,8 +12,9 @@
 #include "planner/core/plan_request.h"
 
 /* For the drain of the hosts that are draining in it: a should rule that keeps their VMs off those
- * that wait, and the limit n_plus. */
-void round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus);
+ * that wait, and the limit n_plus. Fails unless the snapshot's hosts and VMs are lists of objects.
+ */
+int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err);
 
 /* The same for a model, with the request's waiting hosts and n_plus. */
 void round_prefer_in_model(struct model *m, const struct plan_request *request);

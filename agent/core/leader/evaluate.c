@@ -128,7 +128,8 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
         snapshot_put_alerts(doc, state, policy, &s->now);
     if (drains) {
         limit_drain(doc, state);
-        leader_roll_prefer(state, doc);
+        if (leader_roll_prefer(state, doc, err) < 0)
+            return -(int)err->code;
     }
     if (snapshot_text(doc, view, s->now, &e->snapshot, &e->snapshot_len, err) < 0)
         return err_wrap(err, "snapshot");

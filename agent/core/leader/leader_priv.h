@@ -568,7 +568,7 @@ bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view
                        const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
-void leader_roll_prefer(const struct state *state, json_t *snapshot);
+int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
 void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state);
 

@@ -270,11 +270,13 @@ json_t *leader_roll_terms(const struct state *state)
                      (json_int_t)state_roll_terms(state)->n_plus);
 }
 
-void leader_roll_prefer(const struct state *state, json_t *snapshot)
+int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err)
 {
     _cleanup_json_ json_t *terms = leader_roll_terms(state);
-    if (terms != NULL)
-        round_prefer(snapshot, json_object_get(terms, "waiting"), state_roll_terms(state)->n_plus);
+    if (terms == NULL)
+        return 0;
+    return round_prefer(snapshot, json_object_get(terms, "waiting"),
+                        state_roll_terms(state)->n_plus, err);
 }
 
 /* The first of what is in the way is told; in the end it stops the roll. */

@@ -193,7 +193,7 @@ static void a_rolling_update_begins_as_forecast(void **state _unused_)
         }
         assert_true(json_equal(json_object_get(first, "hosts"), outcome(next, "hosts")));
         start_drain(&t, outcome(next, "hosts"), "wait");
-        round_prefer(t.snapshot, waiting, n_plus);
+        assert_int_equal(round_prefer(t.snapshot, waiting, n_plus, &(struct err){0}), 0);
         _cleanup_json_ json_t *plan = policy_plan(&t), *routes = planned_routes(plan);
         const json_t *predicted = json_object_get(json_object_get(plan, "body"), "predicted");
         if ((size_t)cluster_number(first, "moves") != json_array_size(routes) ||
