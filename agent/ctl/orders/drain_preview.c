@@ -32,35 +32,13 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
 
 /* ---- for people ---- */
 
-static const struct table_column columns[] = {{.name = NULL},
-                                              {.name = ""},
-                                              {.name = "", .right = true},
-                                              {.name = "", .right = true},
-                                              {.name = ""}};
-
-static void print_moves(FILE *to, const json_t *moves)
-{
-    size_t i;
-    const json_t *move;
-    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(moves, i, move)
-    {
-        char a[TEXT_SIZE];
-        _cleanup_(freep) char *vm = xasprintf("  %s", text_or(move, "vm", "?"));
-        _cleanup_(freep) char *way =
-            xasprintf("%s -> %s", text_or(move, "from", "?"), text_or(move, "to", "?"));
-        table_line(t);
-        table_set(t, 0, vm);
-        table_set(t, 1, way);
-        table_set(t, 2, text_mib(number_at(move, "mib"), a));
-        _cleanup_(freep) char *time = xasprintf("~%s", text_ms(number_at(move, "ms"), a));
-        _cleanup_(freep) char *pause =
-            xasprintf("downtime ~%s", text_ms(number_at(move, "downtime_ms"), a));
-        table_set(t, 3, time);
-        table_set(t, 4, pause);
-    }
-    table_print(t, to);
-}
+static const struct table_column columns[] = {
+    {NULL, .path = "vm", .absent = "?", .prefix = "  "},
+    {"", .path = "from", .other = "to", .absent = "?", .join = text_route},
+    {"", .path = "mib", .unit = CELL_MIB},
+    {"", .path = "ms", .unit = CELL_MS, .prefix = "~"},
+    {"", .path = "downtime_ms", .unit = CELL_MS, .left = true, .prefix = "downtime ~"},
+};
 
 /* They are neither part of what is planned nor in its way. */
 static void print_moving(FILE *to, const json_t *preview)
@@ -126,7 +104,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     }
     print_moving(to, preview);
     if (full)
-        print_moves(to, moves);
+        table_show(to, columns, ARRAY_SIZE(columns), moves, false);
     plan_print_limit(to, preview, "");
     print_sum(to, preview);
     json_array_foreach(blocked, i, one)

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define WRAP_LEAST 24 /* a text in a narrower column is a ladder of words */
 #define COLUMNS_MAX 24
@@ -136,7 +136,9 @@ void table_add(struct table *t, const json_t *row)
     for (size_t i = 0; i < t->n; i++) {
         if (shown(t, i) < 0)
             continue;
-        _cleanup_(freep) char *text = format_cell(&t->columns[i], row);
+        _cleanup_(freep) char *value = format_cell(&t->columns[i], row);
+        _cleanup_(freep) char *text =
+            xasprintf("%s%s", or_empty(t->columns[i].prefix), or_empty(value));
         if (t->columns[i].unit == CELL_STATE)
             table_set_state(t, i, text);
         else

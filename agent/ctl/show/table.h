@@ -29,6 +29,7 @@ struct table_column {
     const char *path; /* in the row's object */
     enum table_unit unit;
     const char *absent; /* shown for a missing text or an empty list; NULL: "-" */
+    const char *prefix; /* precedes each cell, such as "~" */
     int most;           /* bytes of a text that are shown; 0: all */
     /* With join, the cell combines the values of both paths. Without it, other is the path of a
      * text that replaces a missing one. join and cell return a text to be freed. */
