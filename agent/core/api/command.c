@@ -12,13 +12,9 @@
 #include "agent/core/plan/plan.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-
-static const char *known(const char *name)
-{
-    return name[0] != '\0' ? name : NULL;
-}
 
 /* A refusal is part of the record, wherever it was given: who signed, as far as that was verified,
  * and by whose session or agent it came. */
@@ -27,7 +23,8 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
 {
     effect_audit(c->step, "approval.refused", "{s:s, s:o, s:s, s:s*, s:s*, s:s*}", "code",
                  err_name(err->code), "reason", api_text(err->msg), "path", r->path, "who",
-                 known(person), "guest", known(caller->guest), "from", known(caller->host));
+                 null_if_empty(person), "guest", null_if_empty(caller->guest), "from",
+                 null_if_empty(caller->host));
 }
 
 /* The command is what this path is for. */

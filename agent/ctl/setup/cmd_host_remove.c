@@ -11,6 +11,7 @@
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/removal.h"
 #include "tls/authority/authority_users.h"
 
@@ -42,16 +43,11 @@ static void removal_done(struct removal *r)
     buf_done(&r->shut_off);
 }
 
-static bool is_named(const json_t *o, const char *member, const char *name)
-{
-    return strcmp(text_or(o, member, ""), name) == 0;
-}
-
 static const json_t *find(const json_t *doc, const char *list, const char *member, const char *name)
 {
     const json_t *all = json_object_get(doc, list);
     for (size_t i = 0; i < json_array_size(all); i++)
-        if (is_named(json_array_get(all, i), member, name))
+        if (has_text(json_array_get(all, i), member, name))
             return json_array_get(all, i);
     return NULL;
 }
@@ -66,10 +62,10 @@ static int look_at_vms(struct removal *r, struct err *err)
     r->active.len = r->shut_off.len = 0;
     for (size_t i = 0; i < json_array_size(vms); i++) {
         const json_t *vm = json_array_get(vms, i);
-        bool active = is_named(vm, "state", "running") || is_named(vm, "state", "paused") ||
-                      is_named(vm, "state", "unknown");
+        bool active = has_text(vm, "state", "running") || has_text(vm, "state", "paused") ||
+                      has_text(vm, "state", "unknown");
         struct buf *to = active ? &r->active : &r->shut_off;
-        if (is_named(vm, "host", r->host))
+        if (has_text(vm, "host", r->host))
             buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
     }
     int64_t counted = number_at(find(r->hosts, "hosts", "name", r->host), "vms");
@@ -94,11 +90,11 @@ static int look_at_cluster(struct removal *r, struct err *err)
     r->voters = json_array_size(json_object_get(status, "voters"));
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *h = json_array_get(hosts, i);
-        if (h != own && json_is_true(json_object_get(h, "alive")) && is_named(h, "state", "up") &&
+        if (h != own && json_is_true(json_object_get(h, "alive")) && has_text(h, "state", "up") &&
             find(status, "voters", "host", text_or(h, "name", "")) == NULL)
             r->replaceable = true;
     }
-    if (is_named(status, "host", r->host) && json_array_size(hosts) > 1) {
+    if (has_text(status, "host", r->host) && json_array_size(hosts) > 1) {
         return err_set(err, ERR_CONFLICT,
                        "this command is connected to %s itself; run it on a workstation, or "
                        "connect to another host with --url",
@@ -128,9 +124,9 @@ static int look_at_certificates(struct removal *r, struct err *err)
     r->issuers = json_object();
     for (size_t i = 0; i < json_array_size(issued); i++) {
         const json_t *crt = json_array_get(issued, i);
-        bool own = is_named(crt, "name", r->host);
-        known = known || (own && is_named(crt, "use", "agent"));
-        if (!is_named(crt, "use", "issuer") || !is_named(crt, "status", "valid"))
+        bool own = has_text(crt, "name", r->host);
+        known = known || (own && has_text(crt, "use", "agent"));
+        if (!has_text(crt, "use", "issuer") || !has_text(crt, "status", "valid"))
             continue;
         if (own)
             r->issues = true;
@@ -252,7 +248,7 @@ static int unset_issuer_setting(const struct removal *r, struct err *err)
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
     struct err ignored;
     if (cli_call(&r->cli, "/v1/config", NULL, &doc, &ignored) < 0 ||
-        !is_named(find(doc, "settings", "key", "issuer.from"), "source", "cluster"))
+        !has_text(find(doc, "settings", "key", "issuer.from"), "source", "cluster"))
         return 0;
     puts("removing the cluster setting issuer.from, so that the hosts use the new issuer");
     json_t *command = json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", "issuer.from");
