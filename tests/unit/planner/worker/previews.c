@@ -173,6 +173,17 @@ static void a_drain_does_what_its_preview_shows(void **state _unused_)
     assert_true(moves > SNAPSHOTS && blocked > SNAPSHOTS);
 }
 
+/* A rolling update asks for its first wave only after its hosts have woken. */
+static void wake_hosts(struct trial *t, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        json_t *host = json_find(json_at(t->snapshot, "hosts"), "name",
+                                 json_string_value(json_array_get(names, i)));
+        if (has_text(host, "state", "standby"))
+            json_object_set_new(host, "state", json_string("up"));
+    }
+}
+
 static void a_rolling_update_begins_as_forecast(void **state _unused_)
 {
     size_t moves = 0;
@@ -183,9 +194,11 @@ static void a_rolling_update_begins_as_forecast(void **state _unused_)
         unsigned n_plus = chance(&t.dice, 20);
         json_t *request = json_pack("{s:s, s:O, s:i, s:i}", "kind", "roll", "waiting", waiting,
                                     "parallel", between(&t.dice, 1, 2), "n_plus", (int)n_plus);
-        _cleanup_json_ json_t *next = answer(&t, json_copy(request));
-        json_object_set_new(request, "preview", json_true());
-        _cleanup_json_ json_t *forecast = answer(&t, request);
+        json_t *preview = json_copy(request);
+        json_object_set_new(preview, "preview", json_true());
+        _cleanup_json_ json_t *forecast = answer(&t, preview);
+        wake_hosts(&t, waiting);
+        _cleanup_json_ json_t *next = answer(&t, request);
         const json_t *first = json_array_get(outcome(forecast, "waves"), 0);
         if (first == NULL) {
             assert_int_equal(json_array_size(outcome(next, "hosts")), 0);
