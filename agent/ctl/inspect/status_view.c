@@ -273,15 +273,19 @@ static void print_last(FILE *to, const json_t *status)
 
 static void print_ha(FILE *to, const json_t *status)
 {
+    char at_risk[TEXT_SIZE] = "";
+    if (number_at(status, "ha.at_risk") > 0)
+        snprintf(at_risk, sizeof at_risk, " (%lld at risk)",
+                 (long long)number_at(status, "ha.at_risk"));
     if (json_is_true(json_at(status, "ha.enabled")))
-        fprintf(to,
-                "high availability: %lld VM%s protected, %lld unprotected, %lld down, %lld on lost "
-                "hosts\n",
-                (long long)number_at(status, "ha.protected"),
-                number_at(status, "ha.protected") == 1 ? "" : "s",
-                (long long)number_at(status, "ha.unprotected"),
-                (long long)number_at(status, "ha.down"),
-                (long long)number_at(status, "ha.on_lost_hosts"));
+        fprintf(
+            to,
+            "high availability: %lld VM%s protected%s, %lld unprotected, %lld down, %lld on lost "
+            "hosts\n",
+            (long long)number_at(status, "ha.protected"),
+            number_at(status, "ha.protected") == 1 ? "" : "s", at_risk,
+            (long long)number_at(status, "ha.unprotected"), (long long)number_at(status, "ha.down"),
+            (long long)number_at(status, "ha.on_lost_hosts"));
 }
 
 void status_print(FILE *to, const json_t *status)

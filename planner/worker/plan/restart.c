@@ -7,6 +7,8 @@
 #include "proto/base/shell.h"
 
 #define HOSTS_PREVIEWED_MAX 64 /* those with the most memory to restart */
+/* A host whose VMs do not fit at once takes far longer. A warning needs only a few of them. */
+#define HARD_HOSTS_FOR_WARNING 8
 
 struct check {
     struct model *m;
@@ -15,6 +17,7 @@ struct check {
     bool *all;      /* true for each VM and each host */
     const json_t *obstacles;
     json_t *shortfalls;
+    int hard_hosts;
 };
 
 static void check_done(struct check *c)
@@ -78,13 +81,26 @@ static const struct model_host *find_closed_host(const struct model *m, int fail
     return NULL;
 }
 
+/* The planner's advice is for a migration. A restart neither copies files nor accepts losses. */
+static json_t *advice_for_restart(const char *advice)
+{
+    static const char copy[] = "use --copy-storage, or ";
+    if (strncmp(advice, copy, strlen(copy)) == 0)
+        advice += strlen(copy);
+    const char *loss = strstr(advice, ", or use --accept-loss");
+    _cleanup_(freep) char *text = xstrdup(advice);
+    if (loss != NULL)
+        text[loss - advice] = '\0';
+    return planning_text(text);
+}
+
 static json_t *remedy_for(const struct model *m, int failed, const struct fit_refusal *why)
 {
     const struct model_host *closed = find_closed_host(m, failed);
     bool lacks_capacity = why->code == FIT_MEMORY || why->code == FIT_VCPUS ||
                           why->code == FIT_HOST_STATE || why->code == FIT_NO_HOST;
     if (!lacks_capacity)
-        return planning_text(why->relax);
+        return advice_for_restart(why->relax);
     if (closed == NULL)
         return json_string("add a host, or shut down or shrink other VMs");
     if (closed->state == HOST_CORDONED)
@@ -126,6 +142,7 @@ static void assume_down(const struct check *c, int v)
     struct model_vm *vm = &c->m->vms[v];
     if (!c->restarts[v])
         vm->state = VM_STOPPED;
+    vm->memory_used_mib = vm->memory_mib;
     vm->dirty_mib_s = QUANTITY_UNKNOWN;
     vm->max_downtime_ms = QUANTITY_UNKNOWN;
     if (c->host_cpu[v] || processor_is_hosts(vm->cpu_model)) {
@@ -150,6 +167,7 @@ static int check_host(struct check *c, int host, struct err *err)
         assume_down(c, h->vms[k]);
     }
     int rc = recovery_run(&problem, &r, err);
+    c->hard_hosts += r.n_missing > 0 || r.room != NULL;
     for (int k = 0; k < h->n_vms; k++) {
         int v = h->vms[k];
         c->m->vms[v] = saved[k];
@@ -192,9 +210,11 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
         n += loads[n].mib > 0;
     }
     qsort(loads, (size_t)n, sizeof *loads, by_load);
-    int checked = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
-    for (int i = 0; i < checked; i++)
-        if (check_host(&c, loads[i].host, err) < 0)
+    int checked = 0, most = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
+    bool warns =
+        request->kind == PLAN_KIND_DRAIN || request->rule != NULL || request->placed != NULL;
+    while (checked < most && !(warns && c.hard_hosts == HARD_HOSTS_FOR_WARNING))
+        if (check_host(&c, loads[checked++].host, err) < 0)
             return -(int)err->code;
     *ret = json_pack("{s:b, s:i, s:i, s:O}", "sufficient", json_array_size(c.shortfalls) == 0,
                      "hosts", n, "hosts_checked", checked, "shortfalls", c.shortfalls);

@@ -49,6 +49,7 @@ static void assert_shortfalls(json_t *list, size_t n, const char *code, const ch
         assert_string_equal(text_of(json_array_get(list, 0), "code"), code);
         if (strstr(text_of(json_array_get(list, 0), "remedy"), remedy) == NULL)
             fail_msg("the remedy is: %s", text_of(json_array_get(list, 0), "remedy"));
+        assert_null(strstr(text_of(json_array_get(list, 0), "remedy"), "use --"));
     }
     json_decref(list);
 }
