@@ -230,7 +230,7 @@ await run({
     await visit('alarms')
     await shows(page, 'main tr', /warning.*hv3.*inlet/)
     await check('alarms')
-    await page.locator('main').getByText('Drain hv3').click()
+    await page.locator('main').getByRole('link', { name: 'Drain hv3' }).click()
     await shows(page, '#preview', /Can migrate2 VMs.*Cannot migrate0 VMs.*mail1.*hv3 → hv/s)
     await check('drain preview')
     await act(button('Drain hv3'))

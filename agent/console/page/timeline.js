@@ -40,7 +40,8 @@ function row(entry) {
 /** The same in one line. @param {Entry} entry */
 export function eventInWords(entry) {
   const { vm, uuid, host, to, state, person, message } = entry
-  return [`${entry.event} `, vm && uuid && vmLink(vm, uuid), ` ${host ?? ''}`, to && ` → ${to}`, person && ` by ${person}`, state && ' ', state && badge(state), entry.reason && ': ', whyOf(entry), message && ` ${sentence(message)}`]
+  return [entry.event, vm && ' ', vm && uuid && vmLink(vm, uuid), host && ` ${host}`, to && ` → ${to}`, person && ` by ${person}`,
+    state && ' ', state && badge(state), entry.reason && ': ', whyOf(entry), message && ` ${sentence(message)}`]
 }
 
 /** @param {string} title @param {Entry[] | Error} entries */
