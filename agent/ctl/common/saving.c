@@ -42,7 +42,8 @@ char *standby_why_none(const struct model *m)
         if (counts[i] > 1)
             buf_addf(&text, " and %d more", counts[i] - 1);
         if (counts[i] > 0 && i == STANDBY_UNTESTED)
-            buf_addf(&text, "; drain the host, then run: %s", SHELL("skein drill %s", first[i]));
+            buf_addf(&text, "; drain the host, then run: %s",
+                     SHELL("skein host drill %s", first[i]));
     }
     return buf_take(&text);
 }

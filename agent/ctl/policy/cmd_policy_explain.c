@@ -218,9 +218,7 @@ static void print_answers(const json_t *doc)
         table_line(t);
         table_set(t, 0, strcmp(host, before) != 0 ? host : "");
         table_set(t, 1, by);
-        _cleanup_(freep) char *scored =
-            xasprintf("score %s", text_milli(milli_at(a, "score"), score));
-        table_set(t, 2, code != NULL ? code : scored);
+        table_set(t, 2, code != NULL ? code : text_milli(milli_at(a, "score"), score));
         table_set(t, 3, why);
         before = host;
     }

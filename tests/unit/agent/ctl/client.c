@@ -527,6 +527,9 @@ static void test_usage(void **unused _unused_)
     expect_error("staus", 2, "did you mean \"status\"?");
     expect_error("stat", 2, "did you mean \"status\"?");
     expect_error("xyzzy", 2, "see skein --help");
+    expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
+    expect_error("hold", 2, "skein hold: specify a VM; see skein hold --help");
+    expect_error("vms db3", 2, "skein why db3");
     expect_error("plan", 2, "missing command");
     expect_error("plan shwo", 2, "did you mean \"show\"?");
     expect_error("plan show", 2, "an argument is missing");
