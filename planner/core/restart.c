@@ -146,6 +146,19 @@ static bool put(struct restart *r, const struct unit *u, int host, bool last)
     return false;
 }
 
+/* The state's cost, plus the cost of the judge's scores for these n of restart.vms. state_put()
+ * leaves that part out. */
+static int64_t cost_with_scores(const struct restart *r, int first, int n)
+{
+    const struct state *s = r->x->s;
+    int64_t cost = s->cost;
+    bool has_scores = r->x->p->judge != NULL && !r->x->p->judge_only_filters;
+    for (int i = first; has_scores && i < first + n; i++)
+        if (s->at[r->vms[i]] >= 0)
+            cost += s->in->pair_cost(s->in->pair_ctx, r->vms[i], s->at[r->vms[i]]);
+    return cost;
+}
+
 static int best_host(struct restart *r, const struct unit *u)
 {
     int best = MODEL_NONE;
@@ -153,7 +166,7 @@ static int best_host(struct restart *r, const struct unit *u)
     for (int h = 0; h < r->x->s->in->n_hosts; h++) {
         if (!put(r, u, h, true))
             continue;
-        int64_t cost = r->x->s->cost;
+        int64_t cost = cost_with_scores(r, u->first, u->n);
         take_out(r, u, u->n);
         if (cost < least) {
             least = cost;
@@ -220,14 +233,15 @@ static void try_ways(struct ways *w, int i, int64_t missing)
     if (missing > w->missing || (missing == w->missing && !w->by_cost) || ways_are_over(w))
         return;
     if (i == r->n_units) {
-        if ((missing == w->missing && s->cost >= w->cost) || !state_rules_hold(s))
+        int64_t cost = cost_with_scores(r, 0, r->n_vms);
+        if ((missing == w->missing && cost >= w->cost) || !state_rules_hold(s))
             return;
         s->evaluations += r->survive != NULL ? s->in->n_vms : 0;
         if (r->survive != NULL && !survive_step(r->survive))
             return;
         memcpy(w->best, w->host, sizeof w->best);
         w->missing = missing;
-        w->cost = s->cost;
+        w->cost = cost;
         return;
     }
     const struct unit *u = &r->units[i];
@@ -255,7 +269,7 @@ static void weigh_units(struct restart *r)
 static void start_best(struct restart *r)
 {
     struct state *s = r->x->s;
-    struct ways w = {.r = r, .cost = s->cost};
+    struct ways w = {.r = r, .cost = cost_with_scores(r, 0, r->n_vms)};
     int64_t n_ways = 1;
     weigh_units(r);
     for (int i = 0; i < r->n_units; i++) {

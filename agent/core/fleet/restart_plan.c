@@ -93,7 +93,7 @@ void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t
     bool all_have_hosts = true;
     for (size_t i = 0; i < n; i++) {
         json_object_set_new(uuids, vms[i].record->uuid, json_true());
-        all_have_hosts = all_have_hosts && vms[i].host != NULL;
+        all_have_hosts = all_have_hosts && vms[i].host != NULL && !vms[i].must_fit;
     }
     drop_listed(list, "uuid", uuids);
     drop_listed(json_object_get(snapshot, "in_flight"), "vm", uuids);
@@ -232,7 +232,7 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 enum reach_of_attempt {
     ONLY_STARTS,  /* on running hosts, and each host takes its own VMs back */
     KEEP_HOMES,   /* also wake hosts and migrate VMs */
-    RELEASE_HOMES /* and a VM may lose its own host, unless that host is cordoned */
+    RELEASE_HOMES /* and a VM may lose its own host */
 };
 
 struct attempt {
@@ -263,14 +263,27 @@ static int home_of(const struct search *x, int v)
     return model_find_host(x->m, vm->host);
 }
 
+/* A VM that no search could place on its own host keeps that host, for example if the host is
+ * cordoned or if the VM uses one of its devices. */
+static bool can_release(const struct search *x, int v, int home)
+{
+    return fit_may_leave(x->m, v, NULL) == FIT_OK &&
+           fit_compatible(x->m, v, home, false, NULL) == FIT_OK;
+}
+
 static int attempt_run(struct search *x, enum reach_of_attempt reach, struct attempt *ret,
                        struct err *err)
 {
     _cleanup_(freep) int *at = xcalloc((size_t)x->m->n_vms + 1, sizeof *at);
+    bool prefers_homes = false;
     for (int v = 0; v < x->m->n_vms; v++) {
         at[v] = home_of(x, v);
-        if (reach == RELEASE_HOMES && at[v] != MODEL_NONE && x->m->hosts[at[v]].state == HOST_UP)
+        if (at[v] == MODEL_NONE)
+            continue;
+        if ((reach == RELEASE_HOMES || x->of[v]->must_fit) && can_release(x, v, at[v])) {
             at[v] = MODEL_NONE;
+            prefers_homes = true;
+        }
     }
     ret->m = applied_new(x->m, at);
     struct recovery_problem problem = {.model = ret->m,
@@ -278,7 +291,7 @@ static int attempt_run(struct search *x, enum reach_of_attempt reach, struct att
                                        .n_sources = x->n_sources,
                                        .judge = judge,
                                        .judge_ctx = x,
-                                       .ranks = reach == RELEASE_HOMES};
+                                       .ranks = prefers_homes};
     if (reach != ONLY_STARTS) {
         problem.may_wake = x->may_wake;
         problem.may_migrate = x->may_migrate;

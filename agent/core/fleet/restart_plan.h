@@ -20,11 +20,12 @@ struct restart_vm {
      * away only if this lets a more important VM run, or more VMs. After the search: the host on
      * which the VM can start now, or NULL. Owned. */
     char *host;
-    bool planned;           /* an earlier plan starts it on host */
-    bool postponed;         /* it takes no part in this search */
-    bool expected;          /* its host is unreachable; less important VMs leave capacity for it */
-    bool awaits_room;       /* it can start when other VMs have been migrated */
-    bool chosen;            /* the search has chosen host */
+    bool must_fit;    /* its own host may have been filled since, so that host is only preferred */
+    bool planned;     /* an earlier plan starts it on host */
+    bool postponed;   /* it takes no part in this search */
+    bool expected;    /* its host is unreachable; less important VMs leave capacity for it */
+    bool awaits_room; /* it can start when other VMs have been migrated */
+    bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
     json_t *excluded;       /* {host: reason}; owned, or NULL */
     struct err why;         /* set if no host can take it */

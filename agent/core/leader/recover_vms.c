@@ -2,10 +2,11 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/leader/recover_priv.h"
 
-#define RETURNING_MS 8000   /* a VM waits this long for its own host */
-#define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
-#define EXPECTED_MS 300000  /* how long capacity is kept for the VMs of an unreachable host */
-#define PRIORITY_DEFAULT 50 /* as in the planner's model */
+#define RETURNING_MS 8000    /* a VM waits this long for its own host */
+#define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
+#define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
+#define HOME_KEPT_MS 3600000 /* a host may have been filled in any way after this time */
+#define PRIORITY_DEFAULT 50  /* as in the planner's model */
 
 static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
 {
@@ -48,11 +49,39 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
            json_object_get(vm->excluded, name) == NULL;
 }
 
+/* {host: when a plan that gave it the VM of another host last changed (wall)} */
+static json_t *list_filled_hosts(const struct recovery_round *r)
+{
+    json_t *hosts = json_object();
+    struct plan *const *plans;
+    for (size_t i = 0, n = state_plans(r->state, &plans); i < n; i++) {
+        const struct plan *p = plans[i];
+        for (size_t k = 0; plan_class_has_ha_consent(p->body->class) && k < p->body->n_moves; k++) {
+            const struct plan_move *m = &p->body->moves[k];
+            msec known = json_integer_value(json_object_get(hosts, m->to));
+            if (m->type != PLAN_WAKE && !plan_move_restarts_in_place(m))
+                json_object_set_new(hosts, m->to, json_integer(MAX(known, p->changed_at)));
+        }
+    }
+    return hosts;
+}
+
+/* A host takes its own VMs back without a check of its capacity, unless other VMs may have arrived
+ * since they went down. */
+static bool must_fit(const struct recovery_round *r, const json_t *filled,
+                     const Skein__VmRecord *vm)
+{
+    const json_t *at = json_object_get(filled, vm->host);
+    return (at != NULL && json_integer_value(at) >= (msec)vm->down_since_ms) ||
+           r->s->now.wall - (msec)vm->down_since_ms >= HOME_KEPT_MS;
+}
+
 void recovery_add_due_vms(struct recovery_round *r)
 {
     Skein__VmRecord *const *down;
     msec since =
         r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
+    _cleanup_json_ json_t *filled = list_filled_hosts(r);
     r->d->recovery.returning_since = 0;
     for (size_t i = 0, n = ha_down_vms(state_ha(r->state), &down); i < n; i++) {
         struct restart_vm *vm = recovery_is_due(r, down[i]) ? add_vm(r, down[i]) : NULL;
@@ -62,6 +91,7 @@ void recovery_add_due_vms(struct recovery_round *r)
         vm->unwanted = json_object_get(r->vetoes, down[i]->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down[i]->host);
+        vm->must_fit = must_fit(r, filled, down[i]);
         if (!home_is_returning(r, vm))
             continue;
         r->d->recovery.returning_since = since;

@@ -79,13 +79,14 @@ static void site_init(struct site *t, const char *const after[VMS], const char *
         add_tag(t, i, START_ORDER_TAG, after[i]);
         add_tag(t, i, START_ORDER_TIMEOUT_TAG, timeout);
         definition.vm = &t->details[i];
-        Skein__VmRecord *vm = ha_edit(inventory(t), t->uuids[i], "hv1", (struct ha_time){1, 1});
+        Skein__VmRecord *vm =
+            ha_edit(inventory(t), t->uuids[i], "hv1", (struct ha_time){.index = 1, .at = 1});
         ha_set_text(&vm->name, names[i]);
         ha_set_state(vm, HA_RECORD(INTERRUPTED), 1);
         vm->protect = true;
         assert_ok(host_signed_make(&trust, "hv1", &definition.base, 1, &vm->definition, &t->why),
                   &t->why);
-        ha_commit(inventory(t), vm, (struct ha_time){1, 1});
+        ha_commit(inventory(t), vm, (struct ha_time){.index = 1, .at = 1});
     }
 }
 
@@ -99,9 +100,10 @@ static void site_done(struct site *t)
 
 static void record_as(struct site *t, int i, Skein__RecordState state)
 {
-    Skein__VmRecord *vm = ha_edit(inventory(t), t->uuids[i], "hv1", (struct ha_time){2, 2});
+    Skein__VmRecord *vm =
+        ha_edit(inventory(t), t->uuids[i], "hv1", (struct ha_time){.index = 2, .at = 2});
     ha_set_state(vm, state, 2);
-    ha_commit(inventory(t), vm, (struct ha_time){2, 2});
+    ha_commit(inventory(t), vm, (struct ha_time){.index = 2, .at = 2});
 }
 
 static void report_running(struct site *t, int i)

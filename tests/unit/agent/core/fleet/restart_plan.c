@@ -318,6 +318,48 @@ static void a_vm_gives_its_own_host_to_a_more_important_vm(void **state _unused_
     assert_string_equal(enough.vms[2].host, "hv2");
 }
 
+static void a_vm_does_not_return_to_a_host_that_was_given_away(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    cut_power(&f, 6000);
+    f.vms[1].host = xstrdup("hv1");
+    f.vms[1].planned = f.vms[0].must_fit = f.vms[2].must_fit = true;
+    place(&f, TWO_HOSTS, "");
+    assert_null(f.vms[0].host);
+    assert_string_equal(f.vms[2].host, "hv2");
+}
+
+static void a_vm_that_must_fit_still_prefers_its_own_host(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    for (int i = 0; i < VMS; i++) {
+        f.records[i].host = (char *)"hv2";
+        f.details[i].memory_mib = 3000;
+        f.vms[i].host = xstrdup("hv2");
+        f.vms[i].must_fit = true;
+    }
+    place(&f, TWO_HOSTS, "");
+    for (int i = 0; i < VMS; i++)
+        assert_string_equal(f.vms[i].host, "hv2");
+}
+
+static void a_vm_with_a_device_of_its_host_stays_there(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    Skein__Device device = SKEIN__DEVICE__INIT, *devices[] = {&device};
+    device.type = (char *)"hostdev";
+    device.has_migratable = 1;
+    cut_power(&f, 4000);
+    f.details[0].devices = devices;
+    f.details[0].n_devices = 1;
+    f.vms[0].must_fit = true;
+    place(&f, TWO_HOSTS, "");
+    assert_string_equal(f.vms[0].host, "hv1");
+    assert_string_equal(f.vms[1].host, "hv2");
+    assert_string_equal(f.vms[2].host, "hv1");
+}
+
 static void capacity_is_kept_for_an_important_vm_that_lacks_its_proof(void **state _unused_)
 {
     _cleanup_(fleet_done) struct fleet fits, yields;
@@ -412,6 +454,9 @@ int main(void)
         cmocka_unit_test(a_vm_that_must_stay_is_not_migrated_to_make_room),
         cmocka_unit_test(a_small_host_is_woken_for_the_vms_that_make_room),
         cmocka_unit_test(a_vm_gives_its_own_host_to_a_more_important_vm),
+        cmocka_unit_test(a_vm_does_not_return_to_a_host_that_was_given_away),
+        cmocka_unit_test(a_vm_with_a_device_of_its_host_stays_there),
+        cmocka_unit_test(a_vm_that_must_fit_still_prefers_its_own_host),
         cmocka_unit_test(capacity_is_kept_for_an_important_vm_that_lacks_its_proof),
         cmocka_unit_test(a_plan_that_makes_room_has_only_plain_migrations),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
