@@ -41,6 +41,7 @@ check "the status shows the options" prints "Options: --fence-timeout 7s" admin 
 check "the status names the hosts without a fence device" prints "Not fenced automatically: hv1, hv2, hv3" admin ha status
 check "an unknown host is an error" prints "there is no host" fails admin ha status --host hv9
 check "a VM with a local disk is not protected" vm_has scratch1 '.obstacle.code == "LOCAL_DISK"'
+check "panicked guests are to be restarted" step "skein config set ha.on_panic"
 
 # ---- the start gate ----
 
@@ -127,13 +128,12 @@ check "a VM whose QEMU is killed runs again on its host within 3 s" restarts_in_
 # A Linux guest writes this port when it panics.
 panic_off1() { virsh_on "$(host_of off1)" qemu-monitor-command off1 --hmp 'o /b 0x505 1'; }
 panic_off1
-check "a panicked guest is shown as such" wait_until 5 vm_has off1 '.availability == "panicked"'
-check "it raises a finding" wait_until 5 prints "stopped by a kernel panic: off1" admin status
-check "the operator restarts it" eval 'admin ha restart off1 && wait_until 10 booted 3 off1'
-wait_until 10 are_protected off1
-check "panicked guests are to be restarted" step "skein config set ha.on_panic"
+check "a panicked guest restarts" wait_until 10 eval 'booted 3 off1 && are_protected off1'
+admin config set ha.on_panic alert
 panic_off1
-check "a panicked guest then restarts" wait_until 10 booted 4 off1
+check "without the setting, the guest is shown as panicked" wait_until 5 vm_has off1 '.availability == "panicked"'
+check "it raises a finding" wait_until 5 prints "stopped by a kernel panic: off1" admin status
+check "the operator restarts it" eval 'admin ha restart off1 && wait_until 10 booted 4 off1'
 
 check "high availability is disabled" step "skein ha disable"
 check "the hook is gone" wait_until 10 eval '! has_hook hv1 && ! has_hook hv2 && ! has_hook hv3'
