@@ -39,6 +39,7 @@ struct worker {
 void worker_limits_default(struct worker_limits *l)
 {
     l->lua_ms = l->lua_ms > 0 ? l->lua_ms : 500;
+    l->search_ms = l->search_ms > 0 ? l->search_ms : l->lua_ms;
     l->run_ms = l->run_ms > 0 ? l->run_ms : 30000;
     l->pairs = l->pairs > 0 ? l->pairs : 300000;
     l->lua_mib = l->lua_mib > 0 ? l->lua_mib : 256;
@@ -49,7 +50,10 @@ void worker_limits_default(struct worker_limits *l)
 void worker_limits_scale(struct worker_limits *l, size_t snapshot_len)
 {
     int64_t more = (int64_t)(snapshot_len >> 22);
-    l->lua_ms += more * l->lua_ms;
+    l->search_ms = (1 + more) * l->lua_ms;
+    /* CPU time varies with the load, so this limit must stay far above what a sound policy needs.
+     * A snapshot without optional fields has four times as many VMs in each MiB. */
+    l->lua_ms += (msec)(snapshot_len >> 20) * l->lua_ms;
     l->run_ms += more * l->run_ms / 4;
     l->lua_mib += (size_t)more * l->lua_mib / 8;
 }

@@ -94,9 +94,9 @@ static bool has_budget(struct evaluation *e)
     int64_t work = sandbox_counted(e->sandbox) +
                    (e->guards != NULL ? e->policy.pairs_asked * GUARD_INSTRUCTIONS : 0);
     if (e->policy.pairs_asked >= e->req->limits.pairs ||
-        work >= e->req->limits.lua_ms * INSTRUCTIONS_PER_MS)
+        work >= e->req->limits.search_ms * INSTRUCTIONS_PER_MS)
         return false;
-    e->lua_ran_late = e->search_lua_ns / 1000000 >= e->req->limits.lua_ms * SEARCH_LUA_FACTOR;
+    e->lua_ran_late = e->search_lua_ns / 1000000 >= e->req->limits.search_ms * SEARCH_LUA_FACTOR;
     return !e->lua_ran_late;
 }
 

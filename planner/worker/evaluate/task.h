@@ -13,6 +13,7 @@ struct sandbox_clock;
 /* Zero means the default. worker_start() raises the times and Lua's memory for a large snapshot. */
 struct worker_limits {
     msec lua_ms;        /* processor time for Lua alone; default 500 */
+    msec search_ms;     /* sets the search's budget of Lua instructions; default lua_ms */
     msec run_ms;        /* time for the whole run; default 30000 */
     int64_t pairs;      /* pairs that the search may ask filter and score about; default 300000 */
     size_t lua_mib;     /* memory for Lua; default 256 */

@@ -168,7 +168,7 @@ static json_t *run_once(struct testing *t, const json_t *snapshot)
     req.at = t->at;
     req.has_seed = t->has_seed;
     req.seed = t->seed;
-    req.limits.lua_ms = POLICY_MS;
+    req.limits.lua_ms = req.limits.search_ms = POLICY_MS;
     _cleanup_(evaluation_done) struct evaluation e = {.req = &req, .coverage = &t->coverage};
     json_t *body = NULL;
     t->runs++;

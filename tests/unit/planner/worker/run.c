@@ -105,6 +105,15 @@ static void a_stuck_library_call_is_killed(void **state)
     no_children_are_left();
 }
 
+static void a_large_snapshot_gets_more_time_than_budget(void **state _unused_)
+{
+    struct worker_limits limits = {0};
+    worker_limits_default(&limits);
+    worker_limits_scale(&limits, (size_t)5 << 20);
+    assert_int_equal(limits.search_ms, 1000);
+    assert_int_equal(limits.lua_ms, 3000);
+}
+
 /* A machine that does something else for longer than Lua may take ends no good policy. */
 static void time_without_the_processor_does_not_count(void **state)
 {
@@ -507,6 +516,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(parameters_come_with_the_version),
         cmocka_unit_test(a_policy_says_how_strict_it_is),
         cmocka_unit_test(validation_checks_tag_rules),
+        cmocka_unit_test(a_large_snapshot_gets_more_time_than_budget),
         cmocka_unit_test(false_answers_are_refused),
         cmocka_unit_test(too_many_values_are_refused),
         cmocka_unit_test(mangled_answers_do_no_harm),
