@@ -27,6 +27,10 @@ plans transient "$(vm web1 off 'persistent: false')" "" "web1 POLICY"
 plans managed "$(vm web1 off 'manager: "Pacemaker"')" "" "web1 MANAGED"
 plans unreachable "$(vm web1 off) | .hosts[0].state = \"offline\"" "" "web1 SOURCE_STATE"
 plans cordoned "$cool | $(vm web1 on "$stopped") | .hosts[0].state = \"cordoned\"" "" "web1 HOST_STATE"
+edit hot-host asleep "$cool | $(vm web1 on "$stopped") | .vms |= map(select(.host != \"hv1\" or .name == \"web1\")) |
+    .hosts[0] += {state: \"standby\", power: {can_wake: true}}"
+make asleep "$tmp/switch.lua" "$tmp/asleep.snapshot"
+is asleep '[.body.steps[].actions[] | .type + " " + .host] | join(", ")' "wake hv1"
 
 # The starts of one plan count against each other, and the higher priority wins.
 two() { echo "$cool | $(vm web1 on "$stopped, $1") | $(vm web2 on "$stopped, priority: 90, $1")"; }

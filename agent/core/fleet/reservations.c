@@ -84,7 +84,10 @@ void reservations_want_host(struct reservations *r, const char *host, msec until
 {
     if (r->wanted_hosts == NULL)
         r->wanted_hosts = json_object();
-    json_object_set_new(r->wanted_hosts, host, json_integer(until));
+    if (until > 0)
+        json_object_set_new(r->wanted_hosts, host, json_integer(until));
+    else
+        json_object_del(r->wanted_hosts, host);
 }
 
 bool reservations_wants_host(const struct reservations *r, const char *host, msec now)

@@ -78,7 +78,7 @@ int reservations_release(struct reservations *r, const struct view *view, struct
                          const char *name, json_t **ret, struct err *err);
 
 /* A refused placement needs this host awake until that time. This is not replicated, because the
- * client repeats its request. */
+ * client repeats its request. The time 0 ends the need. */
 void reservations_want_host(struct reservations *r, const char *host, msec until);
 bool reservations_wants_host(const struct reservations *r, const char *host, msec now);
 

@@ -175,6 +175,8 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
+    for (size_t i = 0; i < json_array_size(wake); i++) /* this plan wakes them, not a policy */
+        reservations_want_host(d->reservations, json_string_value(json_array_get(wake, i)), 0);
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};

@@ -303,6 +303,9 @@ static enum fit_code check_host_state(const struct model_host *h, struct fit_ref
     if (h->state != HOST_UP) {
         enum fit_code c =
             fit_refuse(ret, FIT_HOST_STATE, "%s is %s", h->name, host_state_name(h->state));
+        if (h->state == HOST_STANDBY)
+            return fit_relax(ret, c, "host_state", QUANTITY_UNKNOWN, "up",
+                             "wake %s (skein host wake)", h->name);
         return fit_relax(ret, c, "host_state", QUANTITY_UNKNOWN, "up", "%s %s",
                          h->state == HOST_CORDONED ? "uncordon" : "restore", h->name);
     }

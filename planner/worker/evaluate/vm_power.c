@@ -2,6 +2,8 @@
 
 #include "planner/core/model/tag_key.h"
 #include "planner/core/place.h"
+#include "planner/core/planner.h"
+#include "planner/core/wake.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -14,6 +16,7 @@ struct power_plan {
     struct model_base *base; /* parsed for the first start */
     json_t *reserved;        /* the VMs that this plan starts, as place_job_init() takes them */
     int placements;
+    bool *wake; /* [n_hosts] the hosts in standby on which VMs are to start; or NULL */
 };
 
 struct ranked_vm {
@@ -25,6 +28,7 @@ static void power_plan_done(struct power_plan *p)
 {
     model_base_free(p->base);
     json_decref(p->reserved);
+    free(p->wake);
 }
 
 static void add_refusal(struct planner_result *r, int vm, const struct fit_refusal *why)
@@ -69,7 +73,9 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
         return fit_refuse(ret, FIT_POLICY, "%s is transient, so a shutdown would delete it", name);
     if (vm->in_flight)
         return fit_refuse(ret, FIT_IN_FLIGHT, "%s is being migrated", name);
-    if (host->state == HOST_OFFLINE || host->state == HOST_UNKNOWN || host->state == HOST_STANDBY)
+    bool can_wake = e->req->power && wake_can(e->model, vm->host);
+    if (host->state == HOST_OFFLINE || host->state == HOST_UNKNOWN ||
+        (host->state == HOST_STANDBY && !can_wake))
         return fit_refuse(ret, FIT_SOURCE_STATE, "%s is on %s, which is %s", name, host->name,
                           host_state_name(host->state));
     const char *keep = vm->keep_rule != MODEL_NONE ? e->model->rules[vm->keep_rule].name : "";
@@ -100,6 +106,11 @@ static int plan_start(struct power_plan *p, int v, struct err *err)
             p->reserved, json_pack("{s:s, s:O}", "host", host, "vm", json_array_get(job.vms, 0)));
         return 0;
     }
+    if (json_object_get(answer, "wake") != NULL && wake_can(e->model, vm->host)) {
+        if (p->wake == NULL)
+            p->wake = xcalloc((size_t)e->model->n_hosts, sizeof *p->wake);
+        p->wake[vm->host] = true;
+    }
     const json_t *rejected = json_array_get(json_object_get(answer, "rejected"), 0);
     const char *code = json_string_value(json_object_get(rejected, "code"));
     const char *message = json_string_value(json_object_get(rejected, "message"));
@@ -108,6 +119,16 @@ static int plan_start(struct power_plan *p, int v, struct err *err)
                vm_label(vm), message != NULL ? message : "its host does not accept it");
     add_refusal(e->result, v, &why);
     return 0;
+}
+
+/* The VMs start in the next plan. */
+static int plan_wakes(const struct power_plan *p, struct err *err)
+{
+    struct evaluation *e = p->e;
+    const struct planner_problem problem = {
+        .model = e->model, .mode = PLANNER_MOVES, .now = e->now, .wake = p->wake, .seed = e->seed};
+    planner_result_free(TAKE_PTR(e->result));
+    return planner_run(&problem, &e->result, err);
 }
 
 static int by_falling_priority(const void *a, const void *b)
@@ -150,6 +171,8 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
         else if (p.placements < PLACEMENTS_MAX)
             rc = plan_start(&p, v, err);
     }
+    if (rc == 0 && e->result->n_actions == 0 && p.wake != NULL)
+        rc = plan_wakes(&p, err);
     if (rc == 0 && e->result->n_actions > 0)
         e->result->reason[0] = '\0';
     return rc;

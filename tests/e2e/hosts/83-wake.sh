@@ -1,0 +1,70 @@
+#!/usr/bin/env bash
+# A host in standby is never in the way, on simulated hosts: a start, a placement and a rolling update each wake it, and so does
+# skein host wake. A woken host stays up, and a host that a waiting plan needs does not enter standby.
+# shellcheck disable=SC2046,SC2016,SC2120,SC2119 # `as` prints several words on purpose; programs' and jq's own variables
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$(dirname "$0")/../lib/sim.sh"
+
+# The voters are hv1, hv3 and hv5. Only hv6 has more than 8 GiB. The VM "report" is shut off.
+jq -n 'def vm($n; $name; $host; $state): {name: $name, uuid: "00000000-0000-4000-8000-00000000000\($n)", host: $host, state: $state,
+        persistent: true, vcpus: 1, cpu_used_cores: 0.2, memory_mib: 1024};
+    {schema: "skein.snapshot/1", cluster: "wake", taken_at: "2026-11-22T23:00:00Z",
+    hosts: [range(1; 8) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: (if . == 6 then 16384 else 8192 end)},
+        power: {wake_seconds: 2}}],
+    vms: [vm(1; "web"; "hv1"; "running"), vm(2; "report"; "hv2"; "stopped")]}' >"$SIM_FOLDER/fleet"
+cat >"$SIM_FOLDER/power" <<END
+#!/bin/sh
+exec "$REPO/deploy/sim" power "\$2" "\$1"
+END
+cat >"$SIM_FOLDER/agents" <<END
+power = { driver = "command"; command = "$SIM_FOLDER/power"; };
+gates = { hooks = "$SIM_FOLDER/hooks"; };
+END
+mkdir -p "$SIM_FOLDER/hooks/roll"
+printf '#!/bin/sh\n' >"$SIM_FOLDER/hooks/roll/patch"
+chmod -R 755 "$SIM_FOLDER/power" "$SIM_FOLDER/hooks"
+chmod 644 "$SIM_FOLDER/fleet" "$SIM_FOLDER/agents"
+check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --agent-config "$SIM_FOLDER/agents"
+echo hv1 >"$WORK/eye" # the agent of a host in standby does not answer
+check "the guests are known" wait_until 60 guests_known 1
+
+sleepers=(hv2 hv4 hv6 hv7)
+asleep() { [ "$(skein hosts -o json | jq -r '[.hosts[] | select(.state == "standby") | .name] | join(" ")')" = "$1" ]; }
+ask() { skein "$@" $(as operator) >"$WORK/plan"; }
+approve() { skein plan approve --yes "$@" $(as approver) "$(cat "$WORK/plan")"; }
+on_each() { # COMMAND...: requests and approves a plan for each host that is no voter
+    local host
+    for host in "${sleepers[@]}"; do wait_until 20 ask "$@" "$host" && approve || return 1; done
+}
+plans() { skein plan list -o json | jq -e ".plans | $1"; }
+
+check "standby requires a wake test" prints "skein drill hv4" exits 1 ask host standby hv4
+check "an awake host cannot be woken" prints "already awake" exits 1 ask host wake hv4
+check "wake tests are approved" on_each drill
+check "and pass" wait_until 60 plans 'all(.state == "SUCCEEDED")'
+
+check "a migration to hv4 waits" wait_until 20 ask migrate web hv4
+check "so hv4 cannot enter standby" prints "a plan needs it" exits 1 skein host standby hv4 $(as operator)
+check "the migration is cancelled" skein plan cancel --yes "$(cat "$WORK/plan")" $(as operator)
+check "standby is approved" on_each host standby
+check "and the hosts enter standby" wait_until 60 asleep "hv2 hv4 hv6 hv7"
+
+check "a start is accepted before the standby plans have ended" ask start report --host hv1
+check "its plan wakes hv2, which has the definition" approve --wait=120
+check "and the VM runs" guest_on report hv1
+check "hv4 wakes on request" eval 'ask host wake hv4 && approve --wait=120'
+
+check "a consolidation is automatic" skein policy auto --yes consolidation --param n_plus=0 $(as admin)
+large=(--vcpus 1 --memory-mib 12288)
+check "a dry run names the only host that is large enough" prints "skein host wake hv6" exits 1 skein place --dry-run "${large[@]}"
+check "a placement has that host woken" eval '[ "$(skein place "${large[@]}" -o name)" = hv6 ]'
+check "no other host has woken, or entered standby again" asleep hv7
+
+check "the forecast of a rolling update includes hv7" eval 'skein roll start --dry-run -o json |
+    jq -e "(.waves | length) == 7 and .blocked == []"'
+check "a rolling update of hv7 starts" skein roll start --program patch --settle 1 hv7 $(as admin)
+roll() { skein roll show -o json | jq -e ".roll | $1"; }
+check "and ends" wait_until 90 roll '.over or .state == "stopped"'
+check "hv7 was woken and updated" roll '.state == "done"'
+check "the policy has left the woken hosts up" plans '[.[] | select(.policy == "consolidation") | .reason] == ["a placement needs hv6"]'
