@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "proto/base/units.h"
+#include "proto/json_write.h"
 
 int canon_parse(const char *text, size_t len, const char *what, json_t **ret, struct err *err)
 {
@@ -30,25 +31,6 @@ int canon_check_size(const char *text, size_t len, const char *what, struct err 
 }
 
 static int dump_value(const json_t *v, struct buf *out, struct err *err);
-
-static void dump_string(const char *s, size_t len, struct buf *out)
-{
-    size_t plain = 0; /* what needs no escape goes out as a whole */
-    buf_add(out, "\"", 1);
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)s[i];
-        if (c != '"' && c != '\\' && c >= 0x20)
-            continue;
-        buf_add(out, s + plain, i - plain);
-        plain = i + 1;
-        if (c < 0x20)
-            buf_addf(out, "\\u%04x", c);
-        else
-            buf_addf(out, "\\%c", c);
-    }
-    buf_add(out, s + plain, len - plain);
-    buf_add(out, "\"", 1);
-}
 
 /* Snapshots are mostly numbers: not by way of printf. */
 static void dump_integer(int64_t value, struct buf *out)
@@ -182,7 +164,7 @@ static int dump_object(const json_t *v, const char *const *sets, struct buf *out
     for (i = 0; i < n; i++) {
         if (i > 0)
             buf_add(out, ",", 1);
-        dump_string(members[i].key, strlen(members[i].key), out);
+        json_quote(members[i].key, strlen(members[i].key), out);
         buf_add(out, ":", 1);
         int rc = is_set(sets, members[i].key, members[i].value)
                      ? dump_set(members[i].value, out, err)
@@ -216,7 +198,7 @@ static int dump_value(const json_t *v, struct buf *out, struct err *err)
     case JSON_ARRAY:
         return dump_array(v, out, err);
     case JSON_STRING:
-        dump_string(json_string_value(v), json_string_length(v), out);
+        json_quote(json_string_value(v), json_string_length(v), out);
         return 0;
     case JSON_INTEGER:
         dump_integer(json_integer_value(v), out);

@@ -35,6 +35,26 @@ static inline void json_put_text(json_t *object, const char *key, const char *te
         json_object_set_new(object, key, json_string(text));
 }
 
+/* Appends the bytes as a JSON string in the canonical form. */
+static inline void json_quote(const char *s, size_t len, struct buf *out)
+{
+    size_t plain = 0; /* what needs no escape goes out as a whole */
+    buf_add(out, "\"", 1);
+    for (size_t i = 0; i < len; i++) {
+        unsigned char c = (unsigned char)s[i];
+        if (c != '"' && c != '\\' && c >= 0x20)
+            continue;
+        buf_add(out, s + plain, i - plain);
+        plain = i + 1;
+        if (c < 0x20)
+            buf_addf(out, "\\u%04x", c);
+        else
+            buf_addf(out, "\\%c", c);
+    }
+    buf_add(out, s + plain, len - plain);
+    buf_add(out, "\"", 1);
+}
+
 /* Adds 1 to the member, which begins at 0. */
 static inline void json_count_up(json_t *counts, const char *key)
 {

@@ -10,6 +10,7 @@
 
 #include "planner/core/donors.h"
 #include "planner/core/room.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
 /* Hosts that room_make() may examine: for one VM and for one set of donors, per host in use. */
@@ -155,15 +156,7 @@ static void sort_receivers(struct packing *p)
 /* The first receiver with that much room of it. */
 static int first_with(const struct packing *p, int64_t need)
 {
-    int lo = 0, hi = p->n_receivers;
-    while (lo < hi) {
-        int mid = lo + (hi - lo) / 2;
-        if (room(p, p->receivers[mid], p->scarcest) < need)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return lo;
+    return LOWER_BOUND(i, p->n_receivers, room(p, p->receivers[i], p->scarcest) < need);
 }
 
 /* Of the tightest hosts that can take it, this many are weighed against one another. */

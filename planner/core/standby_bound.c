@@ -1,6 +1,7 @@
 #include "planner/core/standby_bound.h"
 
 #include "planner/core/constraints/lower.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
 #define MEMORY_PCT 90
@@ -81,15 +82,8 @@ static int most_asleep(const struct model *m, enum resource r, int64_t demand, i
         sleepers += obstacle == STANDBY_POSSIBLE;
     }
     qsort(shares, (size_t)n, sizeof *shares, largest_first);
-    int low = 0, high = sleepers;
-    while (low < high) {
-        int awake = low + (high - low) / 2;
-        if (capacity_left(shares, n, awake, losses) >= demand)
-            high = awake;
-        else
-            low = awake + 1;
-    }
-    return sleepers - low;
+    return sleepers -
+           LOWER_BOUND(awake, sleepers, capacity_left(shares, n, awake, losses) < demand);
 }
 
 int standby_bound(const struct model *m, milli used_cores)

@@ -2,6 +2,7 @@
  * restart. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
+#include "proto/base/sorted.h"
 
 #define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
 #define AVOID_DOUBLINGS 6
@@ -33,14 +34,8 @@ void recovery_collect_attempts(struct recovery_round *r)
 
 size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret)
 {
-    size_t low = 0, high = r->n_attempts;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(r->attempts[middle].item->move->uuid, uuid) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    size_t low = LOWER_BOUND(i, r->n_attempts, strcmp(r->attempts[i].item->move->uuid, uuid) < 0);
+    size_t high = low;
     while (high < r->n_attempts && strcmp(r->attempts[high].item->move->uuid, uuid) == 0)
         high++;
     *ret = low;

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
 /* An option name has the same meaning in all commands. */
@@ -18,13 +19,6 @@ static int reserved_output = STDOUT_FILENO;
 static bool is_dash(const char *text)
 {
     return text != NULL && strcmp(text, "-") == 0;
-}
-
-static bool is_listed(const char *name, const char *const *names)
-{
-    while (*names != NULL && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
 }
 
 static int reserve_output(void)
@@ -44,9 +38,9 @@ int output_check_options(const struct cli *cli, const struct cli_option *options
     for (const struct cli_option *o = options; o != NULL && o->name != NULL; o++) {
         if (o->text == NULL || !is_dash(*o->text))
             continue;
-        if (is_listed(o->name, named_paths))
+        if (texts_contain(named_paths, o->name))
             return cli_usage(cli, "--%s cannot be \"-\" (standard input or output)", o->name);
-        if (!is_listed(o->name, output_files))
+        if (!texts_contain(output_files, o->name))
             continue;
         if (writer != NULL)
             return cli_usage(cli, "--%s and --%s cannot both write to standard output", writer,

@@ -10,6 +10,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 
@@ -126,13 +127,13 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     if (a->wait.seconds != NULL &&
         args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, DEADLINE_MAX_S, &seconds, err) < 0)
         return -(int)err->code;
-    msec began = follow_now(), limit = (msec)seconds * 1000;
+    msec began = clock_mono(), limit = (msec)seconds * 1000;
     int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,
                           to, &records, &plans, err);
     if (a->wait.given)
         drain_print_report(cli, plans, to);
     if (rc == 0 && a->wait.given && shut_off != NULL) {
-        limit = limit > 0 ? MAX(limit - (follow_now() - began), 1) : 0;
+        limit = limit > 0 ? MAX(limit - (clock_mono() - began), 1) : 0;
         rc = follow_shut_off(cli, hosts, shut_off, limit, to, &records, err);
     } else if (a->wait.given) {
         _cleanup_json_ json_t *staying = shut_off_of_records(records);

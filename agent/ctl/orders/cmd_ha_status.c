@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/preview.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/table.h"
@@ -318,19 +319,9 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
 /* A host without VMs may be missing from the inventory, and a removed host may still be in it. */
 static int check_host(const struct cli *cli, const json_t *ha, const char *host, struct err *err)
 {
-    _cleanup_json_ json_t *answer = NULL;
-    size_t i;
-    const json_t *h;
     if (host == NULL || json_array_size(json_object_get(ha, "hosts")) > 0)
         return 0;
-    if (cli_call(cli, "/v1/hosts", NULL, &answer, err) < 0)
-        return -(int)err->code;
-    json_array_foreach(json_object_get(answer, "hosts"), i, h)
-    {
-        if (strcmp(text_or(h, "name", ""), host) == 0)
-            return 0;
-    }
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", host);
+    return subject_require_host(cli, host, err);
 }
 
 CLI_COMMAND(

@@ -4,6 +4,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/local_hold.h"
@@ -215,7 +216,7 @@ static int judge(struct watch *w, const struct seen *s, enum drain_until until, 
                  msec limit, struct err *err)
 {
     bool quiet = s->moving == 0 && s->plans == 0;
-    msec now = follow_now();
+    msec now = clock_mono();
     if (s->taken_back)
         return err_set(err, ERR_CANCELLED,
                        "the drain was stopped, or was never started; try: skein drain --list");
@@ -243,17 +244,17 @@ static int judge(struct watch *w, const struct seen *s, enum drain_until until, 
 static int follow(struct watch *w, enum drain_until until, msec limit, json_t **ret,
                   struct err *err)
 {
-    msec begun = follow_now(), answered = begun;
+    msec begun = clock_mono(), answered = begun;
     for (;;) {
         _cleanup_(seen_done) struct seen s;
         int rc = look(w, &s, err);
-        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc < 0) {
             _cleanup_(freep) char *line = xasprintf("waiting: %s", err->msg);
             say(w, line);
         } else {
-            answered = follow_now();
+            answered = clock_mono();
             if (!s.taken_back)
                 say_seen(w, &s);
             json_decref(*ret);
@@ -261,7 +262,7 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
             if ((rc = judge(w, &s, until, begun, limit, err)) != 0)
                 return MIN(rc, 0);
         }
-        if (limit > 0 && follow_now() - begun >= limit) {
+        if (limit > 0 && clock_mono() - begun >= limit) {
             err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues", s.vms,
                     (long long)limit / 1000);
             return name_backup(&s, err);

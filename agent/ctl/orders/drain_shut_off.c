@@ -5,6 +5,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -80,7 +81,7 @@ static int request_one(const struct self_approval *approval, const json_t *vm, m
                       "uuid", text_at(vm, "uuid"), "to", text_at(vm, "to"), "parameters",
                       migration_request(&(struct migration_choice){.mode = MIGRATE_OFFLINE}));
         int rc = sign_post(approval->cli, approval->signer, command, "/v1/migrations", ret, err);
-        if ((rc != -ERR_NOT_FOUND && rc != -ERR_UNAVAILABLE) || follow_now() >= give_up_at)
+        if ((rc != -ERR_NOT_FOUND && rc != -ERR_UNAVAILABLE) || clock_mono() >= give_up_at)
             return rc;
         sleep(1);
     }
@@ -89,7 +90,7 @@ static int request_one(const struct self_approval *approval, const json_t *vm, m
 void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
                       FILE *to)
 {
-    msec give_up_at = follow_now() + NEW_LEADER_MS;
+    msec give_up_at = clock_mono() + NEW_LEADER_MS;
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *o = json_array_get(list, i);
         _cleanup_json_ json_t *answer = NULL;
@@ -118,16 +119,16 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
 static int wait_for_one(const struct cli *cli, const char *plan, msec until, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", plan);
-    for (msec answered = follow_now();; follow_pause()) {
+    for (msec answered = clock_mono();; follow_pause()) {
         _cleanup_json_ json_t *doc = NULL;
         int rc = cli_call(cli, path, NULL, &doc, err);
-        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc == 0 && plan_has_ended(text_or(doc, "state", "")))
             return strcmp(text_at(doc, "state"), "SUCCEEDED") == 0;
         if (rc == 0)
-            answered = follow_now();
-        if (until != 0 && follow_now() >= until)
+            answered = clock_mono();
+        if (until != 0 && clock_mono() >= until)
             return err_set(err, ERR_TIMEOUT,
                            "plan %s, which moves a shut-off VM, has not ended yet; see: %s", plan,
                            SHELL("skein plan show %s", plan));
@@ -137,7 +138,7 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, str
 int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *to, struct err *err)
 {
     _cleanup_(buf_done) struct buf left = {0};
-    msec until = limit > 0 ? follow_now() + limit : 0;
+    msec until = limit > 0 ? clock_mono() + limit : 0;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *o = json_array_get(list, i);
         const char *plan = text_at(o, "plan");

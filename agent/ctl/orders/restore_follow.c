@@ -2,6 +2,7 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -135,7 +136,7 @@ static int run_plan(struct self_approval *approval, const struct drain_hosts *ho
 int restore_follow(struct self_approval *approval, const struct drain_hosts *hosts,
                    const struct wait_args *wait, struct err *err)
 {
-    msec limit = wait_limit_ms(wait), began = follow_now(), planned = began;
+    msec limit = wait_limit_ms(wait), began = clock_mono(), planned = began;
     _cleanup_json_ json_t *holds = find_holds(approval->cli);
     for (;;) {
         _cleanup_(away_done) struct away away = {0};
@@ -147,7 +148,7 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
         }
         if (rc > 0)
             rc = find_plan(approval->cli, hosts, id, err);
-        msec now = follow_now();
+        msec now = clock_mono();
         if (rc < 0 && (!follow_may_pass(err) || now - planned > FOLLOW_PATIENCE_MS))
             return rc;
         if (limit > 0 && now - began >= limit)
@@ -166,6 +167,6 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
         rc = run_plan(approval, hosts, id, limit > 0 ? limit - (now - began) : 0, err);
         if (rc < 0)
             return rc;
-        planned = follow_now();
+        planned = clock_mono();
     }
 }

@@ -13,6 +13,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -208,10 +209,10 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
             text_at(drain, "reason") != NULL ? ", because " : "", text_or(drain, "reason", ""),
             SHELL("skein drain --site %s --to-site %s", site, text_or(drain, "to_site", "SITE")));
     bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
-    bool is_idle = text_at(drain, "reason") == NULL && follow_now() >= f->forecast_at;
+    bool is_idle = text_at(drain, "reason") == NULL && clock_mono() >= f->forecast_at;
     if (!is_running || is_idle) {
         json_decref(TAKE_PTR(f->rest));
-        f->forecast_at = follow_now() + FORECAST_EVERY_MS;
+        f->forecast_at = clock_mono() + FORECAST_EVERY_MS;
         if (forecast_rest(cli, drain, &f->rest, err) < 0)
             return -(int)err->code;
         if (!is_running || !can_progress(f->rest))
@@ -230,12 +231,12 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
                   struct err *err)
 {
     _cleanup_(follower_done) struct follower f = {0};
-    msec began = follow_now(), answered = began;
+    msec began = clock_mono(), answered = began;
     for (int rc; (rc = look(cli, a->site, &f, err)) != 1; follow_pause()) {
-        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
-        answered = rc == 0 ? follow_now() : answered;
-        if (limit > 0 && follow_now() - began >= limit)
+        answered = rc == 0 ? clock_mono() : answered;
+        if (limit > 0 && clock_mono() - began >= limit)
             return err_set(err, ERR_TIMEOUT, "the drain has not ended yet, and continues; try: %s",
                            SHELL("skein drain --site %s --follow", a->site));
     }

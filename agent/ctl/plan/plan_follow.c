@@ -5,6 +5,7 @@
 
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -18,13 +19,6 @@ struct plan_follower {
     unsigned drawn; /* lines on the terminal to be replaced */
     json_t *said;   /* action (or "plan") -> what was last said of it */
 };
-
-msec follow_now(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 void follow_pause(void)
 {
@@ -164,16 +158,16 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
     struct plan_follower f = {.to = to, .terminal = isatty(fileno(to)) != 0, .said = json_object()};
     _cleanup_json_ json_t *said _unused_ = f.said;
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
-    msec begin = follow_now(), answered = begin;
+    msec begin = clock_mono(), answered = begin;
     for (;;) {
         _cleanup_json_ json_t *doc = NULL;
         int rc = cli_call(cli, path, NULL, &doc, err);
-        if (rc < 0 && (!follow_may_pass(err) || follow_now() - answered > FOLLOW_PATIENCE_MS))
+        if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc < 0) {
             say_trouble(&f, err);
         } else {
-            answered = follow_now();
+            answered = clock_mono();
             _cleanup_json_ json_t *tidy = json_incref(doc);
             text_tidy_json(&tidy);
             plan_follower_show(&f, tidy);
@@ -182,7 +176,7 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
                 return 0;
             }
         }
-        if (limit > 0 && follow_now() - begin >= limit)
+        if (limit > 0 && clock_mono() - begin >= limit)
             return err_set(err, ERR_TIMEOUT, "plan %s is %s after %lld s; try: %s", id,
                            text_or(doc, "state", "not known"), (long long)limit / 1000,
                            SHELL("skein plan show -f %s", id));

@@ -14,6 +14,7 @@
 #include "agent/ctl/tune/tune_show.h"
 #include "agent/ctl/tune/verdict.h"
 #include "planner/core/model/way.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -374,7 +375,7 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
                              .uuid = text_or(vm, "uuid", ""),
                              .home = text_or(vm, "host", ""),
                              .interrupted = &interrupted,
-                             .until = follow_now() + p->for_s * 1000};
+                             .until = clock_mono() + p->for_s * 1000};
     return tune(&t, p, page, err);
 }
 

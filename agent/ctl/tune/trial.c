@@ -6,6 +6,7 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -46,7 +47,7 @@ static void say(const char *what, const char *text)
 const char *tuning_over(const struct tuning *t)
 {
     return *t->interrupted            ? "the command was interrupted"
-           : follow_now() >= t->until ? "the time limit (--for) was reached"
+           : clock_mono() >= t->until ? "the time limit (--for) was reached"
                                       : NULL;
 }
 
@@ -197,10 +198,10 @@ static void steer(struct trip *trip)
 static int follow(struct trip *trip, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", trip->id);
-    for (msec answered = follow_now();; poll(NULL, 0, LOOK_MS)) {
+    for (msec answered = clock_mono();; poll(NULL, 0, LOOK_MS)) {
         json_t *doc = NULL;
         int rc = cli_call(trip->t->cli, path, NULL, &doc, err);
-        msec since = follow_now() - answered;
+        msec since = clock_mono() - answered;
         if (rc < 0 && (!follow_may_pass(err) || since > AGENT_AWAY_MS))
             return err_wrap(err, "plan %s", trip->id);
         if (rc < 0)
@@ -282,10 +283,10 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
  * err set: it runs nowhere, or that is not known. */
 static char *find_vm(const struct tuning *t, const char *expected, struct err *err)
 {
-    for (msec begin = follow_now();; poll(NULL, 0, LOOK_MS)) {
+    for (msec begin = clock_mono();; poll(NULL, 0, LOOK_MS)) {
         _cleanup_json_ json_t *list = NULL;
         const json_t *vm = NULL;
-        msec waited = follow_now() - begin;
+        msec waited = clock_mono() - begin;
         int rc = cli_call(t->cli, "/v1/vms", NULL, &list, err);
         if (rc == 0 && json_is_true(json_object_get(list, "partial")))
             rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
@@ -326,7 +327,7 @@ int trial_go_home(const struct tuning *t, const json_t *trial, const struct migr
     struct migration_choice again = *how; /* which has worked, if the planner's choice does not */
     const char *expected = moved ? text_at(trial, "to") : t->home;
     again.deadline_s = 0;
-    msec begin = follow_now();
+    msec begin = clock_mono();
     for (int failed = 0, rc = 0;;) {
         struct err lost;
         _cleanup_(freep) char *host = find_vm(t, expected, &lost);
@@ -336,7 +337,7 @@ int trial_go_home(const struct tuning *t, const json_t *trial, const struct migr
         if (strcmp(host, t->home) == 0)
             return 0;
         if (rc == -ERR_CANCELLED || failed >= HOME_PLANS ||
-            (rc < 0 && follow_now() - begin > HOME_REFUSED_MS))
+            (rc < 0 && clock_mono() - begin > HOME_REFUSED_MS))
             return err_wrap(err, "%s is still on %s (to migrate it back, run: %s)", t->vm, host,
                             SHELL("skein migrate %s %s", t->uuid, t->home));
         bool back = moved && failed == 0 && strcmp(host, text_at(trial, "to")) == 0;

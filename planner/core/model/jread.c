@@ -10,6 +10,7 @@
 
 #include "planner/core/model/arena.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 struct frame {
     struct jnode *node; /* NULL: the top object, or a streamed array */
@@ -421,25 +422,6 @@ int jread_run(const struct jread *conf, const char *what, const char *text, size
     return rc;
 }
 
-static void canon_string(const char *s, size_t len, struct buf *out)
-{
-    buf_add(out, "\"", 1);
-    size_t from = 0;
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)s[i];
-        if (c >= 0x20 && c != '"' && c != '\\')
-            continue;
-        buf_add(out, s + from, i - from);
-        from = i + 1;
-        if (c < 0x20)
-            buf_addf(out, "\\u%04x", c);
-        else
-            buf_addf(out, "\\%c", c);
-    }
-    buf_add(out, s + from, len - from);
-    buf_add(out, "\"", 1);
-}
-
 static void canon_integer(int64_t v, struct buf *out)
 {
     char digits[24];
@@ -479,7 +461,7 @@ static int canon_items(const struct jnode *v, struct buf *out, struct err *err)
         if (i > 0)
             buf_add(out, ",", 1);
         if (v->type == J_OBJECT) {
-            canon_string(v->items[i]->key, v->items[i]->key_len, out);
+            json_quote(v->items[i]->key, v->items[i]->key_len, out);
             buf_add(out, ":", 1);
         }
         int rc = jnode_canon(v->items[i], out, err);
@@ -506,7 +488,7 @@ int jnode_canon(const struct jnode *v, struct buf *out, struct err *err)
         rc = canon_real(v->real, out, err);
         break;
     case J_STRING:
-        canon_string(v->text, v->len, out);
+        json_quote(v->text, v->len, out);
         break;
     case J_ARRAY:
     case J_OBJECT:

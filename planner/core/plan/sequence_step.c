@@ -7,6 +7,7 @@
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/search/kinds.h"
+#include "planner/core/search/state_parts.h"
 #include "proto/base/util.h"
 
 void step_init(struct step *t, struct lower *l, struct state *s, msec deadline_ms)
@@ -206,14 +207,6 @@ static bool sets_free(const struct step *t, int b, int to)
     return true;
 }
 
-static bool is_member(const struct state *s, int vm, int set)
-{
-    for (int k = s->vm_set_first[vm]; k < s->vm_set_first[vm + 1]; k++)
-        if (s->vm_set[k] == set)
-            return true;
-    return false;
-}
-
 /* Would the VM come where another of the step comes that a hard rule keeps from it? */
 static bool meets_another(const struct step *t, int vm, int to)
 {
@@ -221,11 +214,11 @@ static bool meets_another(const struct step *t, int vm, int to)
     for (const struct inst_rule *r = in->rules; r < in->rules + in->n_rules; r++) {
         const int *domain = in->domain[in->sets[r->set].scope];
         for (size_t i = 0; r->hard && kind_of(r)->both_ends && i < t->n_moves; i++) {
-            int members = is_member(t->s, vm, r->set) + is_member(t->s, t->moves[i].vm, r->set);
+            int members = in_set(t->s, vm, r->set) + in_set(t->s, t->moves[i].vm, r->set);
             bool clash = members == (kind_of(r)->of_hosts ? 1 : 2);
             if (r->kind == INST_SEPARATE) /* one of each group */
-                clash = members == 1 && (is_member(t->s, vm, r->other) ||
-                                         is_member(t->s, t->moves[i].vm, r->other));
+                clash = members == 1 &&
+                        (in_set(t->s, vm, r->other) || in_set(t->s, t->moves[i].vm, r->other));
             if (domain[t->moves[i].to] == domain[to] && clash)
                 return true;
         }

@@ -5,6 +5,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/vm_power.h"
+#include "proto/base/clock.h"
 #include "proto/canon.h"
 
 /* The search stops early enough to say what it has found. */
@@ -396,7 +397,7 @@ static int evaluate(struct evaluation *e, struct err *err)
 int evaluation_run(struct evaluation *e, struct err *err)
 {
     e->approvals = json_array();
-    e->search_until = evaluation_clock() + e->req->limits.run_ms * SEARCH_SHARE_PCT / 100;
+    e->search_until = clock_mono() + e->req->limits.run_ms * SEARCH_SHARE_PCT / 100;
     int rc = evaluation_load(e, err);
     if (rc < 0 || (rc = evaluate(e, err)) < 0)
         return rc;

@@ -10,8 +10,6 @@ static inline bool is_move(const struct planner_action *x)
     return x->type == PLAN_MIGRATE;
 }
 
-msec evaluation_clock(void); /* CLOCK_MONOTONIC */
-
 /* Call the functions in e->objective. wanted: the VMs that may move; NULL: all. */
 int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err);
 void evaluation_objective_done(struct evaluation *e);

@@ -10,6 +10,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/waiting.h"
+#include "proto/base/clock.h"
 
 /* Searches at most: each round forbids what the filter refused in a projected state. */
 #define ROUNDS_MAX 3
@@ -154,17 +155,10 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
     }
 }
 
-msec evaluation_clock(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 static bool stop_search(void *ctx)
 {
     const struct evaluation *e = ctx;
-    return sandbox_is_spent(e->sandbox) || evaluation_clock() >= e->search_until;
+    return sandbox_is_spent(e->sandbox) || clock_mono() >= e->search_until;
 }
 
 /* The policy's own bound, or what may move this hour: whichever is less. */
