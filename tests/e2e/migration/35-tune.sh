@@ -88,6 +88,7 @@ check "the heat is in the calendar" months 'any(.[].hosts[] | select(.name == "h
 check "CSV has the moves" test "$(of_months -o csv | grep -c ',migrate,db1,.*,SUCCEEDED,')" = 6
 kept=$(grep -l '"class":"rollback"' "$SIM_FOLDER"/kept/*/*.json | sed -n 1p)
 jq '.id = "0123456789ab"' "$kept" >"${kept%/*}/0123456789ab.json"
+check "a reading has the bound of the standby" jq -se 'all(.standby_bound >= 0)' "${kept%/*}/hosts.jsonl"
 echo '{"at": "cut o' >>"${kept%/*}/hosts.jsonl"
 check "a plan that the cluster forgot counts, and damage costs nothing else" months "$moved == 7"
 
