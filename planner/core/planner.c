@@ -510,19 +510,11 @@ static void take_result(struct run *run, struct planner_result *r)
         solve_name_obstacle(&run->x, r->reason, sizeof r->reason);
 }
 
-static bool can_wake_a_host(const struct planner_problem *p)
-{
-    for (int h = 0; p->power && h < p->model->n_hosts; h++)
-        if (wake_can(p->model, h))
-            return true;
-    return false;
-}
-
 static int64_t effort_of(const struct planner_problem *p)
 {
     if (p->effort > 0)
         return p->effort;
-    if (p->mode == PLANNER_SECURE && can_wake_a_host(p))
+    if (p->mode == PLANNER_SECURE && p->power && wake_is_possible(p->model))
         return EFFORT_BEFORE_WAKING;
     return DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
 }

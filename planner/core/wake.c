@@ -66,7 +66,8 @@ static int by_thrift(const void *a, const void *b, void *hosts)
     return p - q;
 }
 
-int wake_order(const struct model *m, int *ret)
+/* Lists the hosts that may be woken, the lowest idle power first. Returns their number. */
+static int wake_order(const struct model *m, int *ret)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)

@@ -15,9 +15,6 @@
 bool wake_can(const struct model *m, int host);
 bool wake_is_possible(const struct model *m); /* for any host */
 
-/* Lists those hosts in ret ([n_hosts]), the lowest idle power first. Returns their number. */
-int wake_order(const struct model *m, int *ret);
-
 /* How much a job lacks if the hosts of `wake` ([n_hosts]) are up; 0 if it lacks nothing. A result
  * of at most `accepted` makes these hosts the current choice. */
 typedef int64_t wake_trial(void *ctx, const bool *wake, int64_t accepted);

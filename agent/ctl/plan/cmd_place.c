@@ -252,17 +252,18 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
 static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
                            struct err *err)
 {
-    enum { POLL_S = 2, PROPOSAL_S = 75, APPROVAL_S = 10 };
+    enum { POLL_S = 2, PROPOSAL_S = 75, GRACE_S = 30 };
 
     for (int patience = PROPOSAL_S, round = 0;; patience -= POLL_S, round++) {
         int rc = placement_ask(cli, request, ret, err);
-        if (rc < 0 || !json_is_true(json_at(*ret, "wake.automatic")))
+        bool waits = json_is_true(json_at(*ret, "wake.automatic"));
+        if (rc < 0 || text_at(*ret, "host") != NULL || (round == 0 && !waits))
             return rc;
         const char *state = text_at(*ret, "wake.plan_state");
         if (text_is(state, "ONGOING"))
-            patience = APPROVAL_S;
-        else if (state != NULL)
-            patience = MIN(patience, (int)APPROVAL_S);
+            patience = GRACE_S;
+        else if (state != NULL || !waits) /* a host that has just woken must report first */
+            patience = MIN(patience, (int)GRACE_S);
         if (patience <= 0)
             return 0;
         _cleanup_json_ json_t *answer = TAKE_PTR(*ret);
