@@ -162,7 +162,9 @@ static int run_set(struct job *j, struct err *err)
     struct roster_person person = *old;
     int rc;
     person.roles = j->roles;
-    if (((j->roles & ROLE_ADMIN) == 0 && (rc = check_not_own_role(j, old, err)) < 0) ||
+    if (((j->roles & ROLE_ADMIN) == 0 &&
+         ((rc = check_not_own_role(j, old, err)) < 0 ||
+          (rc = finding_check_ha_signer(&j->cli, j->name, err)) < 0)) ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &person}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "changed the roles of", err)) < 0)
@@ -179,6 +181,7 @@ static int run_remove(struct job *j, struct err *err)
     if (p == NULL)
         return -(int)err->code;
     if ((rc = check_not_own_role(j, p, err)) < 0 ||
+        (rc = finding_check_ha_signer(&j->cli, j->name, err)) < 0 ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.remove = j->name}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "removed user", err)) < 0)
@@ -304,6 +307,7 @@ static int run_recover(struct job *j, struct err *err)
         return rc;
     fprintf(j->to, "policies that the old key made automatic are suspended; see skein policy list, "
                    "and run skein policy auto again for each\n");
+    finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);
     finding_warn_signer(&j->cli, j->name, 0);
     return 0;
 }
