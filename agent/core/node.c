@@ -74,6 +74,11 @@ const struct state *node_state(const struct node *node)
     return node->state;
 }
 
+bool node_is_synced(const struct node *node)
+{
+    return reporter_is_synced(node->reporter);
+}
+
 const struct view *node_view(const struct node *node)
 {
     return node->view;

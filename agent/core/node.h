@@ -28,6 +28,7 @@ msec node_deadline(const struct node *node, msec now);
 
 /* Borrowed, until the next step. */
 const struct state *node_state(const struct node *node);
+bool node_is_synced(const struct node *node); /* the leader has sent this host its VM records */
 const struct view *node_view(const struct node *node);
 /* As it was last observed, borrowed until the next step; NULL: not yet. */
 const struct view_host *node_own_host(const struct node *node);

@@ -9,6 +9,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/rename.h"
 #include "agent/ctl/fence/cmd_fence.h"
+#include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
@@ -39,6 +40,7 @@ RENAMED(host_uncordon, cmd_uncordon, "uncordon", "host uncordon")
 RENAMED(host_maintenance, cmd_maintenance, "maintenance", "host maintenance")
 RENAMED(host_drill, cmd_drill, "drill", "host drill")
 RENAMED(explain, cmd_why, "why", "explain")
+RENAMED(backup, cmd_cluster_backup, "cluster backup", "backup")
 
 static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
                          "usage: skein version [-o json]\n\n"
@@ -149,6 +151,7 @@ static const struct command commands[] = {
     {"roll", "Patch or reboot hosts in a rolling update", cmd_roll},
     {"vacate", "Drain the local host before it shuts down", cmd_vacate},
     {"freeze", "Stop new migrations, fencing and restarts in the whole cluster", cmd_freeze},
+    {"cluster", "Back up, restore, shut down or start the whole cluster", cmd_cluster},
     {"unfreeze", "End a freeze", cmd_unfreeze},
     {NULL, "Manage", NULL},
     {"vm", "List, place, start, tag, hold or release VMs", run_vm},
@@ -192,6 +195,7 @@ static const struct command commands[] = {
     {"uncordon", "Same as skein host uncordon", cmd_uncordon},
     {"maintenance", "Same as skein host maintenance", cmd_maintenance},
     {"drill", "Same as skein host drill", cmd_drill},
+    {"backup", "Same as skein cluster backup", backup},
     {"explain", "Same as skein why", explain},
 };
 
@@ -213,6 +217,7 @@ static const char first_screen[] =
     "  drain    HOST: migrate all VMs off a host\n"
     "  restore  HOST: return a host to service, and migrate its VMs back\n"
     "  freeze   --for 1h: stop every migration and HA restart; skein unfreeze ends that early\n"
+    "  cluster  backup | restore FILE | shutdown | start: back up or switch off the whole cluster\n"
     "\n"
     "Manage (each also has list, and show NAME):\n"
     "  vm       start --xml FILE [--tag KEY=VALUE] | start VM | place --xml FILE\n"

@@ -10,6 +10,7 @@
 
 #include "agent/core/node.h"
 #include "agent/io/agent_audit.h"
+#include "agent/io/agent_backups.h"
 #include "agent/io/agent_console.h"
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
@@ -140,6 +141,7 @@ static void tidy(uv_timer_t *timer)
     if (week != NULL)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
     agent_keep_hosts(a);
+    agent_keep_backup(a);
     malloc_trim(0);
 }
 
@@ -438,6 +440,7 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = check_cluster(a->config, a->trust, err)) < 0)
         return rc;
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
+    agent_open_backups(a);
     agent_open_settings(a);
     agent_open_checks(a);
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)

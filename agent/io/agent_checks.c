@@ -180,6 +180,9 @@ static void report(struct agent *a)
     report_crl(a->checks, wall, checks);
     unapplied_edits_report(a->config->state_dir, checks);
     report_users(a, checks);
+    if (a->backups.failure.code != ERR_OK)
+        health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
+                      a->backups.failure.msg);
     if (a->node != NULL)
         report_hosts(a, checks);
     agent_sites_report(a, own->checks, checks);

@@ -65,6 +65,12 @@ struct agent {
         struct leftover_release command;
     } release;
 
+    struct {
+        bool is_marked;     /* as a member of the cluster */
+        msec due;           /* mono */
+        struct err failure; /* of the last attempt */
+    } backups;
+
     struct forwarded_call {
         uint64_t token; /* 0: answered */
         uint64_t id;    /* of the other agent's request */

@@ -1,6 +1,7 @@
 /* agent_voters.c - the voters' agreement: what they agreed on, and who of them plans. */
 #include "agent/core/state/state.h"
 #include "agent/io/agent_audit.h"
+#include "agent/io/agent_backups.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_roots.h"
 #include "agent/io/certificates/trust_store.h"
@@ -16,6 +17,7 @@ static void follow_agreed(struct agent *a)
 {
     if (!a->stopping && a->roots != NULL)
         agent_roots_agreed(a->roots, state_roots(node_state(a->node)));
+    agent_mark_member(a);
 }
 
 static int raft_send(void *arg, const char *host, const uint8_t *bytes, size_t len)
@@ -45,6 +47,9 @@ static bool applied(void *arg, uint64_t index, uint64_t term, const void *bytes,
         arg, &(struct event){.kind = EVENT_APPLIED, .index = index, .term = term, .entry = entry});
     if (entry->kind_case == SKEIN__ENTRY__KIND_ROOTS)
         follow_agreed(arg);
+    if (entry->kind_case == SKEIN__ENTRY__KIND_ENVELOPE ||
+        entry->kind_case == SKEIN__ENTRY__KIND_FENCE)
+        a->backups.due = 0;
     const struct voter_group *next = state_next_group(node_state(a->node));
     if (next == NULL || next->index != index)
         return false;

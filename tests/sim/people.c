@@ -1,6 +1,7 @@
 /* people.c - those who ask for moves, approve, reject and cancel them through any agent's API; and
  * those who forge, replay and approve what they asked for themselves. A signature is a word of
  * honour here: an envelope says who signed it, and "forged" when nobody did. */
+#include "agent/core/state/cluster.h"
 #include "proto/canon.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/sim/sim.h"
@@ -416,7 +417,9 @@ static bool allow(struct sim *s)
     int n = 1 + s->n_hosts + s->n_vms, first = (int)rng_below(&s->rng, (uint64_t)n);
     for (int k = 0; k < n; k++) {
         int i = (first + k) % n, host = i - 1, vm = i - 1 - s->n_hosts;
-        if (i == 0 && s->frozen)
+        if (i == 0 && state_is_shut_down(s->witness))
+            people_command(s, json_pack("{s:s}", "type", "cluster-start"));
+        else if (i == 0 && s->frozen)
             sign_order(s, admin(), "unfreeze", -1, -1);
         else if (host >= 0 && host < s->n_hosts && s->hosts[host].closed)
             sign_order(s, admin(),

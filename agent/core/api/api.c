@@ -251,6 +251,7 @@ static const struct route {
     {"GET", "/v1/fence", PLANNER, api_show_fence, NULL},
     {"GET", "/v1/maintenance", PLANNER, api_show_maintenance, NULL},
     {"GET", "/v1/roll", PLANNER, api_show_roll, NULL},
+    {"GET", "/v1/cluster", PLANNER, api_show_cluster, NULL},
     {"GET", "/v1/freezes", PLANNER, api_show_freezes, NULL},
     {"GET", "/v1/holds", PLANNER, api_show_holds, NULL},
     {"GET", "/v1/exceptions", PLANNER, api_show_exceptions, NULL},

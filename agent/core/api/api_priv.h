@@ -234,4 +234,11 @@ int api_check_windows(const struct api_context *c, const struct window *windows,
 /* api/status_guards.c: adds findings about rules and VM metadata that do not work as written. */
 void api_check_guards(const struct api_context *c, json_t *health);
 
+/* ---- api/cluster.c ---- */
+
+api_show api_show_cluster;
+int api_admit_cluster(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err);
+void api_check_cluster(const struct api_context *c, json_t *health);
+
 #endif

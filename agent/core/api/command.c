@@ -263,6 +263,9 @@ static int check_order(const struct api_context *c, const struct admin_command *
             admin_host(state_admin(c->state), order->hosts[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            order->hosts[i]);
+    if (order->keeps_ha && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_CLUSTER))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "not all voters support --keep-ha yet; upgrade their agents");
     if (check_fallbacks(c, order, err) < 0)
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||

@@ -219,6 +219,8 @@ int api_show_freezes(const struct api_context *c, const struct api_request *r _u
             continue;
         json_t *o = order_json(freezes[i]->vote, freezes[i]->since_ms);
         json_object_set_new(o, "id", json_string(freezes[i]->id));
+        json_object_set_new(o, "suspends_ha", json_boolean(!freezes[i]->keeps_ha));
+        json_object_set_new(o, "shutdown", json_boolean(freezes[i]->shutdown));
         json_object_set_new(o, "until", canon_time(freezes[i]->until_ms));
         json_array_append_new(list, o);
     }

@@ -12,6 +12,7 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/gossip/membership.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/blocker.h"
@@ -509,15 +510,17 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
 {
     char until[TIME_TEXT_SIZE];
     Skein__HostAdmin *const *hosts;
-    const Skein__Freeze *f = admin_freeze(state_admin(c->state), c->step->now.wall);
+    const Skein__Freeze *f = admin_freeze_of_ha(state_admin(c->state), c->step->now.wall);
+    if (f == NULL)
+        f = admin_freeze(state_admin(c->state), c->step->now.wall);
     json_t *freezes = NULL;
     api_show_freezes(c, NULL, &freezes, NULL);
     json_object_update(o, freezes);
     json_decref(freezes);
-    if (f != NULL) {
+    if (f != NULL && !f->shutdown) {
         time_format((msec)f->until_ms, until);
         const char *effect = "";
-        if (ha_consent(state_ha(c->state)) != NULL)
+        if (ha_consent(state_ha(c->state)) != NULL && !f->keeps_ha)
             effect = ", which also suspends high availability";
         add_health(health, CHECK_FROZEN, f->id, "frozen by %s until %s%s%s%s", f->vote->person,
                    until, effect, f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
@@ -584,6 +587,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_orders(c, o, health);
     put_roll(c, o, health);
     api_put_sites(c, o, health);
+    api_check_cluster(c, health);
     api_check_guards(c, health);
     api_check_fencing(c, health);
     api_check_automation(c, health);

@@ -132,6 +132,15 @@
     X(BACKING_OFF, "warning", "a VM's migration has failed", "for the cause, run: skein report")   \
     X(FROZEN, "warning", "the cluster is frozen",                                                  \
       "wait for the freeze to expire, or as its author or an admin, run: skein unfreeze @")        \
+    X(CLUSTER_SHUT_DOWN, "warning", "the cluster is shut down",                                    \
+      "switch the hosts on, then run: skein cluster start")                                        \
+    X(STATE_LOST, "error", "the cluster has lost its state",                                       \
+      "restore a backup, such as one in /var/lib/skein-backups on a voter: skein cluster restore " \
+      "FILE; without a backup, run: skein cluster restore --empty")                                \
+    X(RESTORE_WAITS, "error", "a host has not reported its VMs since a restore",                   \
+      "start the agent on @, or check that the host is powered off and run: skein ha confirm @")   \
+    X(BACKUP_FAILS, "warning", "a voter cannot write its automatic backup",                        \
+      "let the agent write to the directory that the message names, and check its free space")     \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \

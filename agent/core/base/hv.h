@@ -260,6 +260,7 @@ struct hv_job {
     enum hv_kind kind;
     msec begin_by_mono;         /* later it is not begun: ERR_UNAVAILABLE; 0: at any time */
     struct hv_move move;        /* all kinds but OBSERVE; of STANDBY and WAKE only to */
+    bool power_off;             /* STANDBY: the host powers off instead, even if VMs are active */
     char mac[HV_MAC_SIZE];      /* WAKE; "": not known */
     Skein__VmDetail *vm;        /* ADMIT: what will arrive; owned by the job */
     char *definition;           /* DESCRIBE, START: domain XML or NULL; owned by the job */

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "agent/core/ha/whole.h"
+
 void boot_starts_add(struct boot_starts *b, const char *uuid)
 {
     for (size_t i = 0; i < b->n; i++)
@@ -20,7 +22,7 @@ static void drop_first(struct boot_starts *b)
 /* A VM that has lost its protection while the host was down gets no recovery plan. */
 static bool is_due(const Skein__VmRecord *vm, const char *host)
 {
-    return vm != NULL && strcmp(vm->host, host) == 0 &&
+    return vm != NULL && strcmp(vm->host, host) == 0 && vm->parking == HA_PARKING(NONE) &&
            (!vm->protect || vm->state == HA_RECORD(STOPPED) || vm->state == HA_RECORD(CRASHED));
 }
 

@@ -4,6 +4,7 @@
 
 #include "agent/core/execution/boot_starts.h"
 #include "agent/core/execution/obsolete.h"
+#include "agent/core/execution/parking.h"
 #include "proto/base/texts.h"
 
 #define PROTECTED_TIMEOUT 10000 /* outlasts an election */
@@ -24,6 +25,7 @@ struct start_gate {
     struct reporter *reporter;
     struct obsolete *obsolete;
     struct boot_starts boot;
+    struct parking parking;
     struct request *requests;
     size_t n, cap;
 
@@ -51,6 +53,7 @@ void start_gate_free(struct start_gate *g)
         return;
     obsolete_free(g->obsolete);
     free(g->boot.vms);
+    parking_done(&g->parking);
     free(g->requests);
     free(g->own);
     free(g->stored);
@@ -174,6 +177,7 @@ void start_gate_tick(struct start_gate *g, struct step *s)
             g->requests[i] = g->requests[--g->n];
     keep_list_stored(g, s);
     obsolete_tick(g->obsolete, s);
+    parking_tick(&g->parking, s, g->reporter);
     if (reporter_is_synced(g->reporter))
         boot_starts_tick(&g->boot, s, g->reporter);
 }
@@ -182,11 +186,11 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
 {
     if (result->job == g->job)
         list_stored(g, s, &result->err);
-    else if (!boot_starts_hv(&g->boot, s, result))
+    else if (!boot_starts_hv(&g->boot, s, result) && !parking_hv(&g->parking, s, result))
         obsolete_hv(g->obsolete, s, result);
 }
 
 bool start_gate_waits(const struct start_gate *g)
 {
-    return g->n > 0 || g->boot.n > 0 || obsolete_waits(g->obsolete);
+    return g->n > 0 || g->boot.n > 0 || g->parking.index != 0 || obsolete_waits(g->obsolete);
 }

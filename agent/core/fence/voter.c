@@ -1,6 +1,7 @@
 /* voter.c - a voter's answer to a fencer. The voter relies on neither the leader nor gossip: it
  * pings the lost host itself for as long as a fencer asks. */
 #include "agent/core/fence/fence_priv.h"
+#include "agent/core/orders/freeze.h"
 
 #define PING_EVERY_MS 500
 #define REACHED_FOR_MS 2000 /* after a response, the host counts as reachable */
@@ -260,7 +261,7 @@ static void answer_drill(const struct fence_context *c, Skein__FenceAnswer *a,
     if (!a->open)
         return;
     a->device = drill->device;
-    if (admin_freeze(state_admin(c->state), c->step->now.wall) != NULL)
+    if (admin_freeze_of_ha(state_admin(c->state), c->step->now.wall) != NULL)
         err_set(&parts->reason, ERR_DENIED, "the cluster is frozen");
 }
 

@@ -50,6 +50,11 @@ const char *reporter_consent_problem(const struct reporter *r)
     return refused ? r->consent_problem.msg : NULL;
 }
 
+const Skein__ClusterPower *reporter_cluster_power(const struct reporter *r)
+{
+    return r->synced != NULL ? r->synced->power : NULL;
+}
+
 static int compare_with_record(const void *uuid, const void *record)
 {
     return strcmp(uuid, (*(Skein__VmRecord *const *)record)->uuid);
@@ -280,7 +285,7 @@ static void send_reports(struct reporter *r, struct step *s)
     bool repeated = r->request_digest == r->applied_digest && s->now.mono < r->repeat_at;
     if (m->n_vms == 0)
         r->applied_digest = 0;
-    if ((m->n_vms > 0 && !repeated) || ha_is_lost(r->synced->host))
+    if ((m->n_vms > 0 && !repeated) || ha_is_lost(r->synced->host) || r->synced->host->unheard)
         send_statement(r, s, m);
     skein__host_statement__free_unpacked(m, NULL);
 }

@@ -16,7 +16,6 @@
  * keeps the protection through a restart of the agent or of libvirtd. */
 #define GATE_WAIT_NEW_MS 3000
 #define GATE_WAIT_PROTECTED_MS 30000
-#define STATEMENT_REPORTS_MAX 1000
 #define STATEMENT_DEFINITION_BYTES (256u << 10)
 
 /* The upper half of a fingerprint covers the XML and the signing key. The lower half covers the
@@ -453,9 +452,9 @@ static void report_absent(const struct reporter *r, const struct step *s,
 void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m)
 {
     size_t definition_bytes = 0;
-    for (size_t i = 0; i < r->synced->n_vms && m->n_vms < STATEMENT_REPORTS_MAX; i++)
+    for (size_t i = 0; i < r->synced->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)
         report_absent(r, s, r->synced->vms[i], m);
-    for (size_t i = 0; i < r->n_vms && m->n_vms < STATEMENT_REPORTS_MAX; i++)
+    for (size_t i = 0; i < r->n_vms && m->n_vms < HA_STATEMENT_REPORTS_MAX; i++)
         if (r->vms[i].detail != NULL)
             report_present(r, s, &r->vms[i], &definition_bytes, m);
 }

@@ -498,6 +498,14 @@ static json_t *host_kept(const struct view *view, const struct view_host *host, 
     return o;
 }
 
+json_t *view_names(const struct view *view)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < view->n; i++)
+        json_array_append_new(names, json_string(view->entries[i]->name));
+    return names;
+}
+
 json_t *view_hosts(const struct view *view, const char *own, struct moment now)
 {
     json_t *list = view->recalled != NULL ? json_deep_copy(view->recalled) : json_array();

@@ -43,6 +43,7 @@ void view_member(struct view *view, const char *host, const struct view_member *
  * "heard_ms", "name", "speaks"}]}; a new reference. heard_ms: wall, of those that live to some
  * minutes; absent: never. */
 json_t *view_hosts(const struct view *view, const char *own, struct moment now);
+json_t *view_names(const struct view *view); /* a new list of all hosts' names */
 /* What an earlier life knew. Those who do not speak up soon are then known as silent since. */
 void view_recall(struct view *view, const json_t *hosts);
 /* It is no host of ours any more. Nothing where it lives, as far as is known. */
@@ -108,6 +109,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
 #define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
 #define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and starts with "privileged" */
+#define VIEW_SPEAKS_CLUSTER 14        /* the "cluster-" commands, and freezes with "keep_ha" */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* For a feature that sources and destinations verify too: all voters and all reachable hosts must

@@ -26,6 +26,7 @@
 #define HA_DEFINITION_BYTES_MAX (64u << 10) /* one definition, compressed */
 /* Every host's start gate lists all protected VMs as long as hosts times VMs stays below this. */
 #define HA_SHARED_LIST_MAX 1000000
+#define HA_STATEMENT_REPORTS_MAX 1000
 #define HA_HOLDERS_MAX 4
 #define HA_FORMER_HOSTS_MAX 8
 #define HA_INTERRUPTIONS_MAX 5 /* within an hour; the VM then waits for an operator */

@@ -84,5 +84,7 @@ void ha_note_outage(struct ha *ha, struct ha_time now);
 int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 /* False if the VM is not to be restarted after this crash. */
 bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
+/* Makes a VM without holders due for a restart, as if an operator had asked for it. */
+void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now);
 
 #endif

@@ -244,7 +244,7 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
     return 0;
 }
 
-static void request_restart(struct ha *ha, const char *uuid, struct ha_time now)
+void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now)
 {
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     add_former_host(vm, vm->host);
@@ -297,7 +297,7 @@ int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCB
         return -(int)err->code;
     for (size_t i = 0; i < c->n_uuids; i++) {
         if (c->verb == HA_RESTART)
-            request_restart(ha, c->uuids[i], now);
+            ha_request_restart(ha, c->uuids[i], now);
         else
             acknowledge(ha, c->uuids[i], now);
     }

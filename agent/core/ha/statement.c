@@ -2,6 +2,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/whole.h"
 
 /* ---- may the VM start? ---- */
 
@@ -14,6 +15,8 @@ static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, str
     if (vm->state != HA_RECORD(INTERRUPTED))
         return err_set(err, ERR_CONFLICT, "VM %s is recorded as %s on %s", vm->name,
                        ha_state_name(vm->state), vm->host);
+    if (ha_check_whole(ha, vm, err) < 0)
+        return -(int)err->code;
     return ha_check_interruptions(ha, vm, err);
 }
 
@@ -62,7 +65,7 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
                        vm->name, vm->host, vm->host);
     if (claim->kind == HA_CLAIM(INCOMING))
         return 0;
-    if (check_no_other_holder(vm, host, err) < 0)
+    if (check_no_other_holder(vm, host, err) < 0 || ha_check_whole(ha, vm, err) < 0)
         return -(int)err->code;
     if (claim->kind != HA_CLAIM(RESTART) && ha_is_superseded(vm, host))
         return err_set(err, ERR_CONFLICT,
@@ -170,6 +173,7 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     if (holder == NULL || !runs)
         return;
     HA_SET(holder, runs, 1);
+    HA_SET(vm, unverified, 0);
     if (stray)
         return;
     ha_set_text(&vm->host, host);
@@ -328,6 +332,8 @@ int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStateme
     HA_SET(h, revision, now.index);
     HA_SET(h, loss, 0);
     HA_SET(h, lost_at_ms, 0);
+    if (m->n_claims == 0 && m->n_vms < HA_STATEMENT_REPORTS_MAX) /* no report is left out */
+        HA_SET(h, unheard, 0);
     for (size_t i = 0; i < m->n_vms; i++)
         apply_report(ha, host, m->boot, m->vms[i], now);
     for (size_t i = 0; i < m->n_claims; i++)

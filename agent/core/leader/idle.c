@@ -28,6 +28,10 @@ static void add_freeze(const struct step *s, const struct state *state, struct b
     const Skein__Freeze *f = admin_freeze(state_admin(state), s->now.wall);
     if (f == NULL)
         return;
+    if (f->shutdown) {
+        buf_addf(text, "shut down by %s", f->vote->person);
+        return;
+    }
     time_format((msec)f->until_ms, until);
     buf_addf(text, "frozen by %s until %s%s%s", f->vote->person, until,
              f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);

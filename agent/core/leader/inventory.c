@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/cluster.h"
 
 #define LOSSES_PER_ENTRY 256
 /* A new leader waits this long for a host that it has never heard of. */
@@ -41,7 +42,9 @@ static void reply_synced(struct step *s, const struct state *state, const char *
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
+    reply.inventory->power = (Skein__ClusterPower *)state_cluster_power(state);
     effect_reply(s, host, id, &reply, NULL);
+    reply.inventory->power = NULL;
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
 }
 
@@ -56,6 +59,9 @@ static int check_can_sync(const struct leader *d, const struct view *view,
                        "the VM inventory requires Skein 0.3.0 or later on all voters");
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
+    /* An empty inventory would open the start gates of all hosts. */
+    if (state_lost_at(state) != 0 && ha_consent(state_ha(state)) == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "the cluster has lost its state");
     return 0;
 }
 
@@ -129,7 +135,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state)
 {
     const struct ha *ha = state_ha(state);
-    if (ha_consent(ha) == NULL || leader_busy(d, "losses"))
+    if (ha_consent(ha) == NULL || state_is_shut_down(state) || leader_busy(d, "losses"))
         return;
     char *names[LOSSES_PER_ENTRY], *stopped[LOSSES_PER_ENTRY];
     Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;
@@ -137,7 +143,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     size_t n = ha_hosts(ha, &hosts);
     for (size_t i = 0; i < n && lost.n_hosts < ARRAY_SIZE(names); i++)
         if (!ha_is_lost(hosts[i]) && is_dead(d, s, view, hosts[i]->host) &&
-            holds_vms(ha, hosts[i]->host))
+            (hosts[i]->unheard || holds_vms(ha, hosts[i]->host)))
             names[lost.n_hosts++] = hosts[i]->host;
     if (lost.n_hosts == 0)
         return;

@@ -4,6 +4,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
 #include "proto/base/tidy.h"
 
@@ -297,7 +298,7 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);
     else if (leader_hooks_told(d, s, view, state, p) &&
-             admin_freeze(state_admin(state), s->now.wall) == NULL &&
+             admin_freeze_of_plan(state_admin(state), p->body, s->now.wall) == NULL &&
              state_gate_when(state, p, s->now.wall, &err) == 0 &&
              leader_hour_allows(d, s, view, state, p, &err) == 0 &&
              leader_vms_busy(state, p->body, p, &vm) == NULL)
@@ -338,6 +339,15 @@ static void tend_all(struct leader *d, struct step *s, const struct view *view,
         leader_revisit(d, s, view, state, plans[i]);
 }
 
+static bool had_state_before(const struct leader *d, const struct view *view)
+{
+    const Skein__HostDetail *own = d->conf->own;
+    for (size_t i = 0; i < view_count(view); i++)
+        if (view_at(view, i)->capability != NULL && view_at(view, i)->capability->was_member)
+            return true;
+    return own != NULL && own->capability != NULL && own->capability->was_member;
+}
+
 /* What this host holds that is newer than what the voters agreed on, and follows it. */
 static void agree_on_roots(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state)
@@ -371,6 +381,8 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     entry.kind_case = SKEIN__ENTRY__KIND_ROOTS;
     entry.roots = state_roots_message(&next);
     entry.roots->has_judge = entry.roots->judge = 1;
+    entry.roots->has_state_lost = entry.roots->state_lost =
+        agreed == NULL && had_state_before(d, view);
     leader_propose(d, s, "roots", &entry);
     skein__roots__free_unpacked(entry.roots, NULL);
 }
@@ -394,6 +406,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);
+    leader_cluster_power(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_watch_rules(d, s, view, state);
     leader_evaluate(d, s, view, state);

@@ -259,6 +259,12 @@ struct leader {
     msec revisit_at;   /* mono: of what needs an operator */
     msec shutdowns_at; /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;
+
+    struct {
+        uint64_t index;            /* of the shutdown or start */
+        msec look_at, progress_at; /* mono */
+    } cluster_power;
+
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
     struct leader_recovery recovery;
@@ -569,6 +575,8 @@ bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
+void leader_cluster_power(struct leader *d, struct step *s, const struct view *view,
+                          const struct state *state);
 void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state);
 

@@ -4,6 +4,7 @@
 
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/manager.h"
 
@@ -353,7 +354,7 @@ static bool is_forbidden(const struct drive *v, struct err *err)
 static bool is_frozen(const struct drive *v)
 {
     struct err err;
-    return admin_freeze(state_admin(v->state), v->s->now.wall) != NULL ||
+    return admin_freeze_of_plan(state_admin(v->state), v->p->body, v->s->now.wall) != NULL ||
            breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
 }
 

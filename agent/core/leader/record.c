@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/cluster.h"
 
 static void audit_plan(struct step *s, const struct plan *p, const struct state_change *c)
 {
@@ -211,6 +212,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         break;
     case STATE_ROOTS:
         effect_audit(s, "roots.agreed", "{s:s}", "roots", change->about);
+        if (state_lost_at(state) == change->at)
+            effect_audit(s, "cluster.state_lost", "{}");
         break;
     case STATE_POLICY:
         audit_policy(s, state, change);
@@ -236,6 +239,11 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_LOST:
     case STATE_HA:
         leader_inventory_audit(s, change);
+        break;
+    case STATE_CLUSTER:
+        if (change->stage != NULL)
+            effect_audit(s, change->stage, "{s:s, s:s, s:s}", "who", change->who, "about",
+                         change->about, "reason", change->reason);
         break;
     case STATE_RESERVATIONS:
     case STATE_FENCE:  /* fence_applied() records it */

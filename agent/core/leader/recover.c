@@ -5,6 +5,8 @@
  * one stopped. A failed start is not retried within its plan: the next plan avoids that host for a
  * while. A VM without a suitable host waits, and is planned again until a host can take it. */
 #include "agent/core/leader/recover_priv.h"
+#include "agent/core/orders/freeze.h"
+#include "agent/core/state/cluster.h"
 
 #define REPLAN_MS 1000 /* for VMs that wait; a snapshot costs more in a large fleet */
 #define REPLAN_MS_PER_HOST 20
@@ -76,7 +78,10 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
     r.vetoes = TAKE_PTR(d->recovery.vetoes);
     recovery_add_due_vms(&r);
-    if (r.n_vms > 0 && admin_freeze(state_admin(state), s->now.wall) != NULL) {
+    if (r.n_vms > 0 && state_is_shut_down(state)) {
+        err_set(&err, ERR_DENIED,
+                "the cluster is shut down; to start it, run: skein cluster start");
+    } else if (r.n_vms > 0 && admin_freeze_of_ha(state_admin(state), s->now.wall) != NULL) {
         err_set(&err, ERR_DENIED,
                 "the cluster is frozen; to restart the VM, an admin or the "
                 "author of the freeze must run: skein unfreeze");

@@ -2,6 +2,7 @@
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/state/cluster.h"
 
 #define STARTS_MAX 500 /* in one plan */
 
@@ -100,8 +101,11 @@ static void drop_expected(struct recovery_round *r)
 /* A VM that waits for other VMs has taken part in the search, which keeps its capacity free. */
 static void apply_start_order(struct recovery_round *r)
 {
-    const struct start_order_context c = {
-        .order = r->d->start_order, .step = r->s, .view = r->view, .state = r->state};
+    const struct start_order_context c = {.order = r->d->start_order,
+                                          .step = r->s,
+                                          .view = r->view,
+                                          .state = r->state,
+                                          .is_coming = state_is_parked};
     for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
         struct err why;
         if (vm->planned || start_order_check(&c, vm->record, vm->definition->vm, &why) == 0 ||

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/cluster.h"
 
 void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state)
@@ -18,7 +19,7 @@ void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
         if (h->summary == NULL || h->gone || !view_fresh(h, s->now, d->conf->stale_after))
             continue;
         m.has_begins = 1;
-        m.begins = h->summary->shuts_down;
+        m.begins = h->summary->shuts_down && !state_is_shut_down(state);
         if (m.begins ? admin_drains(admin, h->name)
                      : !admin_is_taken(admin, h->name, ADMIN_SHUTDOWN))
             continue;

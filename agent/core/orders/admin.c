@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/orders/freeze.h"
 #include "proto/codec.h"
 
 void admin_set_only(struct admin *a, const char *only)
@@ -241,7 +242,7 @@ static int check_stop(const struct admin *a, const struct plan_move *m, struct e
 int admin_check_move(const struct admin *a, const struct plan_body *body, const struct plan_move *m,
                      msec made_at, msec wall, struct err *err)
 {
-    const Skein__Freeze *f = admin_freeze(a, wall);
+    const Skein__Freeze *f = admin_freeze_of_plan(a, body, wall);
     const Skein__HostAdmin *to = admin_find_host(a, m->to);
     if (f != NULL)
         return err_set(err, ERR_CANCELLED, "frozen by %s%s%s", f->vote->person,

@@ -67,6 +67,7 @@ struct admin_command {
     struct fallbacks fallbacks;    /* drain */
     bool no_return;                /* restore: those who left stay where they are */
     msec until;                    /* freeze, hold: wall */
+    bool keeps_ha;                 /* freeze: fencing and restarts continue */
     char id[HASH_HEX_SIZE];        /* unfreeze: a freeze's, or "" for every one */
     char vm[256], uuid[UUID_SIZE]; /* hold, release, except, include */
     msec metadata_until;           /* release-all: the hold in the VM's metadata; 0: none */

@@ -116,6 +116,7 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     char id[ADMIN_ID_SIZE];
     snprintf(id, sizeof id, "%.*s", ADMIN_ID_SIZE - 1, c->nonce);
     f.id = id;
+    f.has_keeps_ha = f.keeps_ha = c->keeps_ha;
     f.has_since_ms = f.has_until_ms = 1;
     f.since_ms = (uint64_t)at;
     f.until_ms = (uint64_t)c->until;
@@ -140,6 +141,8 @@ static int apply_unfreeze(struct admin *a, const struct admin_command *c, struct
         const Skein__Freeze *f = a->freezes[i];
         if (strncmp(f->id, c->id, strlen(c->id)) != 0)
             continue;
+        if (f->shutdown)
+            return err_set(err, ERR_CONFLICT, "the cluster is shut down; try: skein cluster start");
         matching++;
         if (!may_take_back(c, f->vote))
             return err_set(err, ERR_DENIED,

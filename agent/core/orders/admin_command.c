@@ -142,6 +142,8 @@ static int read_rest(const json_t *command, struct admin_command *c, struct err 
     case ADMIN_MAINTENANCE:
         return read_hosts(command, c, err);
     case ADMIN_FREEZE:
+        if (command_flag(command, "keep_ha", &c->keeps_ha, err) < 0)
+            return -(int)err->code;
         return read_until(command, ADMIN_FREEZE_MAX_S, c, err);
     case ADMIN_UNFREEZE:
         return command_text(command, "freeze", false, c->id, sizeof c->id, err);

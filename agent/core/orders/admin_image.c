@@ -51,7 +51,7 @@ static int restore_host(struct admin *a, const Skein__HostAdmin *r, struct err *
 static int restore_freeze(struct admin *a, const Skein__Freeze *f, struct err *err)
 {
     if (f->id == NULL || !f->has_since_ms || !f->has_until_ms || !vote_is_whole(f->vote) ||
-        a->n_freezes >= ADMIN_FREEZES_MAX)
+        a->n_freezes > ADMIN_FREEZES_MAX) /* a cluster shutdown adds one more */
         return err_set(err, ERR_INVALID, "freezes[%zu]", a->n_freezes);
     ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
     a->freezes[a->n_freezes++] = (Skein__Freeze *)codec_copy(&f->base);
@@ -179,7 +179,8 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
             learn_taken(a, b->hosts[i], trust, cluster_uuid, wall);
     for (size_t i = 0; i < b->n_freezes; i++)
         if (verifies(b->freezes[i]->vote, trust, cluster_uuid, wall, c) &&
-            c->verb == ADMIN_FREEZE && (msec)b->freezes[i]->until_ms == c->until)
+            c->verb == ADMIN_FREEZE && (msec)b->freezes[i]->until_ms == c->until &&
+            (b->freezes[i]->keeps_ha != 0) == c->keeps_ha)
             restore_freeze(a, b->freezes[i], &err);
     for (size_t i = 0; i < b->n_holds; i++)
         if (verifies(b->holds[i]->vote, trust, cluster_uuid, wall, c) && c->verb == ADMIN_HOLD &&

@@ -41,6 +41,9 @@
 #define SINCE_THRESHOLDS                                                                           \
     VIEW_SPEAKS_THRESHOLDS,                                                                        \
         "not all voters are known to support approvals of tokens; start or upgrade their agents"
+#define SINCE_CLUSTER                                                                              \
+    VIEW_SPEAKS_CLUSTER,                                                                           \
+        "not all voters are known to support skein cluster; start or upgrade their agents"
 
 // clang-format off
 
@@ -80,7 +83,7 @@
       "hosts concurrency deadline_seconds fallback fallbacks") \
     X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts") \
     X(ADMIN_RESTORE, "restore", "/v1/maintenance", BY_OPERATOR, SINCE_ALWAYS, "hosts no_return") \
-    X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "seconds") \
+    X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "seconds keep_ha") \
     X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, SINCE_ALWAYS, "freeze") \
     X(ADMIN_HOLD, "hold", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid seconds") \
     X(ADMIN_RELEASE, "release", "/v1/holds", BY_ANY_SIGNER, SINCE_ALWAYS, "vm uuid") \
@@ -137,6 +140,16 @@
 #define SETTINGS_COMMANDS(X) \
     X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, "values")
 
+/* An approver may shut the cluster down, so that a UPS needs no admin key. */
+#define CLUSTER_COMMANDS(X) \
+    X(CLUSTER_BACKUP, "cluster-backup", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, "") \
+    X(CLUSTER_RESTORE, "cluster-restore", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, \
+      "source offset size hosts replace unverified") \
+    X(CLUSTER_ACCEPT_LOSS, "cluster-accept-loss", "/v1/cluster", BY_ADMIN, SINCE_CLUSTER, "") \
+    X(CLUSTER_SHUTDOWN, "cluster-shutdown", "/v1/cluster", BY_APPROVER, SINCE_CLUSTER, \
+      "timeout_seconds power_off force") \
+    X(CLUSTER_START, "cluster-start", "/v1/cluster", BY_ANY_SIGNER, SINCE_ALWAYS, "")
+
 /* The shell of one agent executes these commands, and they never enter the log.
  * /v1/config/test also accepts a "config-set", whose values it tests without storing them. */
 #define SHELL_COMMANDS(X) \
@@ -156,6 +169,7 @@
     X(FAMILY_ROLL, ROLL_COMMANDS, admit_roll, state_apply_roll) \
     X(FAMILY_HA, HA_COMMANDS, admit_ha, state_apply_ha) \
     X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, state_apply_settings) \
+    X(FAMILY_CLUSTER, CLUSTER_COMMANDS, api_admit_cluster, state_apply_cluster) \
     X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
 
 /* Expands a row to its first column, which makes an enum of a list. */
@@ -171,6 +185,7 @@ enum tokens_verb { TOKENS_COMMANDS(COMMAND_CONSTANT) TOKENS_USE };
 enum roll_verb { ROLL_COMMANDS(COMMAND_CONSTANT) };
 enum ha_verb { HA_COMMANDS(COMMAND_CONSTANT) };
 enum settings_verb { SETTINGS_COMMANDS(COMMAND_CONSTANT) };
+enum cluster_verb { CLUSTER_COMMANDS(COMMAND_CONSTANT) };
 enum shell_verb { SHELL_COMMANDS(COMMAND_CONSTANT) };
 
 // clang-format on

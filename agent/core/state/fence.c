@@ -1,5 +1,6 @@
 #include "agent/core/state/fence.h"
 
+#include "agent/core/orders/freeze.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -163,7 +164,7 @@ int state_fence_check(const struct state *st, const char *host, uint64_t loss, m
         return err_set(err, ERR_STALE, "the loss is closed");
     if (!holds_protected_vm(st->ha, host))
         return err_set(err, ERR_DENIED, "it runs no protected VM");
-    if (admin_freeze(st->admin, wall) != NULL)
+    if (admin_freeze_of_ha(st->admin, wall) != NULL)
         return err_set(err, ERR_DENIED, "the cluster is frozen");
     return state_fence_granted(st, host, loss)
                ? 0
@@ -358,6 +359,15 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
     set_text(st->last.digest, sizeof st->last.digest, change->device);
     set_text(st->last.reason, sizeof st->last.reason, change->message);
     return 0;
+}
+
+void state_fence_forget_cases(struct state *st)
+{
+    if (st->fence == NULL)
+        return;
+    skein__fence_drill__free_unpacked(TAKE_PTR(st->fence->drill), NULL);
+    while (st->fence->n_grants > 0)
+        drop(st->fence->grants, &st->fence->n_grants, 0);
 }
 
 void state_fence_clear(struct state *st)

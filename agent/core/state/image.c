@@ -64,6 +64,8 @@ Skein__StateImage *state_image(const struct state *st)
     state_fence_image(st, m);
     state_alerts_image(st, m);
     state_reservations_image(st, m);
+    if (st->cluster != NULL)
+        m->cluster = (Skein__ClusterRecord *)codec_copy(&st->cluster->base);
     if (st->roll != NULL)
         m->roll = (Skein__Roll *)codec_copy(&st->roll->base);
     return m;
@@ -171,6 +173,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         tokens_restore(fresh->tokens, image, err) < 0 ||
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_fence_restore(fresh, image, err) < 0 ||
+        state_cluster_restore(fresh, image->cluster, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     timeline_restore(fresh->timeline, image);

@@ -56,6 +56,8 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
     int rc = follow(st, roots, st->agreed, st->last.at, err);
     if (rc < 0)
         return rc;
+    if (is_first && roots->state_lost)
+        state_set_lost_at(st, st->last.at);
     if (roots->judge)
         open_waiting(st);
     st->last.kind = STATE_ROOTS;

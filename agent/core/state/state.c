@@ -39,6 +39,7 @@ static void clear(struct state *st)
     state_alerts_clear(st);
     state_reservations_clear(st);
     state_roll_clear(st);
+    skein__cluster_record__free_unpacked(st->cluster, NULL);
     free(st->plans);
     free(st->requests);
     free(st->used);
@@ -280,6 +281,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_statement(st, entry, err);
     case SKEIN__ENTRY__KIND_LOST:
         return state_apply_lost(st, entry, err);
+    case SKEIN__ENTRY__KIND_CLUSTER_STEP:
+        return state_apply_cluster_step(st, entry->cluster_step, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;

@@ -63,6 +63,7 @@ enum state_change_kind {
     STATE_FENCE, /* stage: the audit event; who: the fencer; about; digest: the device; reason */
 
     STATE_RESERVATIONS, /* placement reservations were added or have ended */
+    STATE_CLUSTER,      /* stage: the audit event, or NULL; about; reason */
     STATE_REFUSED,
 };
 

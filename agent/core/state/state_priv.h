@@ -44,6 +44,7 @@ struct state {
     Skein__Roll *roll; /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */
+    Skein__ClusterRecord *cluster;   /* owned; NULL: empty */
     struct state_change last;
     struct voter_group next; /* number 0, or not the one after conf's: none is named */
 };
@@ -129,6 +130,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
 int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *err);
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
+void state_fence_forget_cases(struct state *st); /* keeps only the verified devices */
 void state_fence_clear(struct state *st);
 void state_fence_image(const struct state *st, Skein__StateImage *m);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
@@ -169,6 +171,25 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
 int state_apply_lost(struct state *st, const Skein__Entry *entry, struct err *err);
 int state_apply_ha(struct state *st, const struct trust_command *t, const Skein__EnvelopePut *put,
                    struct err *err);
+
+/* ---- state/cluster.c ---- */
+
+Skein__ClusterRecord *state_cluster_record(struct state *st);
+void state_set_lost_at(struct state *st, msec at);
+int state_apply_cluster(struct state *st, const struct trust_command *t,
+                        const Skein__EnvelopePut *put, struct err *err);
+int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err);
+int state_cluster_restore(struct state *st, const Skein__ClusterRecord *record, struct err *err);
+
+/* ---- state/restore.c ---- */
+
+struct cluster_command;
+int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
+                        struct err *err);
+int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
+                                     struct err *err);
+/* False for the order of a rolling update or a site drain, which approves only that one job. */
+bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */
 

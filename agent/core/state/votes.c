@@ -198,6 +198,8 @@ static int check_unused(const struct state *st, const struct trust_command *c, s
         if (strcmp(st->used[i]->digest, c->digest) == 0)
             return err_set(err, ERR_EXISTS, "this signed command from %s was already submitted",
                            c->person);
+    if (state_check_signed_after_restore(st, c, err) < 0)
+        return -(int)err->code;
     if (st->n_used >= STATE_USED_MAX)
         return err_set(
             err, ERR_LIMIT,

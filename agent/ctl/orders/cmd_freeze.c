@@ -63,15 +63,22 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
     return 0;
 }
 
+static bool is_ha_enabled(const struct cli *cli)
+{
+    _cleanup_json_ json_t *status = NULL;
+    struct err err;
+    return cli_call(cli, "/v1/status", NULL, &status, &err) < 0 || flag_at(status, "ha.enabled");
+}
+
 struct timed_args {
     struct sign_args sign;
     const char *time, *without;
-    bool lists, release, ends, local, ignores_overlays;
+    bool keeps_ha, lists, release, ends, local, ignores_overlays;
 };
 
 CLI_COMMAND(
     cmd_freeze, struct timed_args, a, (.name = "freeze", .formats = CLI_JSON),
-    "usage: skein freeze [--key FILE] --for TIME [--reason TEXT]\n"
+    "usage: skein freeze [--key FILE] --for TIME [--keep-ha] [--reason TEXT]\n"
     "       skein freeze --list [-o json]\n\n"
     "Stop new migrations from starting anywhere in the cluster, until TIME has passed or you run\n"
     "skein unfreeze. Running migrations finish, and policies still propose plans. Requires the\n"
@@ -80,9 +87,11 @@ CLI_COMMAND(
     "restarted. Only you or an admin can end your freeze early.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
+    OPTION("--keep-ha", a.keeps_ha, "leave high availability working: stop only migrations"),
     OPTION("--list", a.lists, "list the active freezes"),
     HELP_ENTRY("-o json", "print the agent's response"),
-    EXAMPLES("  skein freeze --for 4h --reason \"end of quarter\"\n"))
+    EXAMPLES("  skein freeze --for 4h --reason \"network maintenance\"\n"
+             "  skein freeze --for 14d --keep-ha --reason \"end of quarter\"\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
     int64_t seconds;
@@ -96,10 +105,19 @@ CLI_COMMAND(
     if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     json_t *command = json_pack("{s:s, s:I}", "type", "freeze", "seconds", (json_int_t)seconds);
+    if (a.keeps_ha)
+        json_object_set_new(command, "keep_ha", json_true());
     if (sign_command(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
-    return say(cli, answer, what);
+    rc = say(cli, answer, what);
+    fflush(stdout);
+    if (!a.keeps_ha && is_ha_enabled(cli))
+        fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "
+              "no VM is restarted, even after a power cut; to stop only migrations, run skein "
+              "unfreeze and freeze again with --keep-ha\n",
+              stderr);
+    return rc;
 }
 
 CLI_COMMAND(

@@ -57,12 +57,9 @@ CLI_COMMAND(
         "  5. On the chosen voter:       skein recover --out log.db --yes --reason \"...\"\n"
         "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
         "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
-        "If no voter survives, there is no log to recover. Do steps 1, 2 and 4, include at least "
-        "one\n"
-        "host that was not a voter before, and start all agents. Then recreate all settings, "
-        "tags,\n"
-        "rules, policies, standing orders, drains and tokens, and enable high availability "
-        "again.\n"),
+        "If no voter survives, start the agents and use skein cluster restore. If the voters then\n"
+        "elect no leader, do steps 1, 2 and 4 with at least one host that was not a voter "
+        "before.\n"),
     OPTION_OR("-c, --config FILE", a.config, "/etc/skein/agent.conf", NULL),
     EXAMPLES("  skein recover\n"
              "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n"))

@@ -145,6 +145,10 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
         return err_set(err, ERR_UNSUPPORTED,
                        "the running agent is too old for skein vacate; restart it to load the "
                        "installed version");
+    if (json_find(json_at(status, "health"), "code", "SKEIN_CLUSTER_SHUT_DOWN") != NULL) {
+        printf("%s: the whole cluster is shut down, so no VM is migrated\n", host);
+        return 0;
+    }
     if ((rc = find(cli, "/v1/hosts", "name", host, &own, err)) < 0 ||
         (rc = tell_agent(cli, SIGUSR1, err)) < 0)
         return rc;

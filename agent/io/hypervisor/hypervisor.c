@@ -142,6 +142,12 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
         return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
+    /* A witness or a simulated host shares its machine with other services. */
+    if (job->power_off)
+        return power_driver_off(hv->power, hv->host,
+                                hv->ops != &hypervisor_none_ops && hv->ops != &hypervisor_sim_ops &&
+                                    hv->ops->told == NULL,
+                                err);
     int rc = check_idle(hv, err);
     return rc < 0 ? rc : power_driver_standby(hv->power, hv->host, err);
 }

@@ -173,6 +173,18 @@ int power_driver_standby(const struct power_driver *p, const char *host, struct 
     return run_command(p, "standby", host, NULL, err);
 }
 
+int power_driver_off(const struct power_driver *p, const char *host, bool owns_machine,
+                     struct err *err)
+{
+    static char *const poweroff[] = {(char *)(uintptr_t)SUSPEND, (char *)(uintptr_t) "poweroff",
+                                     NULL};
+    if (strcmp(p->driver, "command") == 0)
+        return run_command(p, "off", host, NULL, err);
+    if (!owns_machine)
+        return err_set(err, ERR_UNSUPPORTED, "this host runs no libvirt, and has no power.command");
+    return run(poweroff, err);
+}
+
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,
                       struct err *err)
 {

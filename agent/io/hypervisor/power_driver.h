@@ -25,6 +25,10 @@ void power_driver_free(struct power_driver *p);         /* NULL is fine */
 
 /* 0: it was ordered, or is over. What the command says on its standard error is the message. */
 int power_driver_standby(const struct power_driver *p, const char *host, struct err *err);
+/* Runs COMMAND off HOST with the driver "command". With another driver, it asks systemd for the
+ * power-off if owns_machine is true. */
+int power_driver_off(const struct power_driver *p, const char *host, bool owns_machine,
+                     struct err *err);
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,
                       struct err *err);
 

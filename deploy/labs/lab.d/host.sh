@@ -6,7 +6,7 @@ host_files() {
     local host=$1 own=$STATE/hosts/$1 uuid
     uuid=$(uuid_of "$LAB" "$host")
     mkdir -p "$own"/{etc/{libvirt/storage/autostart,libvirt/qemu,skein},heat}
-    mkdir -p "$own"/var/{lib/{libvirt/images,skein},log/{libvirt,skein},cache/libvirt}
+    mkdir -p "$own"/var/{lib/{libvirt/images,skein,skein-backups},log/{libvirt,skein},cache/libvirt}
     echo "$host" >"$own/etc/hostname"
     tr -d - <<<"$uuid" >"$own/etc/machine-id"
     host_libvirt_conf "$uuid" >"$own/etc/libvirt/libvirtd.conf"

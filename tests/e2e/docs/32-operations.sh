@@ -12,7 +12,7 @@ jq -n '{schema: "skein.snapshot/1", cluster: "dc1", taken_at: "2026-11-22T12:00:
         memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
         storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
     vms: [["web1", "hv1"], ["db1", "hv2"], ["db2", "hv4"]] | to_entries | map({name: .value[0], host: .value[1],
-        uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running", persistent: true, autostart: true,
+        uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running", persistent: true, autostart: false,
         vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2, memory_used_mib: 300, dirty_mib_s: 2, wset_mib: 50,
         storage: ["ceph"], networks: ["br0"], machine: "pc-q35-7.2"})}' >"$SIM_FOLDER/fleet.json"
 chmod 644 "$SIM_FOLDER/fleet.json"
@@ -33,7 +33,7 @@ check "self-approval is allowed" terminal 'skein roster set --one-person yes'
 guide() { open_pages docs/32-operations.sh "how-to/$1.md"; }
 edit_config() { as_user sed -i "$2" "$cluster/hosts/$1/agent.conf"; } # HOST SED-SCRIPT
 ha_is() { skein ha status -o json | jq -e "$1" || { skein ha status && return 1; }; }
-healthy() { skein status -o json | jq -e '[.health[] | select(.severity != "info" and .code != "SKEIN_FROZEN")] == []'; }
+healthy() { skein status -o json | jq -e '[.health[] | select(.severity != "info")] == []'; }
 all_protected() { ha_is '[.vms[] | select(.protected and .availability == "running")] | length == 3'; }
 
 check "a VM migrates" terminal 'skein migrate --yes --wait db1 hv3'
@@ -84,49 +84,66 @@ check "new address: the host can receive VMs" wait_until 20 step "skein doctor"
 check "new address: its certificate is valid there" terminal "unset SKEIN_SOCKET; skein status --url https://$new:7443"
 
 guide shut-down-cluster
+runs() { world | jq -e --arg names "$*" '[.guests[] | select(.running > 0).name] | sort | join(" ") == $names'; }
+finds() { skein status -o json | jq -e --arg code "$1" 'any(.health[]; .code == $code)'; }
 power_cycle() {
     local host
     for host in hv4 hv3 hv2 hv1; do sim power "$host" off; done
     for host in hv1 hv2 hv3 hv4; do sim power "$host" on; done
     sim ctl speed 60 # a simulated boot takes minutes
 }
-booted() { world | jq -e 'all(.guests[]; .running == 1)'; }
-check "shutdown: the cluster is frozen" step "skein freeze"
-check "shutdown: the status names the effect on HA" wait_until 10 prints "also suspends high availability" skein status
+booted() { skein hosts -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 4'; }
+check "shutdown: the cluster goes down" prints "The cluster is down" step "skein cluster shutdown"
+check "shutdown: no VM runs" runs
+check "shutdown: unfreeze does not end it" fails terminal 'skein unfreeze'
 check "shutdown: all hosts are switched off and on" power_cycle
 check "shutdown: the hosts boot" wait_until 60 booted
 check "shutdown: time passes normally again" sim ctl speed 1
-check "shutdown: the cluster is healthy" wait_until 60 healthy
-check "shutdown: the freeze has survived" prints "power maintenance" skein freeze --list
-check "shutdown: the freeze ends" step "skein unfreeze"
+check "shutdown: the shutdown has survived" wait_until 20 finds SKEIN_CLUSTER_SHUT_DOWN
+check "shutdown: no VM has started yet" runs
+check "shutdown: the cluster starts" prints "all its VMs are running" step "skein cluster start"
 check "shutdown: the VMs are protected" wait_until 30 all_protected
 check "shutdown: no VM has changed its host" eval 'guest_on web1 hv1 && guest_on db1 hv3 && guest_on db2 hv4'
+check "shutdown: the cluster is healthy" wait_until 60 healthy
 
 guide backup-skein
-check "backup: the leader knows the VMs again" wait_until 30 guests_known 3
 check "backup: the cluster has some state" wait_until 20 terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
-    skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,db2 db-apart"
-check "backup: the state is exported" step "mkdir -p skein-export"
-check "backup: with the rules and the definitions" terminal \
-    'grep db-apart skein-export/rules.json; test "$(grep -l "<domain" skein-export/vms/*.xml | wc -l)" = 3'
-lose_state_of() { sim agent stop "$1" && as_user rm -r "$cluster/hosts/$1/state" && sim agent start "$1"; }
+    skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,web1 db-apart"
+check "backup: the state is saved, and the host files are listed" prints /etc/pki/skein step "skein cluster backup"
+check "backup: a voter has an automatic backup" wait_until 20 terminal \
+    "skein cluster restore --dry-run \$(ls '$cluster'/hosts/hv1/state-backups/*.json | tail -n 1)"
+check "restore: a working cluster is not overwritten" prints "use --replace" \
+    terminal '! skein cluster restore --yes skein-backup.json 2>&1'
+lose_state_of() {
+    local host
+    sim agent stop "$@"
+    for host; do as_user rm -r "$cluster/hosts/$host/state"; done
+    sim agent start "$@"
+}
 check "restore: one voter starts with an empty state directory" lose_state_of hv2
 check "restore: the cluster is healthy again" wait_until 60 healthy
 check "restore: and has kept its rules" eval 'EYE=hv2 wait_until 20 prints db-apart skein rule list'
-lose_all_voters() {
-    local host
-    sim agent stop hv1 hv2 hv3 hv4
-    as_user rm -r "$cluster"/hosts/hv{1,2,3}/state
-    for host in hv1 hv2 hv3 hv4; do edit_config "$host" 's/voters = \[[^]]*\]/voters = [ "hv1", "hv2", "hv4" ]/'; done
-    sim agent start hv1 hv2 hv3 hv4
-}
-check "restore: all voters are lost, and new voters start" lose_all_voters
-check "restore: the hosts report their VMs again" wait_until 60 ha_is '.enabled == false and (.vms | length) == 3'
+check "restore: all hosts lose their state" lose_state_of hv1 hv2 hv3 hv4
+check "restore: the status reports the loss" wait_until 60 finds SKEIN_STATE_LOST
 check "restore: the rules are lost" fails prints db-apart skein rule list
 check "restore: the users have survived" prints approver skein user list
-check "restore: settings and tags are set again" wait_until 20 step "skein config set"
-check "restore: with their values" terminal "test \$(skein config get limits.total) = 7
+check "restore: an edited backup is refused" prints "signature of the backup" terminal \
+    'jq ".backup.hosts = []" skein-backup.json >edited.json; ! skein cluster restore --yes edited.json 2>&1'
+check "restore: the backup is restored" wait_until 20 step "skein cluster restore"
+check "restore: with its values" wait_until 20 terminal "test \$(skein config get limits.total) = 7; skein rule list | grep db-apart
     skein config get sites.ams.hosts | grep hv2; skein tag web1 | grep 'two words'; skein tag hv4 | grep a100"
+check "restore: the VMs are protected" wait_until 30 all_protected
+check "restore: the cluster is healthy" wait_until 60 healthy
+
+check "freeze: the command names its effect on HA" prints "suspends high availability" \
+    terminal 'skein freeze --for 1h 2>&1; skein unfreeze'
+check "freeze: another freeze leaves HA working" fails prints "suspends" terminal 'skein freeze --for 1h --keep-ha 2>&1; skein status'
+check "freeze: a host fails" sim power hv4 off
+check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4'
+check "freeze: its VM restarts" wait_until 30 runs db1 db2 web1
+check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
+check "users: removing the admin who enabled HA warns" prints "admin enabled high availability" \
+    terminal "skein user remove --directory '$cluster/pki' --key ada/ada.key admin 2>&1"
 
 every_block_has_run() { diff <(echo "$1") <(cd "$REPO/docs" && grep -rF "tested: tests/e2e/docs/32-operations.sh" how-to | wc -l); }
 check "the guides have no further block" every_block_has_run 13

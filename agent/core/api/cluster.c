@@ -1,0 +1,95 @@
+/* api/cluster.c - backups, the loss of the state, and the progress of a shutdown or start. */
+#include "agent/core/state/cluster.h"
+#include "agent/core/api/api_priv.h"
+#include "agent/core/base/health.h"
+#include "agent/core/ha/whole.h"
+#include "agent/core/orders/cluster_command.h"
+#include "agent/core/state/backup.h"
+#include "proto/canon.h"
+
+static const char *stage_name(const struct state *state)
+{
+    static const char *const names[] = {[POWER_STAGE(STOPPING)] = "stopping",
+                                        [POWER_STAGE(DOWN)] = "down",
+                                        [POWER_STAGE(STARTING)] = "starting"};
+    const Skein__ClusterPower *power = state_cluster_power(state);
+    if (power == NULL || (size_t)power->stage >= ARRAY_SIZE(names))
+        return "running";
+    return names[power->stage];
+}
+
+static json_t *parked_vms(const struct api_context *c)
+{
+    Skein__VmRecord *const *vms;
+    json_t *list = json_array();
+    size_t n = state_cluster_power(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
+    for (size_t i = 0; i < n; i++)
+        if (vms[i]->parking != HA_PARKING(NONE))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "name", vms[i]->name,
+                                                  "uuid", vms[i]->uuid, "host", vms[i]->host,
+                                                  "running", vms[i]->n_holders > 0));
+    return list;
+}
+
+int api_show_cluster(const struct api_context *c, const struct api_request *r _unused_,
+                     json_t **ret, struct err *err _unused_)
+{
+    *ret = json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
+                     canon_time((uint64_t)state_lost_at(c->state)), "vms", parked_vms(c));
+    return 0;
+}
+
+int api_admit_cluster(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err)
+{
+    struct cluster_command command;
+    if (cluster_command_read(t, &command, err) < 0)
+        return -(int)err->code;
+    if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
+        _cleanup_json_ json_t *hosts = view_names(c->view);
+        if (state_lost_at(c->state) != 0)
+            return err_set(err, ERR_CONFLICT,
+                           "the cluster has lost its state, so a backup would be empty; see: skein "
+                           "cluster restore --help");
+        return backup_make(c->state, hosts, c->step->now.wall, &call->answer, err);
+    }
+    call->answer = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
+    return 0;
+}
+
+static void check_shut_down(const struct api_context *c, json_t *health)
+{
+    const Skein__Vote *vote = state_cluster_power(c->state)->vote;
+    json_array_append_new(
+        health, health_finding_of(health_check(CHECK_CLUSTER_SHUT_DOWN), "",
+                                  json_sprintf("%s has shut the cluster down%s%s; no VM is "
+                                               "migrated or restarted, and no host is fenced",
+                                               vote->person, vote->reason[0] != '\0' ? ": " : "",
+                                               vote->reason)));
+}
+
+void api_check_cluster(const struct api_context *c, json_t *health)
+{
+    char at[TIME_TEXT_SIZE];
+    Skein__HostRecord *const *hosts;
+    if (state_is_shut_down(c->state))
+        check_shut_down(c, health);
+    if (state_lost_at(c->state) != 0) {
+        time_format(state_lost_at(c->state) / 1000 * 1000, at);
+        json_array_append_new(
+            health,
+            health_finding_of(health_check(CHECK_STATE_LOST), "",
+                              json_sprintf("the voters lost the cluster state and began an empty "
+                                           "one at %s, without high availability, rules, tags, "
+                                           "policies and standing orders",
+                                           at)));
+    }
+    for (size_t i = 0, n = ha_hosts(state_ha(c->state), &hosts); i < n; i++)
+        if (ha_is_unheard(hosts[i]) && ha_is_lost(hosts[i]))
+            json_array_append_new(
+                health, health_finding_of(health_check(CHECK_RESTORE_WAITS), hosts[i]->host,
+                                          json_sprintf("%s has not reported its VMs since the "
+                                                       "restore, so protected VMs that run on no "
+                                                       "other host cannot start",
+                                                       hosts[i]->host)));
+}

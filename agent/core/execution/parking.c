@@ -1,0 +1,118 @@
+#include "agent/core/execution/parking.h"
+
+#include <stdio.h>
+
+#include "agent/core/ha/whole.h"
+#include "agent/core/orders/cluster_command.h"
+#include "agent/core/state/cluster.h"
+
+/* A guest that is still booting misses the request to shut down, so the request is repeated. */
+#define REPEAT_MS 10000
+/* Clients can still fetch the result, and the voters stay until the other hosts have the news. */
+#define POWER_OFF_DELAY_MS 3000
+#define POWER_OFF_DELAY_VOTER_MS 8000
+
+void parking_done(struct parking *p)
+{
+    json_decref(p->next_attempt);
+}
+
+static void verify(struct parking *p, struct step *s, const Skein__ClusterPower *power)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    struct cluster_command c = {0};
+    struct err err;
+    bool starts = power->stage == POWER_STAGE(STARTING);
+    /* An expired shutdown must stop nothing. A start must not depend on this host's clock. */
+    msec wall = starts ? (msec)power->vote->at_ms : MAX(s->now.wall, (msec)power->vote->at_ms);
+    const ProtobufCBinaryData *envelope = &power->vote->envelope;
+    int rc = command_open(s->conf->trust, s->conf->cluster_uuid, envelope->data, envelope->len,
+                          wall, &t, &err);
+    if (rc == 0)
+        rc = cluster_command_read(&t, &c, &err);
+    if (rc < 0)
+        effect_notice(s, "this host refuses the cluster's shutdown or start: %s", err.msg);
+    p->index = power->index;
+    p->is_signed = rc == 0 && c.verb == (starts ? CLUSTER_START : CLUSTER_SHUTDOWN);
+    p->powers_off = c.power_off;
+    p->power_off_mono = 0;
+    json_decref(p->next_attempt);
+    p->next_attempt = json_object();
+}
+
+/* A host that has booted since the shutdown began must not go down again. */
+static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
+{
+    for (size_t i = 0; i < power->n_agents; i++)
+        if (power->agents[i] == s->conf->incarnation)
+            return true;
+    return power->stage == POWER_STAGE(STARTING);
+}
+
+static bool is_due(const Skein__VmRecord *vm, const char *host, bool starts)
+{
+    bool runs = ha_holder(vm, host) != NULL;
+    if (starts)
+        return vm->parking == HA_PARKING(START) && vm->n_holders == 0 &&
+               strcmp(vm->host, host) == 0;
+    return vm->parking == HA_PARKING(STOP) && runs;
+}
+
+static void order_next_vm(struct parking *p, struct step *s, const struct reporter *reporter,
+                          bool starts)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = reporter_records(reporter, &vms); i < n && p->job == 0; i++) {
+        if (!is_due(vms[i], s->conf->host, starts) ||
+            s->now.mono < json_integer_value(json_object_get(p->next_attempt, vms[i]->uuid)))
+            continue;
+        json_object_set_new(p->next_attempt, vms[i]->uuid, json_integer(s->now.mono + REPEAT_MS));
+        snprintf(p->vm.uuid, sizeof p->vm.uuid, "%s", vms[i]->uuid);
+        snprintf(p->vm.vm, sizeof p->vm.vm, "%s", vms[i]->name);
+        struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN, .move = p->vm};
+        p->job = effect_job(s, OWNER_GATE, &job);
+    }
+}
+
+static void power_off(struct parking *p, struct step *s)
+{
+    bool votes = step_votes(s->conf, s->conf->host);
+    if (p->power_off_mono == 0)
+        p->power_off_mono = s->now.mono + (votes ? POWER_OFF_DELAY_VOTER_MS : POWER_OFF_DELAY_MS);
+    if (!p->powers_off || s->now.mono < p->power_off_mono)
+        return;
+    p->powers_off = false;
+    effect_audit(s, "cluster.power_off", "{s:s}", "about", s->conf->host);
+    p->job = effect_job(s, OWNER_GATE, &(struct hv_job){.kind = HV_STANDBY, .power_off = true});
+}
+
+void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter)
+{
+    const Skein__ClusterPower *power = reporter_cluster_power(reporter);
+    if (power == NULL || power->vote == NULL || !takes_part(s, power)) {
+        p->index = 0;
+        return;
+    }
+    if (power->index != p->index)
+        verify(p, s, power);
+    if (!p->is_signed)
+        return;
+    if (power->stage == POWER_STAGE(DOWN))
+        power_off(p, s);
+    else
+        order_next_vm(p, s, reporter, power->stage == POWER_STAGE(STARTING));
+}
+
+bool parking_hv(struct parking *p, struct step *s, const struct hv_result *result)
+{
+    if (result->job != p->job)
+        return false;
+    p->job = 0;
+    if (result->kind == HV_STANDBY && result->err.code != ERR_OK)
+        effect_notice(s, "cannot power this host off: %s", result->err.msg);
+    else if (result->kind != HV_STANDBY)
+        effect_audit(s, result->kind == HV_START ? "cluster.vm_start" : "cluster.vm_shutdown",
+                     "{s:s, s:s, s:s*}", "vm", p->vm.vm, "uuid", p->vm.uuid, "reason",
+                     result->err.code != ERR_OK ? result->err.msg : NULL);
+    return true;
+}

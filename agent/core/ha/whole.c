@@ -1,0 +1,112 @@
+#include "agent/core/ha/whole.h"
+
+#include "agent/core/ha/ha_priv.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+
+/* Exceeds the number of statements that a host can have signed since the backup. */
+#define SEQUENCE_GAP ((uint64_t)1 << 32)
+
+/* ---- restore ---- */
+
+static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
+{
+    Skein__HostRecord *h = &ha_add_host(ha, host)->record;
+    HA_SET(h, sequence, MAX(h->sequence, sequence) + SEQUENCE_GAP);
+    HA_SET(h, unheard, ha->consent_vote != NULL);
+}
+
+static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
+{
+    Skein__VmRecord record = *old;
+    /* A former host destroys its copy of the VM, but the VM may have returned to that host. */
+    record.n_former_hosts = 0;
+    record.n_interruptions = 0;
+    HA_SET(&record, parking, HA_PARKING(NONE));
+    HA_SET(&record, unverified, 1);
+    Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&record.base);
+    for (size_t i = 0; i < vm->n_holders; i++)
+        HA_SET(vm->holders[i], runs, 0); /* so the holder reports the VM again */
+    ha_insert_vm(ha, vm);
+}
+
+void ha_adopt_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
+                     struct ha_time now)
+{
+    Skein__VmRecord *const *vms;
+    if (ha->consent_vote != NULL)
+        return;
+    if (backup->consent_vote != NULL) {
+        ha->consent_vote = (Skein__Vote *)codec_copy(&backup->consent_vote->base);
+        ha->consent = backup->consent;
+    }
+    for (size_t i = 0, n = ha_vms(backup, &vms); i < n && !ha_is_full(ha); i++)
+        if (ha_vm(ha, vms[i]->uuid) == NULL)
+            adopt_vm(ha, vms[i]);
+    for (size_t i = 0; i < backup->n_hosts; i++)
+        if (!ha_is_proven_lost(backup->hosts[i]) || json_lists(hosts, backup->hosts[i]->host))
+            expect_report(ha, backup->hosts[i]->host, backup->hosts[i]->sequence);
+    for (size_t i = 0; i < json_array_size(hosts) && ha->n_hosts < HA_HOSTS_MAX; i++)
+        expect_report(ha, json_string_value(json_array_get(hosts, i)), 0);
+    ha->protected_revision = now.index;
+    ha_announce(ha, now);
+}
+
+bool ha_is_unheard(const Skein__HostRecord *host)
+{
+    return host->unheard && !ha_is_proven_lost(host);
+}
+
+int ha_check_whole(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+{
+    if (vm->parking != HA_PARKING(NONE))
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s was stopped with the whole cluster; it starts with: skein cluster "
+                       "start",
+                       vm->name);
+    for (size_t i = 0; vm->unverified && i < ha->n_hosts; i++) {
+        const char *host = ha->hosts[i]->host;
+        if (ha_is_unheard(ha->hosts[i]))
+            return err_set(err, ERR_CONFLICT,
+                           "VM %s may be running on %s, which has not reported since the cluster "
+                           "was restored; start its agent, or if that host is powered off, run: %s",
+                           vm->name, host, SHELL("skein ha confirm %s", host));
+    }
+    return 0;
+}
+
+/* ---- shutdown and start ---- */
+
+static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    HA_SET(vm, parking, mark);
+    ha_commit(ha, vm, now);
+}
+
+void ha_park_running(struct ha *ha, struct ha_time now)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++)
+        if (vms[i]->state == HA_RECORD(RUNNING) || vms[i]->parking == HA_PARKING(START))
+            mark_vm(ha, vms[i]->uuid, HA_PARKING(WAIT), now);
+}
+
+void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
+{
+    const Skein__VmRecord *vm = ha_vm(ha, uuid);
+    if (vm == NULL || vm->parking == HA_PARKING(NONE))
+        return;
+    if (mark != HA_PARKING(START) || !vm->protect) {
+        mark_vm(ha, uuid, mark, now);
+        return;
+    }
+    mark_vm(ha, uuid, HA_PARKING(NONE), now);
+    if (vm->n_holders == 0)
+        ha_request_restart(ha, uuid, now);
+}
+
+void ha_announce(struct ha *ha, struct ha_time now)
+{
+    ha->consent_revision = now.index;
+}

@@ -1,0 +1,169 @@
+/* leader/cluster_power.c - decides which VMs stop or start next during a shutdown or start of the
+ * whole cluster (state/cluster.h). */
+#include "agent/core/ha/whole.h"
+#include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/start_order.h"
+#include "agent/core/state/cluster.h"
+#include "proto/json_read.h"
+
+#define KEY "cluster power"
+#define LOOK_EVERY_MS 300
+#define LOOK_MS_PER_HOST 5
+#define UUIDS_MAX 2000 /* in each list of a step */
+/* After so long without progress, a start leaves the remaining VMs to the operator. */
+#define GIVE_UP_MS 600000
+
+struct round {
+    struct leader *d;
+    struct step *s;
+    const struct view *view;
+    const struct state *state;
+    const Skein__ClusterPower *power;
+    Skein__ClusterStep step;
+};
+
+static void add_uuid(char **list, size_t *n, const Skein__VmRecord *vm)
+{
+    if (*n < UUIDS_MAX)
+        list[(*n)++] = vm->uuid;
+}
+
+/* A record alone is not enough, because its host may have lost power since. */
+static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
+{
+    const struct view_host *h = view_find(r->view, vm->host);
+    const Skein__VmDetail *seen = view_vm_on(r->view, vm->host, vm->uuid);
+    return vm->n_holders > 0 && seen != NULL && seen->state != SKEIN__VM_STATE__VM_STOPPED &&
+           (h->own || view_reachable(h));
+}
+
+/* ---- shutdown ---- */
+
+/* {name or UUID: true} of the VMs that a running VM names in its start order. */
+static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, size_t n)
+{
+    json_t *needed = json_object();
+    for (size_t i = 0; i < n; i++) {
+        if (vms[i]->parking == HA_PARKING(NONE) || !is_seen_running(r, vms[i]))
+            continue;
+        _cleanup_json_ json_t *order = start_order_describe(
+            r->d->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
+        const json_t *names = json_at(order, "vms");
+        for (size_t k = 0; k < json_array_size(names); k++)
+            json_object_set_new(needed, json_string_value(json_array_get(names, k)), json_true());
+    }
+    return needed;
+}
+
+/* Counts also the VMs without a mark, such as those that a user has started meanwhile. */
+static bool any_vm_runs(const struct round *r)
+{
+    for (size_t i = 0; i < view_count(r->view); i++) {
+        const struct view_host *h = view_at(r->view, i);
+        for (size_t k = 0; (h->own || view_reachable(h)) && k < h->n_vms; k++)
+            if (h->vms[k]->state != SKEIN__VM_STATE__VM_STOPPED)
+                return true;
+    }
+    return false;
+}
+
+static void list_agents(struct round *r)
+{
+    r->step.agents = xcalloc(view_count(r->view) + 1, sizeof *r->step.agents);
+    r->step.agents[r->step.n_agents++] = r->s->conf->incarnation;
+    for (size_t i = 0; i < view_count(r->view); i++) {
+        const struct view_host *h = view_at(r->view, i);
+        if (!h->own && view_reachable(h) && h->summary != NULL)
+            r->step.agents[r->step.n_agents++] = h->summary->incarnation;
+    }
+}
+
+static void plan_shutdown(struct round *r)
+{
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms(state_ha(r->state), &vms);
+    msec elapsed = r->s->now.wall - (msec)r->power->vote->at_ms;
+    msec timeout = (msec)r->power->timeout_ms;
+    _cleanup_json_ json_t *needed = elapsed < timeout / 2 ? list_needed(r, vms, n) : NULL;
+    bool is_recorded = true; /* a VM that is recorded as running would count as interrupted */
+    if (r->power->n_agents == 0)
+        list_agents(r);
+    for (size_t i = 0; i < n; i++) {
+        const struct view_host *h = view_find(r->view, vms[i]->host);
+        if (vms[i]->n_holders > 0 && h != NULL && (h->own || view_reachable(h)))
+            is_recorded = false;
+        if (vms[i]->parking == HA_PARKING(WAIT) && json_object_get(needed, vms[i]->name) == NULL &&
+            json_object_get(needed, vms[i]->uuid) == NULL)
+            add_uuid(r->step.due, &r->step.n_due, vms[i]);
+    }
+    r->step.ends = (is_recorded && !any_vm_runs(r)) || (r->power->force && elapsed >= timeout);
+}
+
+/* ---- start ---- */
+
+/* The protected VMs are handed to the recovery together, which places them by priority and applies
+ * their start order. */
+static bool may_start(const struct round *r, const Skein__VmRecord *vm)
+{
+    const struct start_order_context c = {r->d->start_order, r->s, r->view, r->state,
+                                          state_is_parked};
+    const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
+    struct err why;
+    return vm->protect || detail == NULL || start_order_check(&c, vm, detail, &why) == 0;
+}
+
+static void plan_start(struct round *r)
+{
+    Skein__VmRecord *const *vms;
+    msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
+    r->step.ends = true;
+    for (size_t i = 0, n = ha_vms(state_ha(r->state), &vms); i < n; i++) {
+        const Skein__VmRecord *vm = vms[i];
+        if (vm->parking == HA_PARKING(NONE))
+            continue;
+        r->step.ends = false;
+        /* If the start has interrupted the shutdown, the guest may still be shutting down. */
+        bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
+        if (vm->n_holders == 0 && vm->parking != HA_PARKING(START)) {
+            if (may_start(r, vm))
+                add_uuid(r->step.due, &r->step.n_due, vm);
+        } else if ((is_seen_running(r, vm) && !may_stop) || idle >= GIVE_UP_MS) {
+            add_uuid(r->step.done, &r->step.n_done, vm);
+        }
+    }
+}
+
+void leader_cluster_power(struct leader *d, struct step *s, const struct view *view,
+                          const struct state *state)
+{
+    const Skein__ClusterPower *power = state_cluster_power(state);
+    if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
+        s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
+        !leader_knows_fleet(d, s, view))
+        return;
+    d->cluster_power.look_at =
+        s->now.mono + LOOK_EVERY_MS + (msec)view_count(view) * LOOK_MS_PER_HOST;
+    if (d->cluster_power.index != power->index)
+        d->cluster_power.progress_at = s->now.mono;
+    d->cluster_power.index = power->index;
+
+    _cleanup_(freep) char **due = xcalloc(UUIDS_MAX, sizeof *due);
+    _cleanup_(freep) char **done = xcalloc(UUIDS_MAX, sizeof *done);
+    struct round r = {d, s, view, state, power, SKEIN__CLUSTER_STEP__INIT};
+    r.step.has_index = r.step.has_ends = 1;
+    r.step.index = power->index;
+    r.step.due = due;
+    r.step.done = done;
+    if (power->stage == POWER_STAGE(STARTING))
+        plan_start(&r);
+    else
+        plan_shutdown(&r);
+    if (r.step.n_due > 0)
+        d->cluster_power.progress_at = s->now.mono;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    entry.kind_case = SKEIN__ENTRY__KIND_CLUSTER_STEP;
+    entry.cluster_step = &r.step;
+    if (r.step.n_agents + r.step.n_due + r.step.n_done > 0 || r.step.ends)
+        leader_propose(d, s, KEY, &entry);
+    free(r.step.agents);
+}

@@ -1,0 +1,42 @@
+#include "agent/core/orders/freeze.h"
+
+#include "agent/core/orders/admin_priv.h"
+#include "proto/codec.h"
+
+#define SHUTDOWN_FREEZE_MS ((msec)100 * 365 * 86400 * 1000) /* outlasts any wrong clock */
+
+const Skein__Freeze *admin_freeze_of_ha(const struct admin *a, msec wall)
+{
+    for (size_t i = 0; i < a->n_freezes; i++)
+        if ((msec)a->freezes[i]->until_ms > wall && !a->freezes[i]->keeps_ha)
+            return a->freezes[i];
+    return NULL;
+}
+
+const Skein__Freeze *admin_freeze_of_plan(const struct admin *a, const struct plan_body *body,
+                                          msec wall)
+{
+    if (plan_class_is_recovery(body->class))
+        return admin_freeze_of_ha(a, wall);
+    return admin_freeze(a, wall);
+}
+
+/* This freeze is always the first one, so messages name it. It does not count for the limit. */
+void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
+{
+    if (a->n_freezes > 0 && a->freezes[0]->shutdown) {
+        skein__freeze__free_unpacked(a->freezes[0], NULL);
+        memmove(a->freezes, a->freezes + 1, --a->n_freezes * sizeof(Skein__Freeze *));
+    }
+    if (vote == NULL)
+        return;
+    Skein__Freeze f = SKEIN__FREEZE__INIT;
+    f.id = (char *)"shutdown";
+    f.vote = (Skein__Vote *)vote;
+    f.has_since_ms = f.has_until_ms = f.has_shutdown = f.shutdown = 1;
+    f.since_ms = vote->at_ms;
+    f.until_ms = vote->at_ms + SHUTDOWN_FREEZE_MS;
+    ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
+    memmove(a->freezes + 1, a->freezes, a->n_freezes++ * sizeof(Skein__Freeze *));
+    a->freezes[0] = (Skein__Freeze *)codec_copy(&f.base);
+}

@@ -1,0 +1,16 @@
+/* freeze.h - the kinds of freezes. admin_freeze() returns a freeze of any kind. Pure. */
+#ifndef SKEIN_AGENT_CORE_ORDERS_FREEZE_H
+#define SKEIN_AGENT_CORE_ORDERS_FREEZE_H
+
+#include "agent/core/orders/admin.h"
+
+/* The active freeze that stops fencing and restarts, or NULL. */
+const Skein__Freeze *admin_freeze_of_ha(const struct admin *a, msec wall);
+/* The active freeze that stops this plan, or NULL. */
+const Skein__Freeze *admin_freeze_of_plan(const struct admin *a, const struct plan_body *body,
+                                          msec wall);
+/* Sets the freeze of a cluster shutdown, which neither expires nor ends with skein unfreeze. A NULL
+ * vote ends that freeze. */
+void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote);
+
+#endif

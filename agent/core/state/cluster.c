@@ -1,0 +1,167 @@
+#include "agent/core/state/cluster.h"
+
+#include "agent/core/ha/whole.h"
+#include "agent/core/orders/cluster_command.h"
+#include "agent/core/orders/freeze.h"
+#include "agent/core/state/state_priv.h"
+
+/* The record is created on its first use, so that the image of other clusters stays as it was. */
+Skein__ClusterRecord *state_cluster_record(struct state *st)
+{
+    if (st->cluster == NULL) {
+        st->cluster = xmalloc(sizeof *st->cluster);
+        skein__cluster_record__init(st->cluster);
+    }
+    return st->cluster;
+}
+
+msec state_lost_at(const struct state *st)
+{
+    return st->cluster != NULL ? (msec)st->cluster->lost_at_ms : 0;
+}
+
+void state_set_lost_at(struct state *st, msec at)
+{
+    Skein__ClusterRecord *record = state_cluster_record(st);
+    record->lost_at_ms = (uint64_t)at;
+    record->has_lost_at_ms = at != 0;
+}
+
+const Skein__ClusterPower *state_cluster_power(const struct state *st)
+{
+    return st->cluster != NULL ? st->cluster->power : NULL;
+}
+
+bool state_is_shut_down(const struct state *st)
+{
+    const Skein__ClusterPower *power = state_cluster_power(st);
+    return power != NULL && power->stage != POWER_STAGE(STARTING);
+}
+
+bool state_is_parked(const struct state *st _unused_, const Skein__VmRecord *vm)
+{
+    return vm->parking != HA_PARKING(NONE);
+}
+
+/* ---- signed commands ---- */
+
+static void set_power(struct state *st, const Skein__ClusterPower *power)
+{
+    Skein__ClusterRecord *record = state_cluster_record(st);
+    skein__cluster_power__free_unpacked(TAKE_PTR(record->power), NULL);
+    if (power != NULL)
+        record->power = (Skein__ClusterPower *)codec_copy(&power->base);
+    ha_announce(st->ha, state_ha_time(st));
+}
+
+/* A second shutdown replaces the first one, so the UPS of every host may send the command. */
+static int apply_power(struct state *st, const struct trust_command *t,
+                       const struct cluster_command *c, const ProtobufCBinaryData *envelope,
+                       struct err *err)
+{
+    bool starts = c->verb == CLUSTER_START;
+    if (starts && !state_is_shut_down(st))
+        return err_set(err, ERR_CONFLICT, "the cluster is not shut down");
+    if (!starts && state_lost_at(st) != 0 && ha_consent(st->ha) == NULL)
+        return err_set(err, ERR_CONFLICT,
+                       "the cluster has lost its state and does not know its VMs; see: skein "
+                       "cluster restore --help");
+    const struct command_by by = {t->person, t->key, c->reason, t->roles, t->expires_at};
+    Skein__Vote vote = command_vote(command_type(t), &by, envelope, st->last.at);
+    Skein__ClusterPower power = SKEIN__CLUSTER_POWER__INIT;
+    power.vote = &vote;
+    power.has_stage = power.has_index = power.has_timeout_ms = power.has_force = 1;
+    power.stage = starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING);
+    power.index = st->index;
+    power.timeout_ms = (uint64_t)c->timeout;
+    if (starts && state_cluster_power(st)->stage == POWER_STAGE(STOPPING))
+        power.timeout_ms = state_cluster_power(st)->timeout_ms; /* guests may still be stopping */
+    power.force = c->force;
+    set_power(st, &power);
+    admin_freeze_for_shutdown(st->admin, starts ? NULL : &vote);
+    if (!starts)
+        ha_park_running(st->ha, state_ha_time(st));
+    return 0;
+}
+
+static int apply_verb(struct state *st, const struct trust_command *t,
+                      const struct cluster_command *c, const ProtobufCBinaryData *envelope,
+                      struct err *err)
+{
+    switch (c->verb) {
+    case CLUSTER_BACKUP: /* the leader answers with the backup once the command is recorded */
+        break;
+    case CLUSTER_RESTORE:
+        return state_apply_restore(st, c, t->issued_at, err);
+    case CLUSTER_ACCEPT_LOSS:
+        if (state_lost_at(st) == 0)
+            return err_set(err, ERR_CONFLICT, "the cluster has not lost its state");
+        state_set_lost_at(st, 0);
+        break;
+    case CLUSTER_SHUTDOWN:
+    case CLUSTER_START:
+        return apply_power(st, t, c, envelope, err);
+    }
+    return 0;
+}
+
+int state_apply_cluster(struct state *st, const struct trust_command *t,
+                        const Skein__EnvelopePut *put, struct err *err)
+{
+    static const char *const events[] = {[CLUSTER_BACKUP] = "cluster.backup",
+                                         [CLUSTER_RESTORE] = "cluster.restored",
+                                         [CLUSTER_ACCEPT_LOSS] = "cluster.loss_accepted",
+                                         [CLUSTER_SHUTDOWN] = "cluster.shutdown",
+                                         [CLUSTER_START] = "cluster.start"};
+    struct cluster_command c;
+    if (cluster_command_read(t, &c, err) < 0 || apply_verb(st, t, &c, &put->envelope, err) < 0)
+        return -(int)err->code;
+    st->last.kind = STATE_CLUSTER;
+    st->last.stage = cluster_command_is_final(&c) ? events[c.verb] : NULL;
+    set_text(st->last.reason, sizeof st->last.reason, c.reason);
+    return 0;
+}
+
+/* ---- the leader's steps ---- */
+
+int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err)
+{
+    const Skein__ClusterPower *current = state_cluster_power(st);
+    if (current == NULL || current->index != step->index || current->stage == POWER_STAGE(DOWN))
+        return err_set(err, ERR_STALE, "the step belongs to an earlier shutdown or start");
+    bool starts = current->stage == POWER_STAGE(STARTING);
+    Skein__ClusterPower *power = st->cluster->power;
+    struct ha_time now = state_ha_time(st);
+    if (power->n_agents == 0 && step->n_agents > 0) {
+        power->agents = xmemdup(step->agents, step->n_agents * sizeof *step->agents);
+        power->n_agents = step->n_agents;
+        ha_announce(st->ha, now);
+    }
+    for (size_t i = 0; i < step->n_due; i++)
+        ha_set_parking(st->ha, step->due[i], starts ? HA_PARKING(START) : HA_PARKING(STOP), now);
+    for (size_t i = 0; i < step->n_done; i++)
+        ha_set_parking(st->ha, step->done[i], HA_PARKING(NONE), now);
+    st->last.kind = STATE_CLUSTER;
+    if (!step->ends)
+        return 0;
+    set_text(st->last.who, sizeof st->last.who, power->vote->person);
+    st->last.stage = starts ? "cluster.started" : "cluster.down";
+    if (starts) {
+        set_power(st, NULL);
+    } else {
+        power->stage = POWER_STAGE(DOWN);
+        ha_announce(st->ha, now);
+    }
+    return 0;
+}
+
+int state_cluster_restore(struct state *st, const Skein__ClusterRecord *record, struct err *err)
+{
+    if (record == NULL)
+        return 0;
+    const Skein__Vote *vote = record->power != NULL ? record->power->vote : NULL;
+    if (record->power != NULL && (vote == NULL || vote->person == NULL || vote->reason == NULL))
+        return err_set(err, ERR_INVALID, "the record of the cluster's shutdown is incomplete");
+    st->cluster = (Skein__ClusterRecord *)codec_copy(&record->base);
+    return 0;
+}

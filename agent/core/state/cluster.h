@@ -1,0 +1,25 @@
+/* cluster.h - the part of the replicated state that concerns the cluster as a whole: the loss of an
+ * earlier state, its restore from a backup, and a planned shutdown and start.
+ *
+ * A shutdown freezes the cluster and marks the running VMs (ha/whole.h). The leader then commits
+ * steps that say which VMs are due (leader/cluster_power.c), and each host stops or starts its own
+ * VMs (execution/parking.c). */
+#ifndef SKEIN_AGENT_CORE_STATE_CLUSTER_H
+#define SKEIN_AGENT_CORE_STATE_CLUSTER_H
+
+#include "agent/core/state/state.h"
+
+#define POWER_STAGE(stage) SKEIN__POWER_STAGE__POWER_##stage
+
+/* When the voters began this state after losing the earlier one. 0 if nothing was lost, or if an
+ * admin has restored a backup or accepted the loss. */
+msec state_lost_at(const struct state *st);
+
+/* The shutdown or start that is in progress, or NULL. */
+const Skein__ClusterPower *state_cluster_power(const struct state *st);
+/* True from a shutdown command until the start command. */
+bool state_is_shut_down(const struct state *st);
+/* True if the start of the cluster will start this VM. */
+bool state_is_parked(const struct state *st, const Skein__VmRecord *vm);
+
+#endif

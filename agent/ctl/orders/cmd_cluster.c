@@ -1,0 +1,241 @@
+/* skein cluster shutdown and start. The agents do the work, and these commands only follow it. */
+#include "agent/ctl/orders/cmd_cluster.h"
+
+#include <unistd.h>
+
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+#define POLL_US 300000
+#define TIMEOUT_MAX_S 2700 /* as the voters accept it */
+#define GRACE_MS 15000     /* for the leader's last step after the timeout */
+#define NAMES_SHOWN 10
+
+struct power_args {
+    struct sign_args sign;
+    const char *timeout;
+    bool force, keeps_hosts, no_wait;
+};
+
+int cluster_report(const struct cli *cli, const json_t *doc, const char *text)
+{
+    if (cli->format == CLI_JSON)
+        cli_print_json(doc);
+    else
+        puts(text);
+    return 0;
+}
+
+/* ---- waiting ---- */
+
+/* Returns 1 if the wait is over. Otherwise it adds the names that are still awaited to pending. */
+typedef int poll_function(const struct cli *cli, const json_t *vms, json_t *pending,
+                          struct err *err);
+
+/* An error can be an election, so the wait continues until the deadline. */
+static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vms, const char *what,
+                    msec deadline, struct err *err)
+{
+    for (size_t shown = 0;; usleep(POLL_US)) {
+        _cleanup_json_ json_t *pending = json_array();
+        int rc = poll(cli, vms, pending, err);
+        size_t n = json_array_size(pending);
+        if (rc > 0)
+            return 0;
+        while (json_array_size(pending) > NAMES_SHOWN)
+            json_array_remove(pending, NAMES_SHOWN);
+        _cleanup_(freep) char *names = json_join(pending, ", ");
+        const char *more = n > NAMES_SHOWN ? ", ..." : "";
+        text_tidy(names);
+        if (args_now() >= deadline && rc < 0)
+            return rc;
+        if (args_now() >= deadline)
+            return err_set(err, ERR_TIMEOUT, "%s (%zu): %s%s", what, n, names, more);
+        if (n > 0 && n != shown)
+            fprintf(stderr, "%s (%zu): %s%s\n", what, n, names, more);
+        shown = n;
+    }
+}
+
+static bool runs(const json_t *vm)
+{
+    const char *state = text_of(vm, "state");
+    return strcmp(state, "running") == 0 || strcmp(state, "paused") == 0;
+}
+
+static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, json_t *pending,
+                        struct err *err)
+{
+    _cleanup_json_ json_t *cluster = NULL, *doc = NULL;
+    if (cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0)
+        return -(int)err->code;
+    if (strcmp(text_of(cluster, "stage"), "down") == 0)
+        return 1;
+    if (strcmp(text_of(cluster, "stage"), "stopping") != 0)
+        return err_set(err, ERR_CANCELLED, "a user has started the cluster again");
+    if (cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    const json_t *vms = json_at(doc, "vms");
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        if (runs(json_array_get(vms, i)))
+            json_array_append(pending, json_at(json_array_get(vms, i), "name"));
+    return 0;
+}
+
+/* Only the hosts of the stopped VMs are awaited, because other hosts may be off on purpose. */
+static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_call(cli, "/v1/hosts", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < json_array_size(vms); i++) {
+        const char *name = text_of(json_array_get(vms, i), "host");
+        const json_t *host = json_find(json_at(doc, "hosts"), "name", name);
+        bool is_up = flag_at(host, "hypervisor_ok") && flag_at(host, "alive");
+        if (!is_up && !json_lists(pending, name))
+            json_array_append_new(pending, json_string(name));
+    }
+    return json_array_size(pending) == 0;
+}
+
+static int poll_started(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *running = json_object();
+    if (cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < json_array_size(json_at(doc, "vms")); i++) {
+        const json_t *vm = json_array_get(json_at(doc, "vms"), i);
+        if (runs(vm))
+            json_object_set_new(running, text_of(vm, "uuid"), json_true());
+    }
+    for (size_t i = 0; i < json_array_size(vms); i++)
+        if (json_object_get(running, text_of(json_array_get(vms, i), "uuid")) == NULL)
+            json_array_append(pending, json_at(json_array_get(vms, i), "name"));
+    return json_array_size(pending) == 0;
+}
+
+/* ---- the commands ---- */
+
+static CLI_COMMAND(
+    cmd_shutdown, struct power_args, a, (.name = "cluster shutdown", .formats = CLI_JSON),
+    "usage: skein cluster shutdown [--key FILE] [--timeout TIME] [--force] [--keep-hosts-on]\n\n"
+    "Shut down all VMs in the reverse of their start order, and then power off the hosts. Until\n"
+    "skein cluster start, no VM is migrated or restarted, and no host is fenced or drained. The\n"
+    "agents continue if this command is interrupted. Requires the approver or admin role.\n\n",
+    SIGNED_BY(a.sign),
+    OPTION_OR("--timeout TIME", a.timeout, "5m",
+              "how long the VMs may take (default: 5m); after half of this\n"
+              "time, the order no longer applies"),
+    OPTION("--force", a.force, "power the hosts off after the timeout, even if VMs still run"),
+    OPTION("--keep-hosts-on", a.keeps_hosts, "shut down only the VMs"),
+    OPTION("--no-wait", a.no_wait, "return as soon as the voters have recorded the command"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein cluster shutdown --reason \"power maintenance\"\n"
+             "  skein cluster shutdown --yes --force --timeout 2m --key /etc/nut/ups.key\n"))
+{
+    _cleanup_json_ json_t *answer = NULL;
+    int64_t seconds;
+    if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    int rc = sign_ask(cli, &a.sign,
+                      a.keeps_hosts ? "Shut down all VMs of the cluster?"
+                                    : "Shut down all VMs and hosts of the cluster?");
+    if (rc != 0)
+        return rc;
+    json_t *command =
+        json_pack("{s:s, s:I, s:b, s:b}", "type", "cluster-shutdown", "timeout_seconds",
+                  (json_int_t)seconds, "power_off", !a.keeps_hosts, "force", a.force);
+    if (sign_command(cli, &a.sign, command, CLUSTER_ROUTE, &answer, err) < 0)
+        return cli_failed(err);
+    if (a.no_wait)
+        return cluster_report(cli, answer, "The cluster is shutting down.");
+    msec deadline = args_now() + seconds * 1000 + (a.force ? GRACE_MS : 0);
+    if (wait_for(cli, poll_stopped, NULL, "VMs that are still running", deadline, err) < 0) {
+        cli_failed(err);
+        fputs("The shutdown continues when these VMs have stopped. Stop them yourself, repeat the "
+              "command with --force, or end the shutdown with: skein cluster start\n",
+              stderr);
+        return 1;
+    }
+    return cluster_report(cli, answer,
+                          a.keeps_hosts ? "The cluster is down, and you can power the hosts off. "
+                                          "To start the VMs again, run: skein cluster start"
+                                        : "The cluster is down, and the hosts now power off. After "
+                                          "you have switched them on, run: skein cluster start");
+}
+
+static int poll_leader(const struct cli *cli, const json_t *unused _unused_, json_t *pending,
+                       struct err *err)
+{
+    _cleanup_json_ json_t *cluster = NULL;
+    int rc = cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err);
+    if (rc < 0)
+        json_array_append_new(pending, json_string(err->msg));
+    return rc < 0 ? rc : 1;
+}
+
+static CLI_COMMAND(
+    cmd_start_cluster, struct power_args, a, (.name = "cluster start", .formats = CLI_JSON),
+    "usage: skein cluster start [--key FILE] [--timeout TIME] [--force]\n\n"
+    "Start the VMs that skein cluster shutdown has stopped, by priority and in their start order.\n"
+    "The command first waits for a leader and for the hosts of these VMs. It does nothing if the\n"
+    "cluster is not shut down, so it can run at every boot. Requires the operator, approver or\n"
+    "admin role.\n\n",
+    SIGNED_BY(a.sign),
+    OPTION_OR("--timeout TIME", a.timeout, "10m",
+              "how long to wait for the hosts, and then for the VMs (default: 10m)"),
+    OPTION("--force", a.force,
+           "after the timeout, start without the missing hosts; their\n"
+           "protected VMs start on other hosts"),
+    OPTION("--no-wait", a.no_wait, "do not wait until the VMs are running"),
+    HELP_ENTRY("-o json", "print the VMs that were stopped"),
+    EXAMPLES("  skein cluster start\n"
+             "  skein cluster start --force --timeout 1m\n"))
+{
+    _cleanup_json_ json_t *cluster = NULL, *answer = NULL;
+    int64_t seconds;
+    if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    msec deadline = args_now() + seconds * 1000;
+    if (wait_for(cli, poll_leader, NULL, "waiting for a leader", deadline, err) < 0 ||
+        cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0)
+        return cli_failed(err);
+    const char *stage = text_of(cluster, "stage");
+    const json_t *vms = json_at(cluster, "vms");
+    if (strcmp(stage, "stopping") != 0 && strcmp(stage, "down") != 0)
+        return cluster_report(cli, cluster, "The cluster is not shut down.");
+    if (wait_for(cli, poll_hosts, vms, "hosts that are not up", deadline, err) < 0 && !a.force) {
+        cli_failed(err);
+        fputs("Nothing was started. To start without these hosts, use --force.\n", stderr);
+        return 1;
+    }
+    if (sign_command(cli, &a.sign, json_pack("{s:s}", "type", "cluster-start"), CLUSTER_ROUTE,
+                     &answer, err) < 0)
+        return cli_failed(err);
+    json_object_set(answer, "vms", (json_t *)vms);
+    if (a.no_wait)
+        return cluster_report(cli, answer, "The cluster is starting.");
+    deadline = args_now() + MAX(seconds * 1000, (msec)GRACE_MS);
+    if (wait_for(cli, poll_started, vms, "VMs that are not running yet", deadline, err) < 0) {
+        cli_failed(err);
+        fputs("The shutdown has ended. For the reasons, see skein ha status and skein events.\n",
+              stderr);
+        return 1;
+    }
+    return cluster_report(cli, answer, "The cluster has started, and all its VMs are running.");
+}
+
+int cmd_cluster(int argc, char **argv)
+{
+    static const struct command commands[] = {
+        {"backup", "Write the cluster state to a signed file", cmd_cluster_backup},
+        {"restore", "Restore the cluster state from a backup", cmd_cluster_restore},
+        {"shutdown", "Shut down all VMs and hosts", cmd_shutdown},
+        {"start", "Start the VMs again after a shutdown", cmd_start_cluster},
+    };
+    return commands_run("skein cluster", commands, ARRAY_SIZE(commands), NULL, argc, argv);
+}

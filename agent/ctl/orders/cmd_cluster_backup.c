@@ -1,0 +1,196 @@
+/* skein cluster backup and restore: the replicated state in one file (core/state/backup.h). */
+#include "agent/ctl/common/declare.h"
+#include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+#define FILE_BYTES_MAX (64u << 20) /* as the voters accept it */
+#define PART_BYTES (96u << 10)     /* fits into a signed command, together with 1,000 host names */
+
+static void describe(const json_t *file, FILE *to)
+{
+    _cleanup_json_ json_t *header = json_deep_copy(json_at(file, "backup"));
+    text_tidy_json(&header);
+    const json_t *contents = json_at(header, "contents"), *orders = json_at(contents, "orders");
+    fprintf(to, "Cluster:            %s\nTaken:              %s on %s\n",
+            text_of(header, "cluster"), text_of(header, "taken_at"), text_of(header, "host"));
+    fprintf(to, "High availability:  %s\n",
+            flag_at(contents, "ha_enabled") ? "enabled" : "disabled");
+    fprintf(to,
+            "Contents:           VMs %lld, tested fence devices %lld, rules %lld, settings and "
+            "tags %lld\n",
+            (long long)number_at(contents, "vms"), (long long)number_at(contents, "fence_devices"),
+            (long long)number_at(contents, "rules"), (long long)number_at(contents, "settings"));
+    for (size_t i = 0; i < json_array_size(orders); i++)
+        fprintf(to, "Standing order:     for policy %s, by %s\n",
+                text_of(json_array_get(orders, i), "policy"),
+                text_of(json_array_get(orders, i), "person"));
+}
+
+/* ---- backup ---- */
+
+static void list_host_files(const json_t *file)
+{
+    _cleanup_json_ json_t *files = json_deep_copy(json_at(file, "backup.host_files"));
+    text_tidy_json(&files);
+    puts("\nThe backup does not contain these directories, so back them up too:");
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        const json_t *f = json_array_get(files, i);
+        printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));
+    }
+}
+
+static char *default_name(const json_t *file)
+{
+    char *name =
+        xasprintf("%s-%s.json", text_of(file, "backup.cluster"), text_of(file, "backup.taken_at"));
+    for (char *c = name; (c = strpbrk(c, ":/")) != NULL;)
+        *c = '-';
+    return name;
+}
+
+CLI_COMMAND(
+    cmd_cluster_backup, struct sign_args, sign,
+    (.name = "cluster backup", .formats = CLI_JSON, .max = 1),
+    "usage: skein cluster backup [--key FILE] [FILE]\n\n"
+    "Write the cluster state to one signed file: settings, tags, rules, policies, standing "
+    "orders,\n"
+    "high availability with the VM definitions and fence drills, and the history. The default\n"
+    "file name consists of the cluster's name and the time, and \"-\" means standard output.\n"
+    "The file contains the secrets in your settings. Requires the admin role.\n\n"
+    "Each voter also keeps recent backups in /var/lib/skein-backups.\n\n",
+    SIGNED_BY(sign), HELP_ENTRY("-o json", "print the file's name and description"),
+    EXAMPLES("  skein cluster backup\n"
+             "  skein cluster backup /srv/backup/skein.json\n"))
+{
+    _cleanup_json_ json_t *file = NULL;
+    if (sign_command(cli, &sign, json_pack("{s:s}", "type", "cluster-backup"), CLUSTER_ROUTE, &file,
+                     err) < 0)
+        return cli_failed(err);
+    _cleanup_(freep) char *path =
+        cli->n_operands > 0 ? xstrdup(cli->operands[0]) : default_name(file);
+    if (strcmp(path, "-") == 0) {
+        cli_print_json(file);
+        return 0;
+    }
+    _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1) | JSON_SORT_KEYS);
+    if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
+        return cli_failed(err);
+    if (cli->format == CLI_JSON) {
+        _cleanup_json_ json_t *result =
+            json_pack("{s:o?, s:O?}", "file", json_string(path), "backup", json_at(file, "backup"));
+        cli_print_json(result);
+        return 0;
+    }
+    printf("File:               %s\n", path);
+    describe(file, stdout);
+    list_host_files(file);
+    return 0;
+}
+
+/* ---- restore ---- */
+
+struct restore_args {
+    struct sign_args sign;
+    bool dry_run, replace, unverified, empty;
+};
+
+static int read_backup(const char *path, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    if (file_read_text(path, FILE_BYTES_MAX, &text, &len, err) < 0 ||
+        canon_check_size(text, len, path, err) < 0)
+        return -(int)err->code;
+    if (canon_parse(text, len, path, ret, err) < 0)
+        return err_wrap(err, "the file is not a complete backup");
+    if (strcmp(text_of(*ret, "schema"), "skein.backup/1") != 0)
+        return err_set(err, ERR_INVALID, "%s was not written by skein cluster backup", path);
+    return 0;
+}
+
+static int upload(const struct cli *cli, const struct restore_args *a, const json_t *file,
+                  json_t **ret, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *hosts = NULL, *names = json_array();
+    if (sign_open(cli, &a->sign, &signer, err) < 0 ||
+        cli_call(cli, "/v1/hosts", NULL, &hosts, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < json_array_size(json_at(hosts, "hosts")); i++)
+        json_array_append(names, json_at(json_array_get(json_at(hosts, "hosts"), i), "name"));
+    _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
+    for (size_t offset = 0, size = strlen(text); offset < size; offset += PART_BYTES) {
+        if (size > PART_BYTES)
+            fprintf(stderr, "sending the backup: %zu of %zu KiB\n", offset >> 10, size >> 10);
+        json_t *command =
+            json_pack("{s:s, s:s%, s:I, s:I, s:O, s:b, s:b}", "type", "cluster-restore", "source",
+                      text + offset, MIN(size - offset, (size_t)PART_BYTES), "offset",
+                      (json_int_t)offset, "size", (json_int_t)size, "hosts", names, "replace",
+                      a->replace, "unverified", a->unverified);
+        json_decref(TAKE_PTR(*ret));
+        if (sign_post(cli, signer, command, CLUSTER_ROUTE, ret, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+static int accept_loss(const struct cli *cli, const struct sign_args *sign, struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    int rc = sign_ask(cli, sign, "Continue without the lost state?");
+    if (rc != 0)
+        return rc;
+    if (sign_command(cli, sign, json_pack("{s:s}", "type", "cluster-accept-loss"), CLUSTER_ROUTE,
+                     &answer, err) < 0)
+        return cli_failed(err);
+    return cluster_report(cli, answer,
+                          "The cluster continues with its current state. To protect the VMs "
+                          "again, run: skein ha enable");
+}
+
+CLI_COMMAND(
+    cmd_cluster_restore, struct restore_args, a,
+    (.name = "cluster restore", .formats = CLI_JSON, .max = 1),
+    "usage: skein cluster restore [--key FILE] [--dry-run] [--replace] FILE\n"
+    "       skein cluster restore [--key FILE] --empty\n\n"
+    "Restore the cluster state from a backup, after the voters have lost it. The agents must be\n"
+    "running and have a leader. Requires the admin role.\n\n"
+    "Users and revocations stay as they are now, and no plan, approval or token returns. Drained\n"
+    "hosts return as cordoned. A protected VM that was running at the time of the backup and runs\n"
+    "nowhere now is restarted only after every host has reported its VMs or is proven to be "
+    "off.\n\n",
+    SIGNING_OPTIONS(a.sign), OPTION("--dry-run", a.dry_run, "only describe the backup"),
+    OPTION("--replace", a.replace, "overwrite the configuration of a cluster that has one"),
+    OPTION("--unverified", a.unverified,
+           "skip the check of the backup's signature, which fails if\n"
+           "the signing host has been revoked since"),
+    OPTION("--empty", a.empty, "accept the loss of the state, and continue without a backup"),
+    HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein cluster restore --dry-run /srv/backup/skein.json\n"
+             "  skein cluster restore /srv/backup/skein.json\n"))
+{
+    _cleanup_json_ json_t *file = NULL, *answer = NULL;
+    if (a.empty && (cli->n_operands > 0 || a.dry_run || a.replace || a.unverified))
+        return cli_usage(cli, "--empty cannot be used with a backup or its options");
+    if (!a.empty && cli->n_operands == 0)
+        return cli_usage(cli, "FILE is missing; each voter has backups in /var/lib/skein-backups");
+    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    if (rc != 0)
+        return rc;
+    if (a.empty)
+        return accept_loss(cli, &a.sign, err);
+    if (read_backup(cli->operands[0], &file, err) < 0)
+        return cli_failed(err);
+    describe(file, cli->format == CLI_JSON ? stderr : stdout);
+    if (a.dry_run)
+        return cluster_report(cli, json_at(file, "backup"), "Nothing was restored.");
+    if ((rc = sign_ask(cli, &a.sign, "Restore this backup?")) != 0)
+        return rc;
+    if (upload(cli, &a, file, &answer, err) < 0)
+        return cli_failed(err);
+    return cluster_report(cli, answer,
+                          "The backup is restored. Repeat the changes that were made after the "
+                          "backup, and check: skein status");
+}

@@ -1,0 +1,115 @@
+#include "agent/io/agent_backups.h"
+
+#include <glob.h>
+#include <unistd.h>
+
+#include "agent/core/fleet/view.h"
+#include "agent/core/state/backup.h"
+#include "agent/core/state/cluster.h"
+#include "agent/io/agent_priv.h"
+#include "proto/base/clock.h"
+#include "proto/base/log.h"
+#include "proto/canon.h"
+#include "tls/pki/file.h"
+
+#define MEMBER_FILE "member"
+#define BACKUP_EVERY_MS 3600000 /* without a signed command; VM definitions change too */
+#define KEEP_NEWEST 12
+#define KEEP_DAYS 14                          /* the last backup of each of these days */
+#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* with the T before it */
+
+/* ---- the mark ---- */
+
+void agent_open_backups(struct agent *a)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
+    _cleanup_(freep) char *uuid = NULL;
+    struct err err;
+    a->backups.is_marked = file_read(path, UUID_SIZE, &uuid, NULL, &err) == 0 &&
+                           strcmp(uuid, a->node_conf->cluster_uuid) == 0;
+    Skein__HostCapability *own = a->node_conf->own->capability;
+    own->has_was_member = own->was_member = a->backups.is_marked;
+}
+
+void agent_mark_member(struct agent *a)
+{
+    if (a->backups.is_marked ||
+        (state_roots(node_state(a->node)) == NULL && !node_is_synced(a->node)))
+        return;
+    _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
+    const char *uuid = a->node_conf->cluster_uuid;
+    struct err err;
+    a->backups.is_marked = true;
+    if (file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err) < 0)
+        log_err(&err, "this host will not notice a loss of the cluster state");
+}
+
+/* ---- automatic backups ---- */
+
+static bool same_day(const char *a, const char *b)
+{
+    return strncmp(a, b, strlen(a) - TIME_OF_DAY_LEN) == 0;
+}
+
+bool backup_is_kept(const char *const *names, size_t n, size_t index)
+{
+    size_t later_days = 0;
+    if (n - index <= KEEP_NEWEST)
+        return true;
+    for (size_t i = index + 1; i < n; i++)
+        later_days += !same_day(names[i - 1], names[i]);
+    return later_days < KEEP_DAYS && !same_day(names[index], names[index + 1]);
+}
+
+/* The backup that was just written stays even if the clock is behind. */
+static void delete_old(const char *prefix, const char *written)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern = xasprintf("%s????????T??????Z.json", prefix);
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++)
+        if (!backup_is_kept((const char *const *)found.gl_pathv, found.gl_pathc, i) &&
+            strcmp(found.gl_pathv[i], written) != 0)
+            unlink(found.gl_pathv[i]);
+    globfree(&found);
+}
+
+static int write_backup(const struct agent *a, struct err *err)
+{
+    char stamp[sizeof "YYYYmmddTHHMMSSZ"];
+    struct tm utc;
+    msec wall = clock_wall();
+    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){wall / 1000}, &utc));
+    size_t len = strlen(a->config->state_dir);
+    while (len > 1 && a->config->state_dir[len - 1] == '/')
+        len--;
+    _cleanup_(freep) char *directory = xasprintf("%.*s-backups", (int)len, a->config->state_dir);
+    _cleanup_(freep) char *prefix = xasprintf("%s/%s-", directory, a->config->cluster);
+    _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
+    _cleanup_json_ json_t *hosts = view_names(node_view(a->node)), *file = NULL;
+    if (file_make_directory(directory, 0700, err) < 0 ||
+        backup_make(node_state(a->node), hosts, wall, &file, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1));
+    if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
+        return -(int)err->code;
+    delete_old(prefix, path);
+    return 0;
+}
+
+/* The empty state that follows a loss must not displace the backups of the lost state. */
+void agent_keep_backup(struct agent *a)
+{
+    const struct state *state = node_state(a->node);
+    struct err err = {0};
+    agent_mark_member(a);
+    if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
+        state_lost_at(state) != 0 || clock_since_power() < a->backups.due)
+        return;
+    bool failed = write_backup(a, &err) < 0;
+    if (failed && strcmp(err.msg, a->backups.failure.msg) != 0)
+        log_err(&err, "cannot write the automatic backup");
+    a->backups.failure = err;
+    if (!failed)
+        a->backups.due = clock_since_power() + BACKUP_EVERY_MS;
+}

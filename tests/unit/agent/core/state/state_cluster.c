@@ -1,0 +1,209 @@
+/* Backups and their restore, the kinds of freezes, and the stages of a cluster shutdown. */
+#include "tests/unit/agent/core/state/state_fixture.h"
+
+#include "agent/core/orders/freeze.h"
+#include "agent/core/state/backup.h"
+#include "agent/core/state/cluster.h"
+#include "proto/json_read.h"
+
+#define RULE                                                                                       \
+    "{'type':'rule-add', 'rule':{'name':'apart', 'type':'anti-affinity', 'enforcement':'must', "   \
+    "'select':{'role':'db'}}}"
+
+static int sign_as_host(const struct trust *trust _unused_, const char *host _unused_,
+                        const uint8_t digest[HASH_SIZE], msec wall _unused_, char **ret,
+                        struct err *err _unused_)
+{
+    *ret = xmalloc(HASH_HEX_SIZE);
+    hash_hex(digest, *ret);
+    return 0;
+}
+
+static int verify_host(const struct trust *trust _unused_, const char *host _unused_,
+                       const uint8_t digest[HASH_SIZE], const char *document, size_t len _unused_,
+                       msec wall _unused_, struct err *err)
+{
+    char hex[HASH_HEX_SIZE];
+    hash_hex(digest, hex);
+    return strcmp(hex, document) == 0 ? 0 : err_set(err, ERR_DENIED, "wrong signature");
+}
+
+static const struct trust signing_trust = {.verify = test_verify,
+                                           .gates = test_gates,
+                                           .sign_as_host = sign_as_host,
+                                           .verify_host = verify_host};
+static const struct node_conf signing = {
+    .cluster = "dc1", .cluster_uuid = "cluster", .host = "hv1", .trust = &signing_trust};
+
+static void begin_empty(struct fixture *f)
+{
+    state_free(f->st);
+    *f = (struct fixture){
+        .conf = &signing, .st = state_new(&signing), .term = 1, .now = NOW, .nonce = f->nonce};
+}
+
+#define WITH_EMPTY_STATE                                                                           \
+    struct fixture f __attribute__((cleanup(stop))) = {0};                                         \
+    begin_empty(&f)
+
+static int command(struct fixture *f, const char *text)
+{
+    _cleanup_(freep) char *json = xstrdup(text);
+    for (char *c = json; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    return said(f, "adam", TRUST_ADMIN, json_loads(json, 0, NULL));
+}
+
+static json_t *back_up(struct fixture *f)
+{
+    _cleanup_json_ json_t *hosts = json_pack("[s]", "hv1");
+    json_t *file = NULL;
+    assert_ok(backup_make(f->st, hosts, f->now, &file, &f->err), &f->err);
+    return file;
+}
+
+/* Sends the file in small parts. option: a flag of the command, or NULL. */
+static int restore(struct fixture *f, const json_t *file, const char *option)
+{
+    _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
+    const size_t part = 500;
+    int rc = 0;
+    for (size_t at = 0, size = strlen(text); rc == 0 && at < size; at += part) {
+        json_t *c =
+            json_pack("{s:s, s:s%, s:i, s:i}", "type", "cluster-restore", "source", text + at,
+                      MIN(part, size - at), "offset", (int)at, "size", (int)size);
+        if (option != NULL)
+            json_object_set_new(c, option, json_true());
+        rc = said(f, "adam", TRUST_ADMIN, c);
+    }
+    return rc;
+}
+
+static size_t count_rules(const struct fixture *f)
+{
+    Skein__Rule *const *rules;
+    return rulebook_rules(state_rulebook(f->st), &rules);
+}
+
+static void the_configuration_returns_but_no_approval(void **arg _unused_)
+{
+    struct plan *const *plans;
+    Skein__Hold *const *exceptions;
+    WITH_EMPTY_STATE;
+    put_the_plan(&f);
+    assert_ok(approve(&f), &f.err);
+    assert_ok(command(&f, RULE), &f.err);
+    assert_ok(command(&f, "{'type':'config-set', 'values':{'limits.total':'7'}}"), &f.err);
+    assert_ok(command(&f, "{'type':'drain', 'hosts':['hv2'], 'fallback':'shutdown'}"), &f.err);
+    assert_ok(command(&f, "{'type':'except', 'uuid':'00000001-0000-4000-8000-000000000000', "
+                          "'seconds':600, 'without':['tls'], 'reason':'test'}"),
+              &f.err);
+    assert_ok(command(&f, "{'type':'cluster-shutdown', 'timeout_seconds':60}"), &f.err);
+    _cleanup_json_ json_t *file = back_up(&f);
+
+    begin_empty(&f);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_string_equal(state_last(f.st)->stage, "cluster.restored");
+    assert_int_equal(count_rules(&f), 1);
+    assert_string_equal(settings_get(state_settings(f.st), "limits.total"), "7");
+    assert_int_equal(state_plans(f.st, &plans), 0);
+    assert_int_equal(admin_exceptions(state_admin(f.st), &exceptions), 0);
+    assert_int_equal(admin_host_state(state_admin(f.st), "hv2"), SKEIN__HOST_STATE__HOST_CORDONED);
+    assert_false(state_is_shut_down(f.st));
+    assert_null(admin_freeze(state_admin(f.st), f.now));
+}
+
+static void a_command_from_before_the_restore_is_refused(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    _cleanup_json_ json_t *file = back_up(&f);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    _cleanup_json_ json_t *old = json_pack(
+        "{s:s, s:i, s:s, s:I, s:I, s:{s:s, s:[s]}}", "person", "adam", "roles", TRUST_ADMIN,
+        "nonce", "ffffffffffffffffffffffffffffffff", "issued_at", (json_int_t)NOW / 1000 - 1,
+        "expires_at", (json_int_t)NOW / 1000 + 600, "command", "type", "drain", "hosts", "hv1");
+    assert_err(apply(&f, test_said(f.now, json_dumps(old, 0))), &f.err, ERR_EXPIRED,
+               "before the cluster was restored");
+    assert_ok(command(&f, RULE), &f.err);
+}
+
+static void a_changed_or_foreign_backup_is_refused(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_ok(command(&f, RULE), &f.err);
+    _cleanup_json_ json_t *file = back_up(&f), *damaged = json_deep_copy(file);
+    assert_err(restore(&f, file, NULL), &f.err, ERR_CONFLICT, "--replace");
+    begin_empty(&f);
+    json_object_set_new(damaged, "state", json_string("AAAA"));
+    assert_err(restore(&f, damaged, "unverified"), &f.err, ERR_INVALID, "checksum");
+    json_object_set_new(json_at(damaged, "backup"), "cluster_uuid", json_string("other"));
+    assert_err(restore(&f, damaged, "unverified"), &f.err, ERR_DENIED, "another cluster");
+    json_object_set_new(json_at(file, "backup"), "hosts", json_array());
+    assert_err(restore(&f, file, NULL), &f.err, ERR_DENIED, "signature");
+    assert_int_equal(count_rules(&f), 0);
+    assert_ok(restore(&f, file, "unverified"), &f.err);
+    assert_int_equal(count_rules(&f), 1);
+}
+
+static void a_working_cluster_does_not_regain_a_removed_order(void **arg _unused_)
+{
+    Skein__Vote *const *orders;
+    WITH_EMPTY_STATE;
+    _cleanup_(freep) char *order =
+        xasprintf("{'type':'order', 'name':'o', 'policy':'p', 'policy_digest':'%064d', "
+                  "'moves_per_hour':1}",
+                  0);
+    assert_ok(command(&f, order), &f.err);
+    assert_ok(command(&f, "{'type':'cordon', 'hosts':['hv2']}"), &f.err);
+    _cleanup_json_ json_t *file = back_up(&f);
+    assert_int_equal(state_orders(f.st, &orders), 1);
+    _cleanup_(freep) char *removal =
+        xasprintf("{'type':'order-remove', 'order':'%s'}", orders[0]->key);
+    assert_ok(command(&f, removal), &f.err);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_int_equal(state_orders(f.st, &orders), 0);
+    begin_empty(&f);
+    f.now += MINUTE;
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_int_equal(state_orders(f.st, &orders), 1);
+}
+
+static void a_freeze_can_leave_ha_working(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_ok(command(&f, "{'type':'freeze', 'seconds':600, 'keep_ha':true}"), &f.err);
+    assert_non_null(admin_freeze(state_admin(f.st), f.now));
+    assert_null(admin_freeze_of_ha(state_admin(f.st), f.now));
+    assert_ok(command(&f, "{'type':'freeze', 'seconds':60}"), &f.err);
+    assert_non_null(admin_freeze_of_ha(state_admin(f.st), f.now));
+    assert_null(admin_freeze_of_ha(state_admin(f.st), f.now + 2 * MINUTE));
+}
+
+static void only_the_start_ends_a_shutdown(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_err(command(&f, "{'type':'cluster-start'}"), &f.err, ERR_CONFLICT, "not shut down");
+    for (int i = 0; i < ADMIN_FREEZES_MAX; i++)
+        assert_ok(command(&f, "{'type':'freeze', 'seconds':600, 'keep_ha':true}"), &f.err);
+    for (int i = 0; i < 2; i++)
+        assert_ok(command(&f, "{'type':'cluster-shutdown', 'timeout_seconds':60}"), &f.err);
+    assert_err(command(&f, "{'type':'unfreeze'}"), &f.err, ERR_CONFLICT, "skein cluster start");
+    assert_non_null(admin_freeze_of_ha(state_admin(f.st), f.now + 1000000 * MINUTE));
+    assert_ok(command(&f, "{'type':'cluster-start'}"), &f.err);
+    assert_false(state_is_shut_down(f.st));
+    assert_null(admin_freeze_of_ha(state_admin(f.st), f.now));
+    assert_non_null(admin_freeze(state_admin(f.st), f.now));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_configuration_returns_but_no_approval),
+        cmocka_unit_test(a_command_from_before_the_restore_is_refused),
+        cmocka_unit_test(a_changed_or_foreign_backup_is_refused),
+        cmocka_unit_test(a_working_cluster_does_not_regain_a_removed_order),
+        cmocka_unit_test(a_freeze_can_leave_ha_working),
+        cmocka_unit_test(only_the_start_ends_a_shutdown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
