@@ -216,7 +216,7 @@ static void see_change(struct sim *s, const Skein__Entry *entry, const struct st
                   p->reason);
         see_state(s, p, c->index);
     }
-    if (c->kind == STATE_ADMIN)
+    if (c->kind == STATE_ADMIN || c->kind == STATE_CLUSTER)
         see_orders(s);
     s->counts->approvals += c->kind == STATE_APPROVAL && c->verb == GATE_APPROVE;
     if (i != NULL && c->kind == STATE_PERMIT)

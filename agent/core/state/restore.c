@@ -40,7 +40,11 @@ bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret)
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err)
 {
-    if (st->cluster == NULL || c->issued_at >= (msec)st->cluster->not_before_ms ||
+    msec signed_at = c->issued_at;
+    /* A confirmation is valid equally long before and after it was signed, for wrong clocks. */
+    if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
+        signed_at += (c->expires_at - c->issued_at) / 2;
+    if (st->cluster == NULL || signed_at >= (msec)st->cluster->not_before_ms ||
         st->last.at < (msec)st->cluster->not_before_ms) /* the clocks were ahead at the restore */
         return 0;
     return err_set(err, ERR_EXPIRED,
