@@ -309,6 +309,9 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t fingerprint);
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
+/* Call it before the action takes a result. */
+void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
+                             const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */

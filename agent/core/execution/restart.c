@@ -61,6 +61,22 @@ bool restart_claim(const struct exec *e, struct action *a, struct step *s)
     return granted > 0;
 }
 
+/* A failed start removes the definition that it has created. A restarted VM may have run and ended
+ * again, however. Its record then names this host, and the removal would delete the VM from the
+ * inventory. */
+void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
+                             const struct hv_result *result)
+{
+    if (!a->move.restarts || !action_has_started(a) || e->reporter == NULL)
+        return;
+    const Skein__VmRecord *record = reporter_record(e->reporter, a->record->uuid);
+    bool has_started = result->job == a->migrate && result->err.code == ERR_OK;
+    bool may_be_recorded =
+        result->job == a->look_job && (record == NULL || strcmp(record->host, s->conf->host) == 0);
+    if (has_started || may_be_recorded)
+        a->record->persistent = 1;
+}
+
 void restart_end_claim(const struct exec *e, struct action *a)
 {
     if (a->restart.claim != 0)

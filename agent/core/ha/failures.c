@@ -56,6 +56,15 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 
 /* ---- failures of hosts ---- */
 
+/* Only these rules record a host's boot ID. */
+bool ha_rules_are_in_use(const struct ha *ha)
+{
+    for (size_t i = 0; i < ha->n_hosts; i++)
+        if (ha->hosts[i]->boot != 0 || ha->hosts[i]->failure != 0)
+            return true;
+    return false;
+}
+
 void ha_note_failure(Skein__HostRecord *host, struct ha_time now)
 {
     if (now.rules == NULL)
@@ -142,6 +151,10 @@ bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now)
     vm->crashes_ms = xrealloc(vm->crashes_ms, kept + 1, sizeof *vm->crashes_ms);
     vm->crashes_ms[kept] = (uint64_t)now.at;
     vm->n_crashes_ms = kept + 1;
+    /* Only a running VM with one holder can be recorded as crashed. Any other VM would count as
+     * shut down and raise no alert, so it is restarted once more. */
+    if (vm->n_holders > 1 || vm->state == HA_RECORD(STOPPED))
+        return true;
     return vm->n_crashes_ms <= now.rules->crash_restarts + 1;
 }
 

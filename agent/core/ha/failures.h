@@ -19,6 +19,8 @@ struct ha_rules {
     bool after_outage; /* the quorum has only just returned */
 };
 
+/* True once an entry has followed these rules. From then on, every voter must know them. */
+bool ha_rules_are_in_use(const struct ha *ha);
 /* An invalid setting has its default value. */
 struct ha_rules ha_rules_read(const struct settings *settings);
 /* key is one of the two keys above. */

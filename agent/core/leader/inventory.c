@@ -2,6 +2,7 @@
  * and opens a loss for each dead host that holds VMs. */
 #include <stdio.h>
 
+#include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/cluster.h"
 
@@ -26,10 +27,11 @@ void leader_note_outage(struct leader *d, const struct step *s, const char *lead
 }
 
 static Skein__Entry entry_with_rules(const struct leader *d, const struct step *s,
-                                     const struct view *view)
+                                     const struct view *view, const struct state *state)
 {
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
+    if (!ha_rules_are_in_use(state_ha(state)) &&
+        !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
         return entry;
     entry.has_with_ha_rules = entry.with_ha_rules = 1;
     entry.has_after_outage = entry.after_outage = s->now.mono - d->outage_ended < AFTER_OUTAGE_MS;
@@ -93,7 +95,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
         reply_synced(s, state, host, id, sync);
         return;
     }
-    Skein__Entry entry = entry_with_rules(d, s, view);
+    Skein__Entry entry = entry_with_rules(d, s, view, state);
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
     struct proposal *p = leader_propose(d, s, "statement", &entry);
@@ -152,7 +154,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
         if (h != NULL && h->left)
             stopped[lost.n_stopped++] = names[i];
     }
-    Skein__Entry entry = entry_with_rules(d, s, view);
+    Skein__Entry entry = entry_with_rules(d, s, view, state);
     lost.hosts = names;
     lost.stopped = stopped;
     entry.kind_case = SKEIN__ENTRY__KIND_LOST;

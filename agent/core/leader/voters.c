@@ -2,6 +2,7 @@
  * by an entry that names the next group (group.h). What is asked for follows from voters.h. */
 #include "agent/core/voters/voters.h"
 #include "agent/core/fleet/sites.h"
+#include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader_priv.h"
 
 #define LOOK_MS 1000
@@ -60,7 +61,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
             h->summary->state == SKEIN__HOST_STATE__HOST_UP;
     if (v.fit && !votes &&
         ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
-        v.fit = h->capability->speaks >= VIEW_SPEAKS_HA;
+        v.fit = h->capability->speaks >=
+                (ha_rules_are_in_use(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;

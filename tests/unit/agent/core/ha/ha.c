@@ -498,6 +498,20 @@ static void a_crash_of_the_source_of_a_migration_is_restarted(void **arg)
     restart_on(f, "hv1");
 }
 
+static void a_crash_in_a_migration_is_restarted_beyond_the_limit(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    for (size_t i = 0; i <= f->rules.crash_restarts; i++) {
+        report(f, "hv1", HA_PRESENCE(CRASHED));
+        restart_on(f, "hv1");
+    }
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    report(f, "hv2", HA_PRESENCE(CRASHED));
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    restart_on(f, "hv2");
+}
+
 static void only_a_panic_is_restarted_and_only_by_setting(void **arg)
 {
     struct fixture *f = *arg;
@@ -656,6 +670,7 @@ int main(void)
         TEST(a_crashed_vm_restarts_up_to_a_limit),
         TEST(a_crash_stays_a_crash_with_older_voters_or_by_setting),
         TEST(a_crash_of_the_source_of_a_migration_is_restarted),
+        TEST(a_crash_in_a_migration_is_restarted_beyond_the_limit),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
