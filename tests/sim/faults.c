@@ -162,6 +162,8 @@ void faults_end(struct sim *s)
     network_set_faults(s->net, &(struct network_faults){.delay_min = 1, .delay_max = 20});
     for (int i = 0; i < s->n_hosts; i++) {
         struct sim_host *h = &s->hosts[i];
+        if (s->ha != NULL && h->asleep) /* Skein must wake it */
+            continue;
         world_wake(s, h);
         h->frozen_until = MIN(h->frozen_until, s->now);
         h->libvirt_down_until = MIN(h->libvirt_down_until, s->now);

@@ -13,6 +13,8 @@
 
 #define HA_FOR_GOOD (INT64_MAX / 4)
 #define HA_HOOKS_MAX 256
+#define HA_DAY ((msec)86400000)
+#define HA_CRASH_RESTARTS 4 /* within an hour, by default: three in place and one elsewhere */
 
 enum bmc_kind {
     BMC_WORKS,
@@ -26,6 +28,7 @@ struct ha_sim_host {
     enum bmc_kind bmc;
     bool off;                 /* until it boots at power_until */
     bool fenced;              /* a fencer has powered it off while it ran, outside of a drill */
+    bool never_wakes;         /* from standby */
     bool gate;                /* the hook is installed ... */
     bool listed[SIM_VMS_MAX]; /* ... with this list */
     unsigned hooks;           /* that wait; libvirt answers no observation meanwhile */
@@ -46,10 +49,16 @@ struct hook {
 
 struct ha_sim_vm {
     bool autostart;
-    bool shut_down;        /* by a user, and not started by one since */
-    bool shutdown_noticed; /* the voters have recorded that */
-    bool start_requested;  /* a user has tried to start it since */
-    unsigned restarts;     /* by Skein */
+    bool shut_down;           /* by a user, and not started by one since */
+    bool shutdown_noticed;    /* the voters have recorded that */
+    bool start_requested;     /* a user has tried to start it since */
+    unsigned restarts;        /* by Skein */
+    unsigned crashes;         /* of its process, and panics */
+    unsigned crash_restarts;  /* by Skein, since an operator last intervened */
+    uint64_t restarted_after; /* the time of the crash that Skein has last answered */
+    bool is_settled;          /* its record was running or crashed, with one holder at most */
+    bool down_by_crash;       /* the voters have recorded a crash, and it has not started since */
+    bool lost_host;           /* a host has failed under it since the last power cut of all hosts */
 };
 
 struct ha_sim {
@@ -57,7 +66,11 @@ struct ha_sim {
     struct ha_sim_vm vms[SIM_VMS_MAX];
     struct hook hooks[HA_HOOKS_MAX];
     uint64_t last_hook;
-    bool ready; /* all VMs are protected, and the invariants apply */
+    bool ready;             /* all VMs are protected, and the invariants apply */
+    bool enters_standby;    /* the policy puts the hosts that do not vote into standby */
+    bool restarts_panicked; /* the setting ha.on_panic */
+    bool clocks_were_wrong; /* by more than faults.c makes them */
+    bool had_blackout;      /* all hosts were off at the same time */
     unsigned fences_per_hour, start_failures /* in 100000 */;
 };
 
@@ -74,6 +87,9 @@ void ha_hook(struct sim *s, const struct hook *hook, bool incoming);
 /* As virsh start, or as autostart. */
 void ha_user_starts(struct sim *s, int host, int vm);
 void ha_user_shuts_down(struct sim *s, int vm);
+void ha_kill_vm(struct sim *s, int vm);  /* as the OOM killer does */
+void ha_panic_vm(struct sim *s, int vm); /* libvirt preserves the guest */
+void ha_set_clock(struct sim *s, int host, msec error);
 void ha_power_off(struct sim *s, struct sim_host *h, msec duration);
 void ha_power_on(struct sim *s, struct sim_host *h);
 void ha_hang(struct sim *s, struct sim_host *h, msec duration);
@@ -93,6 +109,8 @@ void ha_check_committed(struct sim *s, const struct state_change *change);
 void ha_check_started(struct sim *s, int host, int vm, bool by_skein);
 void ha_check_destroy(struct sim *s, int host, int vm);
 void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host);
+/* The voters leave the VM to the operator, who may be told so only for a good reason. */
+void ha_check_waits(struct sim *s, int vm);
 /* The first VM that should run and does not; -1: none. */
 int ha_first_down(const struct sim *s);
 
@@ -107,6 +125,8 @@ struct ha_scenario {
     const char *name;
     int hosts;
     void (*play)(struct sim *s);
+    int voters;   /* 0: by the seed */
+    bool standby; /* the hosts that do not vote are in standby, and a restart needs one of them */
 };
 
 const struct ha_scenario *ha_scenario_at(size_t i); /* NULL: there are no more */

@@ -7,7 +7,12 @@
  *   H4  Skein does not start a VM whose shutdown the voters have recorded.
  *   H5  No fencer powers off a host that the voters reach, or whose libvirt answers the fencer.
  *   H6  No more running hosts are powered off than the hourly limit allows.
- *   H7  After the last fault, every VM that no user has shut down runs (ha_run.c). */
+ *   H7  After the last fault, every VM that no user has shut down runs (ha_run.c).
+ *   H8  That does not wait for the clocks to be corrected (ha_run.c).
+ *   H9  No VM waits for an operator because of failures that ended in a power cut of all hosts.
+ *   H10 A crashed VM waits for an operator only after its restarts are used up.
+ *   H11 Skein does not restart a VM that keeps crashing more often than that. */
+#include "agent/core/ha/failures.h"
 #include "tests/sim/ha.h"
 
 /* A host must have been well for this long to count as well. The time covers frames that the
@@ -66,6 +71,7 @@ void ha_check_domain(struct sim *s, int host, int vm)
 void ha_check_committed(struct sim *s, const struct state_change *change)
 {
     s->counts->losses += change->kind == STATE_LOST;
+    s->counts->cluster_freezes += change->kind == STATE_ADMIN && change->admin == ADMIN_FREEZE;
     s->counts->confirmations += change->kind == STATE_HA && change->ha == HA_CONFIRM;
     if (change->kind == STATE_LOST || change->kind == STATE_HA || change->kind == STATE_FENCE)
         SIM_TRACE(s, "committed: %s %s",
@@ -80,6 +86,14 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED) &&
             record->n_holders == 0)
             s->ha->vms[vm].shutdown_noticed = true;
+        struct ha_sim_vm *v = &s->ha->vms[vm];
+        /* The limit does not apply during a migration, or before a user's start is reported. */
+        if (record->state == HA_RECORD(INTERRUPTED))
+            v->down_by_crash = ha_is_down_by_crash(record) && v->is_settled;
+        else
+            v->is_settled = record->state != HA_RECORD(STOPPED) && record->n_holders <= 1;
+        if (record->n_crashes_ms == 0) /* an operator has released the VM */
+            s->ha->vms[vm].crash_restarts = 0;
         if (record->state == HA_RECORD(RUNNING)) /* a report that was under way */
             s->ha->vms[vm].shutdown_noticed = false;
         if (change->kind == STATE_INVENTORY && strcmp(change->about, record->host) == 0)
@@ -99,6 +113,18 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
     if (by_skein && v->shutdown_noticed && !v->start_requested)
         sim_fail(s, "invariant H4 is broken: %s starts %s, which a user has shut down",
                  s->hosts[host].name, s->vm_names[vm]);
+    /* A start that the voters never saw running belongs to the same crash. */
+    if (by_skein && v->down_by_crash && v->restarted_after != record->down_since_ms) {
+        v->restarted_after = record->down_since_ms;
+        if (++v->crash_restarts > HA_CRASH_RESTARTS && !s->ha->clocks_were_wrong)
+            sim_fail(s, "invariant H11 is broken: %s is restarted after crash number %u",
+                     s->vm_names[vm], v->crash_restarts);
+    }
+    for (int i = 0; by_skein && i < s->n_hosts; i++)
+        if (llabs(s->hosts[i].skew) > s->hosts[i].conf.clock_skew_limit && !s->ha->hosts[i].off) {
+            s->counts->restarts_with_wrong_clocks++;
+            break;
+        }
     v->shut_down = v->shutdown_noticed = false;
     v->restarts += by_skein;
     s->counts->restarts += by_skein;
@@ -128,9 +154,27 @@ void ha_check_power_off(struct sim *s, const struct sim_host *fencer, int host)
     h->fenced = true;
     for (int i = 0; i < s->n_hosts; i++)
         fenced += s->ha->hosts[i].fenced;
-    if (fenced > s->ha->fences_per_hour)
+    if (fenced > s->ha->fences_per_hour && !s->ha->clocks_were_wrong) /* they measure the hour */
         sim_fail(s, "invariant H6 is broken: %s is host number %u that is powered off",
                  s->hosts[host].name, fenced);
+}
+
+void ha_check_waits(struct sim *s, int vm)
+{
+    const struct ha_sim_vm *v = &s->ha->vms[vm];
+    const Skein__VmRecord *record = record_of(s, vm);
+    if (record->state == HA_RECORD(INTERRUPTED)) {
+        if (s->ha->had_blackout && !v->lost_host)
+            sim_fail(s, "invariant H9 is broken: %s waits for an operator after a power cut",
+                     s->vm_names[vm]);
+        return;
+    }
+    if (ha_fault(record) == HA_FAULT(PANIC) && !s->ha->restarts_panicked)
+        return;
+    s->counts->crash_limits++;
+    if (v->crashes <= HA_CRASH_RESTARTS)
+        sim_fail(s, "invariant H10 is broken: %s waits for an operator after %u crashes",
+                 s->vm_names[vm], v->crashes);
 }
 
 int ha_first_down(const struct sim *s)

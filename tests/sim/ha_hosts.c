@@ -186,6 +186,49 @@ void ha_user_shuts_down(struct sim *s, int vm)
     world_set(s, host, vm, stopped);
 }
 
+/* ---- failures of VMs and clocks ---- */
+
+static int find_victim(struct sim *s, int vm)
+{
+    int host = ha_running_on(s, vm);
+    if (host < 0 || s->hosts[host].hung_until > s->now)
+        return -1;
+    s->ha->vms[vm].crashes++;
+    return host;
+}
+
+void ha_kill_vm(struct sim *s, int vm)
+{
+    int host = find_victim(s, vm);
+    if (host < 0)
+        return;
+    SIM_TRACE(s, "%s: the process of %s is killed", s->hosts[host].name, s->vm_names[vm]);
+    s->counts->vm_crashes++;
+    struct dom dead = stopped;
+    dead.crashed = true;
+    world_set(s, host, vm, dead);
+    world_abort_migration(s, vm);
+}
+
+void ha_panic_vm(struct sim *s, int vm)
+{
+    int host = s->migrations[vm].active ? -1 : find_victim(s, vm);
+    if (host < 0)
+        return;
+    s->counts->vm_panics++;
+    struct dom panicked = runs;
+    panicked.state = SKEIN__VM_STATE__VM_CRASHED;
+    world_set(s, host, vm, panicked);
+}
+
+void ha_set_clock(struct sim *s, int host, msec error)
+{
+    SIM_TRACE(s, "%s: its clock is wrong by %lld ms", s->hosts[host].name, (long long)error);
+    s->hosts[host].skew = error;
+    s->ha->clocks_were_wrong = true;
+    s->counts->wrong_clocks++;
+}
+
 /* ---- the agent's calls ---- */
 
 static void deliver(struct sim *s, struct later *l)
@@ -251,18 +294,21 @@ static void forget(struct sim *s, int host, int vm, enum hv_forget what, struct 
 {
     const struct dom d = s->doms[host][vm];
     bool is_whole = d.state == SKEIN__VM_STATE__VM_RUNNING;
+    bool has_panicked = d.state == SKEIN__VM_STATE__VM_CRASHED;
+    bool keeps_definition = what == HV_FORGET_MIGRATION || what == HV_FORGET_PANIC;
     if (!d.present)
         err_set(err, ERR_NOT_FOUND, "the domain is not defined");
     else if (s->migrations[vm].active || is_starting(s, host, vm) ||
              (what == HV_FORGET_DEFINITION && is_active(&d)) ||
-             (what == HV_FORGET_MIGRATION && (is_whole || !is_active(&d))))
+             (what == HV_FORGET_PANIC && !has_panicked) ||
+             (what == HV_FORGET_MIGRATION && (is_whole || has_panicked || !is_active(&d))))
         err_set(err, ERR_CONFLICT, "the domain is in another state");
     if (err->code != ERR_OK)
         return;
     if (is_whole)
         ha_check_destroy(s, host, vm);
     s->counts->copies_removed++;
-    world_set(s, host, vm, what == HV_FORGET_MIGRATION && d.persistent ? stopped : gone);
+    world_set(s, host, vm, keeps_definition && d.persistent ? stopped : gone);
 }
 
 static void store_gate(struct sim *s, int host, const char *list)
@@ -382,7 +428,7 @@ void ha_isolate(struct sim *s, int host, msec duration)
 /* The VMs count as running meanwhile, because they may still write. */
 void ha_hang(struct sim *s, struct sim_host *h, msec duration)
 {
-    if (s->ha->hosts[h->index].off)
+    if (s->ha->hosts[h->index].off || h->asleep)
         return;
     SIM_TRACE(s, "%s hangs for %lld ms", h->name, (long long)duration);
     s->counts->hangs++;
@@ -402,14 +448,32 @@ static int find_half(struct sim *s, int host, int vm)
     return m->from == host ? m->to : m->from;
 }
 
+/* After a power cut of all hosts, no earlier failure counts against a VM. */
+static void note_power_loss(struct sim *s, int host)
+{
+    bool all_are_off = true;
+    for (int i = 0; i < s->n_hosts; i++)
+        all_are_off = all_are_off && (s->ha->hosts[i].off || s->hosts[i].asleep);
+    s->ha->had_blackout = s->ha->had_blackout || all_are_off;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (all_are_off)
+            s->ha->vms[vm].lost_host = false;
+        else if (s->doms[host][vm].present ||
+                 (record != NULL && ha_holder(record, s->hosts[host].name) != NULL))
+            s->ha->vms[vm].lost_host = true;
+    }
+}
+
 void ha_power_off(struct sim *s, struct sim_host *h, msec duration)
 {
     int halves[SIM_VMS_MAX] = {0};
-    if (s->ha->hosts[h->index].off)
+    if (s->ha->hosts[h->index].off || h->asleep)
         return;
     SIM_TRACE(s, "%s loses power", h->name);
     s->counts->power_losses++;
     s->ha->hosts[h->index].off = true;
+    note_power_loss(s, h->index);
     h->power_until = h->libvirt_down_until = s->now + duration;
     h->frozen_until = h->hung_until = 0;
     agent_crash(s, h, 0);

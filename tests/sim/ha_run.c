@@ -1,13 +1,16 @@
 /* ha_run.c - one seed with high availability: the set-up, random faults, and the recovery. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/state/fence.h"
 #include "tests/sim/ha.h"
 
-#define SETUP_MS 120000 /* for each of its steps */
-#define RECOVERY_MS                                                                                \
-    900000 /* after the last fault; it covers a drain that people have not ended                   \
-            */
+#define SETUP_MS 900000 /* for each of its steps */
+/* After the last fault. It covers a drain that people have not ended, and wake commands that fail.
+ */
+#define RECOVERY_MS 3000000
+#define CONFIRM_MARGIN_MS (HA_DAY + 3600000) /* as in skein ha confirm */
 #define EPILOGUE_MS 20000
 #define OPERATOR_EVERY_MS 3000
+#define OPERATOR_AFTER_MS 40000 /* the voters have a quorum again by then */
 
 /* ---- the operator ---- */
 
@@ -20,19 +23,31 @@ void ha_confirm(struct sim *s, int host)
 {
     const Skein__HostRecord *h = ha_host(inventory(s), s->hosts[host].name);
     if (s->ha->hosts[host].off && ha_is_lost(h) && !ha_is_proven_lost(h))
-        people_command(s, json_pack("{s:s, s:s, s:I}", "type", "ha-confirm", "host", h->host,
-                                    "loss", (json_int_t)h->loss));
+        people_command_around(s,
+                              json_pack("{s:s, s:s, s:I}", "type", "ha-confirm", "host", h->host,
+                                        "loss", (json_int_t)h->loss),
+                              CONFIRM_MARGIN_MS);
 }
 
-/* A VM that was interrupted repeatedly waits for this. */
-static void release_waiting_vms(struct sim *s)
+/* skein status has a finding that asks the operator to restart the VM. */
+static bool waits_for_operator(const struct sim *s, int vm)
 {
     struct err err;
+    const Skein__VmRecord *record = ha_vm(inventory(s), s->uuids[vm]);
+    if (record == NULL || ha_running_on(s, vm) >= 0)
+        return false;
+    if (record->state == HA_RECORD(INTERRUPTED))
+        return ha_check_restart(inventory(s), record, &err) == -ERR_DENIED;
+    return record->state == HA_RECORD(CRASHED) || ha_fault(record) == HA_FAULT(PANIC);
+}
+
+static void release_waiting_vms(struct sim *s)
+{
     for (int vm = 0; vm < s->n_vms; vm++) {
-        const Skein__VmRecord *record = ha_vm(inventory(s), s->uuids[vm]);
-        if (record != NULL && ha_check_restart(inventory(s), record, &err) == -ERR_DENIED)
-            people_command(s,
-                           json_pack("{s:s, s:[s]}", "type", "ha-restart", "uuids", record->uuid));
+        if (!waits_for_operator(s, vm))
+            continue;
+        ha_check_waits(s, vm);
+        people_command(s, json_pack("{s:s, s:[s]}", "type", "ha-restart", "uuids", s->uuids[vm]));
     }
 }
 
@@ -79,8 +94,52 @@ static bool all_are_protected(struct sim *s, int host _unused_)
     return true;
 }
 
+static bool set_on_panic(struct sim *s, int host _unused_)
+{
+    if (ha_rules_read(state_settings(s->witness)).restarts_panicked)
+        return true;
+    people_command(
+        s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values", HA_ON_PANIC_KEY, "restart"));
+    sim_wait(s, 1000);
+    return false;
+}
+
+static bool others_are_in_standby(struct sim *s, int host _unused_)
+{
+    struct plan *const *plans;
+    bool done = true;
+    for (size_t i = state_plans(s->witness, &plans); i-- > 0;) {
+        const struct plan_body *body = plans[i]->body;
+        if (plans[i]->state == SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL)
+            people_command(s, json_pack("{s:s, s:s, s:s}", "type", "approve", "plan", body->id,
+                                        "digest", body->digest));
+        done = done && plan_state_ended(plans[i]->state);
+    }
+    for (int i = s->n_voters; i < s->n_hosts; i++)
+        done = done && s->hosts[i].asleep;
+    return done;
+}
+
+/* One of the hosts in standby does not wake. */
+static void enter_standby(struct sim *s)
+{
+    s->counts->standby_runs++;
+    s->ha->enters_standby = true;
+    wait_for(s, "a host does not enter standby", others_are_in_standby, 0);
+    s->ha->enters_standby = false;
+    s->ha->hosts[sim_between(s, s->n_voters, s->n_hosts - 1)].never_wakes = true;
+}
+
+static bool uses_standby(struct sim *s)
+{
+    if (s->conf.scenario != NULL)
+        return s->conf.scenario->standby;
+    return s->n_voters == 3 && s->n_hosts >= 5 && !s->replaces && sim_chance(s, 50000);
+}
+
 static void set_up(struct sim *s)
 {
+    bool standby = uses_standby(s);
     bool devices = s->conf.scenario != NULL || sim_chance(s, 70000);
     s->ha->fences_per_hour = s->conf.scenario != NULL || sim_chance(s, 50000) ? 1 : 3;
     for (int i = 0; i < s->n_hosts; i++)
@@ -89,9 +148,15 @@ static void set_up(struct sim *s)
     wait_for(s, "high availability is not enabled", enable, 0);
     for (int i = 0; devices && i < s->n_hosts; i++)
         wait_for(s, "a fence drill does not pass", drill, i);
+    s->ha->restarts_panicked = sim_chance(s, 50000);
+    if (s->ha->restarts_panicked)
+        wait_for(s, "a setting is not accepted", set_on_panic, 0);
+    if (standby)
+        enter_standby(s);
     for (int vm = 0; vm < s->n_vms; vm++) {
         s->ha->vms[vm].autostart = sim_chance(s, 50000);
-        world_set(s, vm % s->n_hosts, vm,
+        s->vm_vcpus[vm] = standby ? 2 : 1; /* with 2, the VMs need three hosts */
+        world_set(s, vm % (standby ? s->n_voters : s->n_hosts), vm,
                   (struct dom){
                       .present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_RUNNING});
     }
@@ -105,6 +170,7 @@ static void set_up(struct sim *s)
 
 struct ha_rates { /* in 100000 for each tick */
     unsigned power, hang, site, isolate, bmc, shutdown, start, migrate, confirm;
+    unsigned staged, kill, panic, clock;
 };
 
 static int some_host(struct sim *s)
@@ -144,6 +210,45 @@ static void lose_site(struct sim *s)
     s->counts->site_losses++;
     for (int i = 0; i < s->n_hosts; i++)
         ha_power_off(s, &s->hosts[i], sim_between(s, 3000, 40000));
+}
+
+static void battery_runs_out(struct sim *s, struct later *l)
+{
+    if (s->faults)
+        ha_power_off(s, &s->hosts[l->a], MAX((msec)l->b - s->now, (msec)1000));
+}
+
+/* The batteries run out in turn, and the power returns for all hosts together. */
+static void lose_site_in_stages(struct sim *s)
+{
+    int first = some_host(s);
+    msec step = sim_between(s, 1000, 20000);
+    s->counts->staged_cuts++;
+    for (int i = 0; i < s->n_hosts; i++) {
+        struct later *l = sim_later(s, i * step, -1, battery_runs_out);
+        l->a = (uint64_t)((first + i) % s->n_hosts);
+        l->b = (uint64_t)(s->now + s->n_hosts * step + sim_between(s, 0, 20000));
+    }
+}
+
+static void break_clock(struct sim *s, int host)
+{
+    static const msec errors[] = {10000, 3600000, HA_DAY};
+    msec most = errors[rng_below(&s->rng, ARRAY_SIZE(errors))];
+    ha_set_clock(s, host, sim_between(s, -most, most));
+}
+
+static void add_vm_and_clock_faults(struct sim *s, const struct ha_rates *r)
+{
+    if (sim_chance(s, r->staged))
+        lose_site_in_stages(s);
+    if (sim_chance(s, r->kill)) /* the first VM keeps crashing */
+        ha_kill_vm(s, sim_chance(s, 60000) ? 0 : some_vm(s));
+    if (sim_chance(s, r->panic))
+        ha_panic_vm(s, some_vm(s));
+    for (int i = 0; r->clock != 0 && i < s->n_hosts; i++)
+        if (sim_chance(s, s->ha->hosts[i].off ? 20 * r->clock : r->clock))
+            break_clock(s, i);
 }
 
 static void break_bmc(struct sim *s, bool says_off)
@@ -199,9 +304,15 @@ static void play_faults(struct sim *s)
                              .shutdown = sometimes(s, 1000),
                              .start = sometimes(s, 20000),
                              .migrate = sometimes(s, 3000),
-                             .confirm = sometimes(s, 10000)};
+                             .confirm = sometimes(s, 10000),
+                             .staged = sometimes(s, 60),
+                             .kill = sometimes(s, 1500),
+                             .panic = sometimes(s, 200),
+                             .clock = sim_chance(s, 35000) ? 100 : 0};
     faults_make(s);
     s->rates.power = s->rates.bad_fate = 0;
+    if (rates.clock != 0) /* faults.c would correct the other clocks */
+        s->rates.jump = 0;
     s->ha->start_failures = sometimes(s, 20000);
     for (int i = sim_chance(s, 30000) ? s->n_hosts : 0; i > 0; i--)
         break_bmc(s, false);
@@ -214,6 +325,7 @@ static void play_faults(struct sim *s)
     msec until = s->now + (s->conf.chaos != 0 ? s->conf.chaos : sim_between(s, 20000, 120000));
     while (!s->failed && s->now < until) {
         add_faults(s, &rates, miswired);
+        add_vm_and_clock_faults(s, &rates);
         sim_wait(s, 100);
     }
 }
@@ -238,10 +350,16 @@ static int end_faults(struct sim *s)
     for (int i = 0; i < s->n_hosts; i++)
         if (s->ha->hosts[i].off && has_quorum_without(s, i) && (dead < 0 || sim_chance(s, 50000)))
             dead = i;
+    msec errors[SIM_HOSTS_MAX];
+    for (int i = 0; i < s->n_hosts; i++)
+        errors[i] = s->hosts[i].skew;
     faults_end(s);
     s->people_rest = true;
-    for (int i = 0; i < s->n_hosts; i++)
+    for (int i = 0; i < s->n_hosts; i++) {
         s->hosts[i].hung_until = 0;
+        if (s->ha->clocks_were_wrong)
+            s->hosts[i].skew = errors[i];
+    }
     if (dead >= 0)
         s->hosts[dead].power_until = s->hosts[dead].libvirt_down_until = HA_FOR_GOOD;
     return dead;
@@ -254,17 +372,51 @@ static bool can_be_fenced(const struct sim *s, int host)
            state_fence_verified(s->witness, s->hosts[host].name);
 }
 
+static void tend_hosts(struct sim *s, int dead)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        if (i != dead) /* a power-off may have been under way */
+            ha_power_on(s, &s->hosts[i]);
+    if (dead >= 0 && !can_be_fenced(s, dead))
+        ha_confirm(s, dead);
+}
+
+/* The first VM that Skein must restart without a further command; -1: none. Wrong clocks can keep
+ * the users from lifting a freeze or a cordon. */
+static int first_due(const struct sim *s)
+{
+    bool is_restricted = s->frozen;
+    for (int i = 0; i < s->n_hosts; i++)
+        is_restricted = is_restricted || s->hosts[i].closed;
+    for (int vm = 0; !is_restricted && vm < s->n_vms; vm++)
+        if (!s->ha->vms[vm].shut_down && ha_running_on(s, vm) < 0 && !waits_for_operator(s, vm))
+            return vm;
+    return -1;
+}
+
+static void recover_with_wrong_clocks(struct sim *s, int dead)
+{
+    for (msec from = s->now; !s->failed && first_due(s) >= 0 && s->now - from < RECOVERY_MS;) {
+        tend_hosts(s, dead);
+        sim_wait(s, OPERATOR_EVERY_MS);
+    }
+    if (first_due(s) >= 0)
+        sim_fail(s, "invariant H8 is broken: %s does not run again while the clocks are wrong",
+                 s->vm_names[first_due(s)]);
+    for (int i = 0; i < s->n_hosts; i++)
+        s->hosts[i].skew = 0;
+}
+
 static void recover(struct sim *s)
 {
     int dead = end_faults(s);
+    if (s->ha->clocks_were_wrong)
+        recover_with_wrong_clocks(s, dead);
     msec from = s->now, quiet_since = s->now;
     while (!s->failed && s->now - quiet_since < EPILOGUE_MS && s->now - from < RECOVERY_MS) {
-        for (int i = 0; i < s->n_hosts; i++)
-            if (i != dead) /* a power-off may have been under way */
-                ha_power_on(s, &s->hosts[i]);
-        if (dead >= 0 && !can_be_fenced(s, dead))
-            ha_confirm(s, dead);
-        release_waiting_vms(s);
+        tend_hosts(s, dead);
+        if (s->now - from >= OPERATOR_AFTER_MS)
+            release_waiting_vms(s);
         sim_wait(s, OPERATOR_EVERY_MS);
         if (ha_first_down(s) >= 0)
             quiet_since = s->now;

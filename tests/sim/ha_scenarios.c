@@ -144,17 +144,101 @@ static void site_power_loss(struct sim *s)
     }
 }
 
+/* ---- further bad days ---- */
+
+static void expect_all_run(struct sim *s, msec within, const char *what)
+{
+    for (msec until = s->now + within; ha_first_down(s) >= 0 && s->now < until;)
+        sim_wait(s, 100);
+    expect(s, ha_first_down(s) < 0, what);
+}
+
+static void cut_all_power(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        ha_power_off(s, &s->hosts[i], HA_FOR_GOOD);
+    sim_wait(s, MINUTE);
+    for (int i = 0; i < s->n_hosts; i++)
+        ha_power_on(s, &s->hosts[i]);
+}
+
+static void wrong_clocks_after_power_cut(struct sim *s)
+{
+    cut_all_power(s);
+    uint64_t term = s->agreement.term;
+    for (int i = 0; i < s->n_hosts; i++)
+        ha_set_clock(s, i, sim_between(s, -HA_DAY, HA_DAY));
+    while (!s->failed && s->agreement.term == term)
+        sim_wait(s, 100);
+    expect_all_run(s, 15000, "all VMs run within 15 s of the quorum's return");
+    for (int i = 0; i < s->n_hosts; i++)
+        expect_restarts(s, i, 1);
+}
+
+/* Each host fails after it has rescued the VM. */
+static void batteries_run_out(struct sim *s)
+{
+    for (int stage = 0; stage < 2 && ha_running_on(s, 0) >= 0; stage++) {
+        ha_power_off(s, &s->hosts[ha_running_on(s, 0)], HA_FOR_GOOD);
+        sim_wait(s, 2 * MINUTE);
+    }
+    expect(s, ha_running_on(s, 0) < 0, "a VM that was on two hosts that failed alone waits");
+    cut_all_power(s);
+    expect_all_run(s, MINUTE, "all VMs run when the power is back");
+}
+
+static void crash_loop(struct sim *s)
+{
+    for (int crash = 1; crash <= HA_CRASH_RESTARTS; crash++) {
+        ha_kill_vm(s, 0);
+        expect_all_run(s, 3000, "a killed VM runs again within 3 s");
+        expect(s, (ha_running_on(s, 0) == 0) == (crash < HA_CRASH_RESTARTS),
+               "the VM restarts three times in place, and then on another host");
+        sim_wait(s, 10000);
+    }
+    expect(s, !s->doms[0][0].present, "its first host drops the definition");
+    ha_kill_vm(s, 0);
+    sim_wait(s, 5 * MINUTE);
+    expect(s, ha_running_on(s, 0) < 0, "the VM then waits for an operator");
+}
+
+static void host_does_not_wake(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[0], HA_FOR_GOOD);
+    expect_all_run(s, 45 * MINUTE, "the other host in standby takes the VMs");
+}
+
+static void power_cut_in_freeze(struct sim *s)
+{
+    s->people.order = false;
+    while (!s->failed && !s->frozen) {
+        people_command(
+            s, json_pack("{s:s, s:s, s:i}", "type", "freeze", "reason", "audit", "seconds", 36000));
+        sim_wait(s, 3000);
+    }
+    cut_all_power(s);
+    sim_wait(s, 2 * MINUTE);
+    expect_restarts(s, 0, 0);
+    people_command(s, json_pack("{s:s}", "type", "unfreeze"));
+    expect_all_run(s, 15000, "all VMs run when the freeze has ended");
+}
+
 static const struct ha_scenario scenarios[] = {
-    {"01-stalled-voters", 6, stalled_voters},
-    {"02-restarting-agents", 4, restarting_agents},
-    {"04-no-quorum", 4, no_quorum},
-    {"05-network-outage", 5, network_outage},
-    {"08-isolated-rack", 4, isolated_rack},
-    {"09-dead-bmc", 3, dead_bmc},
-    {"11-ignored-power-off", 3, ignored_power_off},
-    {"14-shutdown-before-death", 3, shutdown_before_death},
-    {"20-leader-dies-in-recovery", 4, leader_dies_in_recovery},
-    {"23-site-power-loss", 4, site_power_loss},
+    {"01-stalled-voters", 6, .play = stalled_voters},
+    {"02-restarting-agents", 4, .play = restarting_agents},
+    {"04-no-quorum", 4, .play = no_quorum},
+    {"05-network-outage", 5, .play = network_outage},
+    {"08-isolated-rack", 4, .play = isolated_rack},
+    {"09-dead-bmc", 3, .play = dead_bmc},
+    {"11-ignored-power-off", 3, .play = ignored_power_off},
+    {"14-shutdown-before-death", 3, .play = shutdown_before_death},
+    {"20-leader-dies-in-recovery", 4, .play = leader_dies_in_recovery},
+    {"23-site-power-loss", 4, .play = site_power_loss},
+    {"wrong-clocks-after-power-cut", 3, .play = wrong_clocks_after_power_cut},
+    {"batteries-run-out", 6, .play = batteries_run_out, .voters = 5},
+    {"crash-loop", 3, .play = crash_loop},
+    {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
+    {"power-cut-in-freeze", 3, .play = power_cut_in_freeze},
 };
 
 const struct ha_scenario *ha_scenario_at(size_t i)

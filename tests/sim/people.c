@@ -84,6 +84,8 @@ static int verify(struct sim *s, bool believes_anything, const uint8_t *bytes, s
         return err_set(err, ERR_INVALID, "no envelope");
     if (r->forged && !believes_anything)
         return err_set(err, ERR_UNAUTHENTICATED, "the signature is not valid");
+    if (s->ha != NULL && r->command.issued_at > wall + s->hosts[0].conf.clock_skew_limit)
+        return err_set(err, ERR_EXPIRED, "the envelope is not valid yet");
     if (wall >= r->command.expires_at)
         return err_set(err, ERR_EXPIRED, "the envelope has expired");
     *ret = r->command;
@@ -122,18 +124,19 @@ struct signing {
     bool disk;                        /* the VM stays, and its disk goes to another pool */
     bool order;                       /* a freeze, cordon, drain, hold, or its end */
     bool forged;
-    msec lifetime;
+    msec lifetime, backdate;
 };
 
 /* Takes command. */
 static char *envelope(struct sim *s, const struct signing *g, json_t *command)
 {
     msec wall = SIM_WALL + s->now;
+    bool lasts = json_is_true(json_object_get(command, "until_revoked")) && s->ha != NULL;
     _cleanup_json_ json_t *e =
         json_pack("{s:s, s:o, s:b, s:I, s:I, s:o}", "person", g->person->name, "nonce",
                   json_sprintf("%032llx", (unsigned long long)++s->people.nonce), "forged",
-                  g->forged, "issued", (json_int_t)wall, "expires",
-                  (json_int_t)(wall + g->lifetime), "command", command);
+                  g->forged, "issued", (json_int_t)(wall - g->backdate), "expires",
+                  (json_int_t)(lasts ? TIME_MAX : wall + g->lifetime), "command", command);
     REQUIRE(e != NULL);
     return json_dumps(e, JSON_COMPACT | JSON_SORT_KEYS);
 }
@@ -363,15 +366,26 @@ static const struct person *admin(void)
     return &persons[ARRAY_SIZE(persons) - 1];
 }
 
-void people_command(struct sim *s, json_t *command)
+static void send_command(struct sim *s, json_t *command, const struct signing *g)
 {
     const char *type = json_string_value(json_object_get(command, "type"));
     const char *plan = json_string_value(json_object_get(command, "plan"));
     _cleanup_(freep) char *path = signed_path(command_find(type, NULL)->route, plan);
 
-    _cleanup_(freep) char *text = envelope(
-        s, &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S}, command);
+    _cleanup_(freep) char *text = envelope(s, g, command);
     call(s, path, text);
+}
+
+void people_command(struct sim *s, json_t *command)
+{
+    send_command(s, command,
+                 &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S});
+}
+
+void people_command_around(struct sim *s, json_t *command, msec margin)
+{
+    send_command(s, command,
+                 &(struct signing){.person = admin(), .lifetime = margin, .backdate = margin});
 }
 
 static void sign_order(struct sim *s, const struct person *person, const char *verb, int host,

@@ -1,7 +1,7 @@
 /* plans.c - what a policy's worker answers: a body made from the snapshot it was given. Most are
  * sound; some are what a defective planner might make, for the checker and the agents to refuse. */
 #include "proto/canon.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/ha.h"
 
 #define MOVES_MAX 4
 
@@ -278,6 +278,17 @@ static void make_move(struct sim *s, const struct evaluation *e, const struct pi
     ret->nothing = xstrdup("it does not fit there");
 }
 
+/* All hosts that do not vote enter standby, one after the other. They have no VMs. */
+static void make_standby(const struct sim *s, const struct evaluation *e, const struct picture *p,
+                         struct evaluated *ret)
+{
+    json_t *steps = json_array();
+    for (int i = s->n_voters; i < s->n_hosts && json_array_size(steps) == 0; i++)
+        if (p->up[i])
+            json_array_append_new(steps, power_step("standby", s->hosts[i].name, 0));
+    make_steps(e, "safety", steps, ret);
+}
+
 static void make_plan(struct sim *s, const struct evaluation *e, struct evaluated *ret)
 {
     struct picture p;
@@ -289,6 +300,8 @@ static void make_plan(struct sim *s, const struct evaluation *e, struct evaluate
         make_drain(s, e, &p, ret);
     else if (e->policy == NULL)
         make_move(s, e, &p, ret);
+    else if (s->ha != NULL && s->ha->enters_standby)
+        make_standby(s, e, &p, ret);
     else if (!s->power || !make_power(s, e, &p, ret))
         make_policy(s, e, &p, ret);
     json_decref(p.doc);
@@ -305,7 +318,8 @@ static void evaluated(struct sim *s, struct later *l)
         answer.refusals = (char *)"[]";
     else if (strcmp(text_of(e->request, "kind"), "restart") == 0)
         answer.outcome = (char *)"{\"shortfalls\": []}";
-    else if (e->policy != NULL && (s->people_rest || (!s->power && sim_chance(s, 30000))))
+    else if (e->policy != NULL && (s->ha == NULL || !s->ha->enters_standby) &&
+             (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");
     else
         make_plan(s, e, &answer);

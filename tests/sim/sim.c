@@ -173,6 +173,8 @@ static void make(struct sim *s)
     s->inv = invariants_new();
     s->n_hosts = s->conf.hosts != 0 ? s->conf.hosts : (int)sim_between(s, 3, 6);
     s->n_voters = s->n_hosts >= 5 && sim_chance(s, 40000) ? 5 : 3;
+    if (s->conf.scenario != NULL && s->conf.scenario->voters != 0)
+        s->n_voters = s->conf.scenario->voters;
     s->ha = s->conf.ha ? xcalloc(1, sizeof *s->ha) : NULL;
     s->power = s->ha == NULL && s->seed % 4 == 0;
     s->unlocked = s->ha == NULL && s->seed % 4 == 1;

@@ -40,6 +40,7 @@ struct ha_scenario;
 
 struct dom {
     bool present, persistent, job;
+    bool crashed; /* it is shut off because its process was killed */
     Skein__VmState state;
 };
 
@@ -260,7 +261,16 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(deaths_in_migration)                                                                         \
     X(deaths_in_recovery)                                                                          \
     X(bmc_failures) /* calls that fail */                                                          \
-    X(bmc_lies)
+    X(bmc_lies)                                                                                    \
+    X(wrong_clocks)                                                                                \
+    X(restarts_with_wrong_clocks)                                                                  \
+    X(staged_cuts) /* hosts lose power in turn */                                                  \
+    X(vm_crashes)                                                                                  \
+    X(vm_panics)                                                                                   \
+    X(crash_limits) /* a VM has crashed too often, and waits for the operator */                   \
+    X(cluster_freezes)                                                                             \
+    X(standby_runs) /* runs in which a restart needs a host in standby */                          \
+    X(ignored_wakes)
 
 struct sim_counts {
 #define X(name) uint64_t name;
@@ -382,6 +392,7 @@ void world_job(struct sim *s, struct sim_host *h, struct effect *e);
 /* A person moves a VM, unless it cannot be moved now. */
 void world_move_by_hand(struct sim *s, int vm, int to);
 void world_power_loss(struct sim *s, struct sim_host *h);
+void world_abort_migration(struct sim *s, int vm); /* if there is one */
 void world_tick(struct sim *s); /* a hypervisor that goes on does what it was told before */
 /* What hung for good lets go; what broke is put right by a person. */
 void world_release(struct sim *s);
@@ -456,6 +467,8 @@ void people_agent_died(struct sim *s, const struct sim_host *h);
 void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
 /* The admin signs the command, which is taken, and sends it to some agent. */
 void people_command(struct sim *s, json_t *command);
+/* The same with a signature that is valid from margin before now until margin after now. */
+void people_command_around(struct sim *s, json_t *command, msec margin);
 void people_done(struct sim *s);
 
 /* ---- faults.c ---- */

@@ -37,7 +37,7 @@ void world_set(struct sim *s, int host, int vm, struct dom dom)
 {
     struct dom *d = &s->doms[host][vm];
     if (d->present == dom.present && d->persistent == dom.persistent && d->job == dom.job &&
-        d->state == dom.state)
+        d->state == dom.state && d->crashed == dom.crashed)
         return;
     *d = dom;
     SIM_TRACE(s, "%s on %s: %s%s%s", s->vm_names[vm], s->hosts[host].name, state_word(d),
@@ -414,13 +414,18 @@ void world_power_loss(struct sim *s, struct sim_host *h)
     }
 }
 
+void world_abort_migration(struct sim *s, int vm)
+{
+    if (!s->migrations[vm].active)
+        return;
+    s->migrations[vm].aborted = true;
+    migration_end(s, &s->migrations[vm]);
+}
+
 void world_release(struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
-        if (s->migrations[vm].active) {
-            s->migrations[vm].aborted = true;
-            migration_end(s, &s->migrations[vm]);
-        }
+        world_abort_migration(s, vm);
 }
 
 bool world_migrating(const struct sim *s)
@@ -516,6 +521,10 @@ static void power_arrives(struct sim *s, struct later *l)
     answer(s, l->host, l->life, job->id, job->kind, 5, ERR_OK, NULL);
     if (wake && sim_chance(s, WAKE_LOST))
         return;
+    if (wake && s->ha != NULL && s->ha->hosts[sim_host_index(s, job->move.to)].never_wakes) {
+        s->counts->ignored_wakes++;
+        return;
+    }
     struct later *next = sim_later(s, sim_between(s, 20, wake ? 5000 : 1500), l->host,
                                    wake ? wake_due : fall_asleep);
     next->always = true;
@@ -547,6 +556,7 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         vm->name = s->vm_names[i];
         vm->has_state = vm->has_vcpus = vm->has_memory_mib = vm->has_persistent = 1;
         vm->state = dom->state;
+        vm->has_crashed = vm->crashed = dom->crashed;
         vm->vcpus = s->vm_vcpus[i];
         vm->memory_mib = s->vm_mib[i];
         vm->persistent = dom->persistent;
