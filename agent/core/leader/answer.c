@@ -74,7 +74,8 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
             /* A needed host wakes at once. Its minimum up time keeps it from cycling. */
             for (size_t j = 0; j < body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[j], item->move) &&
-                    !(body->moves[j].type == PLAN_WAKE && item->move->type == PLAN_STANDBY)) {
+                    !(body->moves[j].type == PLAN_WAKE &&
+                      plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)) {
                     *ret_vm = item->move->vm;
                     return true;
                 }
