@@ -46,8 +46,10 @@ static int check_host(const struct admin *a, const char *host, enum admin_verb v
     const Skein__HostAdmin *r = admin_find_host(a, host);
     bool drains = admin_drains(a, host);
     if (r == NULL && (verb == ADMIN_UNCORDON || verb == ADMIN_RESTORE))
-        return err_set(err, ERR_CONFLICT,
-                       "%s is up, and is not cordoned, drained or in maintenance", host);
+        return err_set(
+            err, ERR_CONFLICT,
+            "%s is not cordoned, drained or in maintenance; if it is in standby, try: %s", host,
+            SHELL("skein host wake %s", host));
     if (verb == ADMIN_UNCORDON && drains)
         return err_set(err, ERR_CONFLICT, "%s is %s; try: %s, which returns the drained VMs, or %s",
                        host, admin_state_name(r->state), SHELL("skein restore %s", host),
