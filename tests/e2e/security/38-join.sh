@@ -167,7 +167,7 @@ id=$(skein token list -o json | jq -r '.tokens[] | select(.host == "hv8") | .id'
 check "such a token is refused" refused DENIED "$(cat "$WORK/second")" hv8
 check "with the command that approves it" grep -q "skein token approve $id" "$WORK/said"
 check "its creator cannot approve it" eval 'fails skein token approve $(as admin) "$id"'
-check "a second admin can" eval 'skein token approve $(as boss) "$id"'
+check "a second admin can" skein token approve --key "$PKI/people/boss.key" "$id"
 check "and the same token then works" eval 'OUT=$SIM_FOLDER/approved join "$(cat "$WORK/second")" hv8'
 
 # ---- and out again: what an issuer made is revoked by its file
