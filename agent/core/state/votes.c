@@ -12,6 +12,7 @@ Skein__Vote *state_vote_record(const struct gate_vote *v, const ProtobufCBinaryD
     Skein__Vote r = command_vote(gate_verb_name(v->verb), COMMAND_BY(v), envelope, at);
     r.has_rollback = 1;
     r.rollback = v->rollback;
+    r.has_privileged = r.privileged = v->privileged;
     r.ticket = v->ticket[0] != '\0' ? (char *)v->ticket : NULL;
     if (v->verb == GATE_ROLLBACK) {
         r.plan = (char *)v->plan;
@@ -43,6 +44,7 @@ static size_t read_votes(const struct plan *p, struct gate_vote *votes)
                     (msec)r->expires_at_ms; /* a newer version's verdict counts for nothing */
             }
         v.rollback = r->rollback != 0;
+        v.privileged = r->privileged != 0;
         set_text(v.person, sizeof v.person, r->person);
         set_text(v.key, sizeof v.key, r->key);
         /* The request for a rollback and what it stands on are about the plan rolled back. */
