@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -170,10 +171,9 @@ int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
     if (json_array_size(people) >= trust_threshold(trust))
         return 0;
     return err_set(err, ERR_DENIED,
-                   "only %zu of %u admins have signed the token; ask another admin to run: skein "
-                   "token approve %.12s",
+                   "only %zu of %u admins have signed the token; ask another admin to run: %s",
                    json_array_size(people), trust_threshold(trust),
-                   text_of(create->command, "hash"));
+                   SHELL("skein token approve %.12s", text_of(create->command, "hash")));
 }
 
 json_t *tokens_approvals_json(const Skein__Token *token)

@@ -313,10 +313,11 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
             return err_set(err, ERR_CONFLICT, "VM %.64s is running on %s", cli->operands[k],
                            text_or(vm, "host", "?"));
         if (strcmp(text_or(vm, "availability", ""), "io-error") == 0)
-            return err_set(err, ERR_CONFLICT,
-                           "VM %.64s is paused by an I/O error; repair its storage, then run virsh "
-                           "resume on %s",
-                           cli->operands[k], text_or(vm, "host", "?"));
+            return err_set(
+                err, ERR_CONFLICT,
+                "VM %.64s is paused by an I/O error; repair its storage, then run on %s: %s",
+                cli->operands[k], text_or(vm, "host", "?"),
+                SHELL("virsh resume %s", text_of(vm, "name")));
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }
     json_array_foreach(host != NULL ? vms : NULL, i, vm)
