@@ -8,6 +8,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define CONFIRM_MARGIN_S (25 * 3600)
