@@ -232,7 +232,8 @@ static int check_storage_options(const struct setup_args *a, bool many, struct e
 }
 
 CLI_COMMAND(
-    cmd_setup, struct setup_args, a, (.name = "setup", .max = HOSTS_MAX, .column = 24),
+    cmd_setup, struct setup_args, a,
+    (.name = strcmp(argv[0], "add") == 0 ? "host add" : "setup", .max = HOSTS_MAX, .column = 24),
     "usage: skein setup [OPTION]... HOST...             set up hosts from a workstation, over ssh\n"
     "       skein setup [OPTION]... --hosts FILE | --inventory FILE [--limit GROUP]\n"
     "       skein setup [--certificates DIR] [--peers NAME=IP,...] [OPTION]...    set up this "
@@ -308,6 +309,8 @@ CLI_COMMAND(
 {
     bool many = cli->n_operands > 0 || a.hosts != NULL || a.inventory != NULL ||
                 (a.witness != NULL && a.certificates == NULL && a.peers == NULL);
+    if (strcmp(cli->command, "host add") == 0 && (!many || a.undo))
+        return cli_usage(cli, "name the hosts to add; to undo a setup, use skein setup --undo");
     if (many &&
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
         return cli_usage(cli, "--certificates, --peers, --voters and --address can only be used "

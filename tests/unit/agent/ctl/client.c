@@ -527,6 +527,7 @@ static void test_usage(void **unused _unused_)
     expect_error("staus", 2, "did you mean \"status\"?");
     expect_error("stat", 2, "did you mean \"status\"?");
     expect_error("xyzzy", 2, "see skein --help");
+    expect_error("host add --limit group", 2, "name the hosts to add");
     expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
     expect_error("hold", 2, "skein hold: specify a VM; see skein hold --help");
     expect_error("vms db3", 2, "skein why db3");
