@@ -9,7 +9,7 @@ SOURCE_DIRECTORIES = ("agent", "planner", "proto", "tls")
 ROLES = {"BY_OPERATOR": ["yes", "", "yes"], "BY_APPROVER": ["", "yes", "yes"], "BY_ADMIN": ["", "", "yes"],
          "BY_ANY_SIGNER": ["yes", "yes", "yes"]}
 # The commands that sign each type of command_types.h, if that is not "skein" followed by the type's words.
-COMMANDS = {
+COMMANDS: dict[str, list[str]] = {
     "cluster-accept-loss": ["cluster restore --empty"],
     "approve": ["plan approve"], "reject": ["plan reject"], "cancel": ["plan cancel"], "pause": ["plan pause"],
     "resume": ["plan resume"], "rollback": ["plan rollback"], "migrate": ["migrate", "vm start"],
