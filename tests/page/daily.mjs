@@ -294,8 +294,9 @@ await run({
   },
   async freeze() {
     await visit('work')
+    await page.getByLabel('Keep high availability working').check()
     await act(button('Freeze'))
-    await shows(page, 'main', 'Frozen until')
+    await shows(page, 'main', /Frozen until.*high availability keeps working/)
     await check('work')
     await act(button('End this freeze', page.locator('#health')))
     await page.waitForSelector('button.unfreeze', { state: 'detached' })

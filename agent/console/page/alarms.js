@@ -18,7 +18,7 @@ const EVENT_SECONDS = 86_400
  */
 const REMEDIES = [
   ['HOST_LOST FENCE_BLOCKED', (about) => pageButton(`Confirm that ${about} is off …`, 'host', about)],
-  ['HOST_SILENT', (about) => pageButton(`Open ${about}`, 'host', about)],
+  ['HOST_SILENT RESTORE_WAITS', (about) => pageButton(`Open ${about}`, 'host', about)],
   ['VMS_DOWN VMS_PANICKED', () => pageButton('Restart the VMs …', 'ha')],
   ['HA_UNPROTECTED HA_SHORTFALL', () => pageButton('Show the reasons', 'ha')],
   ['HA_INEFFECTIVE', () => pageButton('Sign again …', 'ha')],

@@ -3,20 +3,22 @@ import { call } from './api.js'
 import { h } from './dom.js'
 import { drainCard } from './drain.js'
 import { count, time } from './format.js'
-import { choice, DURATIONS, field, form } from './forms.js'
+import { checkbox, choice, DURATIONS, field, form } from './forms.js'
 import { holdsCard, readHolds } from './holds.js'
 import { card, orderButton, signed, signedBy, table } from './parts.js'
 import { rollCard } from './roll.js'
 
 /** @typedef {import('./types.js').View} View @typedef {{person: string, reason: string, since: string}} Order */
 
-/** @param {(Order & {id: string, until: string})[]} freezes @param {View} view */
+/** @param {(Order & {id: string, until: string, suspends_ha?: boolean, shutdown?: boolean})[]} freezes @param {View} view */
 function freeze(freezes, view) {
-  return card('Freeze', h('p', {}, 'A freeze stops new migrations in the whole cluster, and suspends high availability. Running migrations finish.'),
-    h('ul', { class: 'steps' }, freezes.map((one) => h('li', {}, h('p', { class: 'warning' }, `Frozen until ${time(one.until)} by ${signedBy(one)}`),
+  return card('Freeze', h('p', {}, 'A freeze stops new migrations in the whole cluster, and by default suspends high availability. Running migrations finish.'),
+    h('ul', { class: 'steps' }, freezes.filter((one) => !one.shutdown).map((one) => h('li', {},
+      h('p', { class: 'warning' }, `Frozen until ${time(one.until)} by ${signedBy(one)}`, one.suspends_ha === false && ' (high availability keeps working)'),
       orderButton(view, 'End this freeze', '/v1/freezes', { type: 'unfreeze', freeze: one.id })))),
-    form('freeze', ({ number, text }) => signed(view, '/v1/freezes', { type: 'freeze', seconds: number('seconds'), reason: text('reason') }),
-      choice('For', 'seconds', DURATIONS), field('Reason', 'reason', { maxlength: 120 }), h('button', { class: 'freeze' }, 'Freeze')))
+    form('freeze', ({ number, text }) => signed(view, '/v1/freezes', { type: 'freeze', seconds: number('seconds'), reason: text('reason'), keep_ha: text('keep_ha') ? true : undefined }),
+      choice('For', 'seconds', DURATIONS), field('Reason', 'reason', { maxlength: 120 }), checkbox('Keep high availability working', 'keep_ha'),
+      h('button', { class: 'freeze' }, 'Freeze')))
 }
 
 /** @param {(Order & {name: string, policy: string, moves_per_hour: number, windows?: string[], expires_at: string, until_revoked?: boolean})[]} orders */
