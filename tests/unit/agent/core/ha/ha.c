@@ -6,6 +6,7 @@
 
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/whole.h"
 #include "proto/codec.h"
 #include "tests/lib/shell_run.h"
 
@@ -643,11 +644,96 @@ static void tags_select_vms(void **arg _unused_)
     }
 }
 
+/* Replaces the inventory by an empty one, and restores it from a backup. hv3 had no VMs. */
+static void lose_and_restore(struct fixture *f)
+{
+    _cleanup_(ha_freep) struct ha *backup = f->ha;
+    json_t *hosts = json_pack("[s, s]", "hv2", "hv3");
+    f->ha = ha_new();
+    struct ha_time now = next_entry(f);
+    ha_adopt_backup(f->ha, backup, hosts, now);
+    json_decref(hosts);
+}
+
+static void report_nothing(struct fixture *f, const char *host)
+{
+    assert_ok(state(f, host, &(Skein__HostStatement)SKEIN__HOST_STATEMENT__INIT), &f->err);
+}
+
+static void a_restored_vm_waits_for_every_host(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    fence(f, "hv1");
+    report_nothing(f, "hv2");
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "skein ha confirm hv3");
+    assert_err(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err, ERR_CONFLICT, "running on hv3");
+    assert_err(claim(f, "hv2", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "running on hv3");
+    lose(f, "hv3");
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "running on hv3");
+    assert_ok(prove(f, "hv3", ha_host(f->ha, "hv3")->loss, HA_PROOF(OPERATOR)), &f->err);
+    restart_on(f, "hv2");
+}
+
+static void a_vm_that_has_moved_since_the_backup_is_not_started_again(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    fence(f, "hv1");
+    report_nothing(f, "hv2");
+    report(f, "hv3", HA_PRESENCE(RUNS));
+    assert_string_equal(db1(f)->host, "hv3");
+    assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as running");
+}
+
+static void a_reported_vm_does_not_wait_for_unheard_hosts(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+}
+
+/* Otherwise, hv1 would destroy the VM as a second copy. */
+static void a_restore_forgets_former_hosts(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    restart_on(f, "hv2");
+    assert_true(ha_is_superseded(db1(f), "hv1"));
+    lose_and_restore(f);
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    assert_false(ha_is_superseded(db1(f), "hv1"));
+    assert_string_equal(db1(f)->host, "hv1");
+}
+
+static void a_parked_vm_starts_only_with_the_cluster(void **arg)
+{
+    struct fixture *f = *arg;
+    report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), true);
+    struct ha_time now = next_entry(f);
+    ha_park_running(f->ha, now);
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    f->boot++;
+    assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "skein cluster start");
+    now = next_entry(f);
+    ha_set_parking(f->ha, DB1, HA_PARKING(START), now);
+    ha_set_parking(f->ha, DB2, HA_PARKING(START), now);
+    restart_on(f, "hv2");
+    assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(time_alone_removes_no_holder),
+        TEST(a_restored_vm_waits_for_every_host),
+        TEST(a_vm_that_has_moved_since_the_backup_is_not_started_again),
+        TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
+        TEST(a_restore_forgets_former_hosts),
+        TEST(a_parked_vm_starts_only_with_the_cluster),
         TEST(a_vm_that_failed_unprotected_stays_down),
         TEST(a_vm_that_failed_protected_regains_its_protection),
         TEST(one_host_gets_the_restart),
