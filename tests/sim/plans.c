@@ -1,7 +1,10 @@
 /* plans.c - what a policy's worker answers: a body made from the snapshot it was given. Most are
- * sound; some are what a defective planner might make, for the checker and the agents to refuse. */
+ * sound; some are what a defective planner might make, for the checker and the agents to refuse.
+ * With an even seed and without high availability, the real planning function answers the requests
+ * and the drains. */
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
+#include "tests/sim/real_plans.h"
 
 #define MOVES_MAX 4
 
@@ -307,6 +310,36 @@ static void make_plan(struct sim *s, const struct evaluation *e, struct evaluate
     json_decref(p.doc);
 }
 
+/* The other policies always get invented plans, which make more and stranger moves. */
+static bool is_for_real_planner(const struct sim *s, const struct evaluation *e)
+{
+    if (s->conf.seed % 2 != 0 || s->ha != NULL)
+        return false;
+    return e->policy == NULL || strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
+}
+
+/* Passes the answer on as agent/io/effects/evaluate.c does. */
+static void ask_real_planner(struct sim *s, const struct evaluation *e, struct evaluated *ret,
+                             struct err *err)
+{
+    const struct real_question question = {e->request,      e->policy, e->snapshot,
+                                           e->snapshot_len, e->seed,   e->at};
+    _cleanup_json_ json_t *answer = NULL;
+    if (real_plan(&question, &answer, err) < 0)
+        return;
+    const json_t *body = json_object_get(answer, "body"), *notes = json_object_get(answer, "notes");
+    if (body != NULL) {
+        bool has_steps = json_array_size(json_object_get(body, "steps")) > 0;
+        s->counts->real_plans += has_steps;
+        s->counts->drains += has_steps && e->policy != NULL;
+        canon_dump(body, &ret->body, &ret->body_len, err);
+        return;
+    }
+    if (json_object_get(notes, "nothing") != NULL)
+        ret->nothing = xstrdup(text_of(notes, "nothing"));
+    canon_dump(notes, &ret->outcome, NULL, err);
+}
+
 static void evaluated(struct sim *s, struct later *l)
 {
     struct evaluation *e = (struct evaluation *)(uintptr_t)l->b;
@@ -321,6 +354,8 @@ static void evaluated(struct sim *s, struct later *l)
     else if (e->policy != NULL && (s->ha == NULL || !s->ha->enters_standby) &&
              (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");
+    else if (is_for_real_planner(s, e))
+        ask_real_planner(s, e, &answer, &event.err);
     else
         make_plan(s, e, &answer);
     event.evaluated = &answer;

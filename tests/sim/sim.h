@@ -7,6 +7,7 @@
  *   agent.c      one agent: its node, its disk, its death between any two effects
  *   agreement.c  the voters' agreement: one log, terms, old planners that do not know it yet
  *   plans.c      what a policy's worker would answer
+ *   real_plans.c the same from the real planning function
  *   people.c     requests, approvals, cancels, and those who forge them
  *   faults.c     what goes wrong
  *   witness.c    turns what happens into facts
@@ -238,6 +239,7 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(forged)                                                                                      \
     X(orders)                                                                                      \
     X(drawn) /* commands from the table */                                                         \
+    X(real_plans)                                                                                  \
     X(drains)                                                                                      \
     X(newer) /* runs in which versions are mixed */                                                \
     X(power_losses)                                                                                \

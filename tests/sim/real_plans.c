@@ -1,0 +1,26 @@
+#include "tests/sim/real_plans.h"
+
+#include "planner/core/model/shipped.h"
+#include "planner/worker/plan/planning.h"
+#include "proto/base/util.h"
+
+int real_plan(const struct real_question *q, json_t **ret, struct err *err)
+{
+    _cleanup_(model_freep) struct model *model = NULL;
+    struct plan_request request = {.kind = PLAN_KIND_POLICY};
+    struct worker_request task = {.policy = "",
+                                  .policy_name = "planner",
+                                  .has_seed = true,
+                                  .seed = q->seed,
+                                  .has_at = true,
+                                  .at = q->at,
+                                  .power = true,
+                                  .effort = 3000 /* keeps a seed quick */};
+    if (q->policy != NULL)
+        task.policy = shipped_policy(q->policy, &task.policy_len);
+    worker_limits_default(&task.limits);
+    if ((q->request != NULL && plan_request_read(q->request, &request, err) < 0) ||
+        model_parse(q->snapshot, q->snapshot_len, &model, err) < 0)
+        return -(int)err->code;
+    return planning_run(&(struct planning){&request, &task, model, NULL}, ret, err);
+}
