@@ -89,10 +89,11 @@ check "a second choice for that VM is refused" prints "has already chosen a host
 check "until the plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 check "a rule keeps two VMs together" terminal \
     "skein migrate web2 $(guest_host web1) --yes --wait || :; skein rule add --type affinity --vms web1,web2 pair"
+check "a request with a list of disks is refused" fails terminal 'skein migrate --copy-storage --disks vda web1'
+check "and keeps no reservation" fails terminal 'skein place --list | grep web1'
 check "a request for one of them takes the other along" prints "web2 must migrate too" terminal 'skein migrate web1 2>&1 >pending'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "and its plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
-check "which leaves no reservation" wait_until 10 fails terminal 'skein place --list | grep web1'
 check "the rule is removed" terminal 'skein rule remove pair'
 check "a migration chooses its destination" step "skein migrate web1"
 check "and the VM has moved" runs_away_from web1 hv2
