@@ -350,7 +350,7 @@ static void evaluated(struct sim *s, struct later *l)
     else if (e->validate != NULL)
         answer.refusals = (char *)"[]";
     else if (strcmp(text_of(e->request, "kind"), "restart") == 0)
-        answer.outcome = (char *)"{\"shortfalls\": []}";
+        answer.outcome = xstrdup("{\"shortfalls\": []}");
     else if (e->policy != NULL && (s->ha == NULL || !s->ha->enters_standby) &&
              (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");
@@ -363,6 +363,7 @@ static void evaluated(struct sim *s, struct later *l)
     agent_step(s, &s->hosts[l->host], &event);
     free(answer.body);
     free(answer.nothing);
+    free(answer.outcome);
 }
 
 static void forget(struct later *l)
