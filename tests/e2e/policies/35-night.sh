@@ -134,9 +134,10 @@ check "people approved the drills alone" by_people
 
 # ---- what was planned comes out the same again, byte for byte
 all_replay() {
-    local plan planner
+    local plan plans planner
     planner=$(planner_now)
-    for plan in $(skein plan list -o json | jq -r '.plans[] | select(.policy.name != null and .state != "SUPERSEDED") | .id'); do
+    plans=$(skein plan list -o json | jq -er '.plans[] | select((.policy // "") != "" and .state != "SUPERSEDED") | .id') || return 1
+    for plan in $plans; do
         sim skein "$planner" plan replay "$plan" || return 1
     done
 }
