@@ -106,17 +106,18 @@ def roles(header: str) -> list[str]:
             "The following commands always need the admin role:",
             "- `skein config set` and `skein config unset`\n"
             "- `skein vm start --xml`\n"
-            "- `skein vm tag` and `skein host tag` for a key that an approval rule uses\n"
+            "- `skein vm tag` and `skein host tag` for a key that an approval rule uses, "
+            "or for `storage.unlocked=allow`\n"
             "- `skein unfreeze` for another user's freeze\n"
             "- Changes of the roster with `skein user` and `skein roster`"]
 
 
 def classes(source: str) -> list[str]:
-    found = re.findall(r'^    \{"([a-z]+)", (\d), \w+, (true|false)\}, +/\* (.*) \*/$', source, re.M)
+    found = re.findall(r'^    \{"([a-z-]+)", (\d), \w+, (true|false)\}, +/\* (.*) \*/$', source, re.M)
     if len(found) < 5:
         raise SystemExit("reference: facts.py cannot read the table of classes in body.c")
     return ["Each plan has a [class](../concepts/policies.md#classes).\n"
             "If the limit on concurrent migrations is reached, priority 1 gets the next free slot.",
-            table(["Class", "Purpose", "Priority", "Overrides `skein hold`"],
+            table(["Class", "Purpose", "Priority", "Overrides `skein vm hold`"],
                   [[f"`{name}`", purpose, str(int(rank) + 1), "yes" if moves_held == "true" else "no"]
                    for name, rank, moves_held, purpose in found])]
