@@ -265,7 +265,9 @@ void reporter_hv(struct reporter *r, struct step *s, const struct hv_result *res
 static const char *find_obstacle(const struct reporter *r, const struct local_vm *vm)
 {
     const char *obstacle = ha_obstacle_of(vm->detail);
-    if (r->consent != NULL && !ha_consent_selects(r->consent, vm->detail))
+    /* A cluster shutdown must recognise another manager's VM, whether or not HA selects it. */
+    if (vm->detail->manager == NULL && r->consent != NULL &&
+        !ha_consent_selects(r->consent, vm->detail))
         return HA_OBSTACLE_NOT_SELECTED;
     if (obstacle != NULL)
         return obstacle;

@@ -1,7 +1,9 @@
 #include "agent/core/ha/whole.h"
 
 #include "agent/core/ha/ha_priv.h"
+#include "agent/core/ha/protection.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 /* Exceeds the number of statements that a host can have signed since the backup. */
@@ -87,9 +89,12 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
 void ha_park_running(struct ha *ha, struct ha_time now)
 {
     Skein__VmRecord *const *vms;
-    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++)
+    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++) {
+        if (text_is(vms[i]->obstacle, HA_OBSTACLE_MANAGED)) /* its manager stops and starts it */
+            continue;
         if (vms[i]->state == HA_RECORD(RUNNING) || vms[i]->parking == HA_PARKING(START))
             mark_vm(ha, vms[i]->uuid, HA_PARKING(WAIT), now);
+    }
 }
 
 void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)

@@ -17,6 +17,7 @@
 #define MINUTE ((msec)60000)
 
 struct fixture {
+    const char *obstacle;
     struct ha *ha;
     struct ha_time now;
     uint64_t boot; /* of the next statement */
@@ -98,6 +99,7 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
     r.name = (char *)(f->name != NULL ? f->name : "db1");
     r.presence = presence;
     r.fault = f->fault;
+    r.obstacle = (char *)f->obstacle;
     r.protect = protect;
     r.fingerprint = FINGERPRINT;
     r.definition = &definition;
@@ -724,6 +726,16 @@ static void a_parked_vm_starts_only_with_the_cluster(void **arg)
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
 }
 
+static void a_vm_of_another_manager_is_not_parked(void **arg)
+{
+    struct fixture *f = *arg;
+    f->obstacle = HA_OBSTACLE_MANAGED;
+    report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
+    ha_park_running(f->ha, next_entry(f));
+    assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
+    assert_int_equal(ha_vm(f->ha, DB2)->parking, HA_PARKING(NONE));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -734,6 +746,7 @@ int main(void)
         TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
         TEST(a_restore_forgets_former_hosts),
         TEST(a_parked_vm_starts_only_with_the_cluster),
+        TEST(a_vm_of_another_manager_is_not_parked),
         TEST(a_vm_that_failed_unprotected_stays_down),
         TEST(a_vm_that_failed_protected_regains_its_protection),
         TEST(one_host_gets_the_restart),
