@@ -62,8 +62,8 @@ struct console_args {
 CLI_COMMAND(
     cmd_console, struct console_args, a, (.name = "console"),
     "usage: skein console [--ssh HOST] [--port N] [--no-browser] [--key FILE ...]\n\n"
-    "Serve the web console on localhost. The console shows hosts, VMs and plans, and lets you\n"
-    "approve plans with your key. Press Ctrl-C to stop it.\n\n",
+    "Serve the web console on localhost. The console shows the cluster, and signs your commands,\n"
+    "such as approvals, migrations and drains, with your key. Press Ctrl-C to stop it.\n\n",
     OPTION("--ssh HOST", a.ssh,
            "connect to the agent on [user@]host[:port] through ssh; the remote\n"
            "account needs access to the agent's socket"),

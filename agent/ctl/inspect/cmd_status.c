@@ -29,8 +29,7 @@ CLI_COMMAND(
     cmd_status, const char *, save, (.name = "status", .formats = CLI_JSON),
     "usage: skein status [-o table|json] [--save FILE] [--socket PATH]\n\n"
     "Show a summary of the cluster: health, leader and voters, hosts, plans, running migrations\n"
-    "and pending approvals. If nothing is migrating, the output explains why.\n"
-    "The line that starts with \"planner\" names the leader.\n\n",
+    "and pending approvals. If nothing is migrating, the output explains why.\n\n",
     OPTION("--save FILE", save,
            "instead, save a snapshot of the cluster for the commands that have the option\n"
            "--snapshot (-: standard output)"),

@@ -251,9 +251,9 @@ CLI_COMMAND(
     (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein vm release [--reason TEXT] VM\n"
     "       skein vm release --local VM\n\n"
-    "End all holds and cooldowns that skein vm holds lists for a VM, so that policies can move "
-    "the\n"
-    "VM at once. A hold in the VM's metadata is ignored until its time changes. Requires the\n"
+    "End a VM's holds and cooldowns, so that policies can move the VM at once. A local hold ends\n"
+    "only with --local, and a backup keeps the VM on its host until the backup is done.\n"
+    "A hold in the VM's metadata is ignored until its time changes. Requires the\n"
     "operator, approver or admin role. Only an admin can end another user's hold.\n\n",
     OPTION("--local", a.local, "on the VM's host: end the local hold of a backup script"),
     SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))

@@ -118,9 +118,10 @@ static CLI_COMMAND(
     "usage: skein ha enable [--tag KEY[=VALUE]]... [--fencers HOST,...] [--fence-timeout TIME]\n"
     "                       [--fences-per-hour N] [--power-on]\n\n"
     "Restart the VMs of a failed host on other hosts. A VM is restarted only after there is proof\n"
-    "that its host is off: from a fence device, from the host itself after a reboot, or from you\n"
-    "(skein ha confirm). Each agent installs a libvirt hook, the start gate, which lets a\n"
-    "protected VM start only while a quorum of voters is reachable.\n\n"
+    "that its host is off: from a fence device, a storage lease, the host itself after a reboot,\n"
+    "or you (skein ha confirm). Skein also restarts crashed VMs, and migrates running VMs if a\n"
+    "restart needs their capacity. Each agent installs a libvirt hook, the start gate, which\n"
+    "lets a protected VM start only while a quorum of voters is reachable.\n\n"
     "Requires the admin role and three voters. The setting lasts until you disable it, or until\n"
     "your key leaves the roster. Running the command again replaces all options.\n\n",
     OPTION("--tag KEY[=VALUE]", a.tags,

@@ -334,8 +334,8 @@ CLI_COMMAND(
     "availability is disabled, the list shows which VMs could be protected. A VM is \"at risk\" "
     "if\n"
     "no other host could take it now.\n\n"
-    "The state of a VM is running, stopped, down (it stopped without a shutdown) or unknown (its\n"
-    "host is unreachable).\n\n",
+    "The state of a VM is running, stopped, down (it stopped without a shutdown), panicked,\n"
+    "io-error or unknown (its host is unreachable).\n\n",
     OPTION("--host HOST", host, "show only the VMs of this host"),
     HELP_ENTRY("-o json", "print the same information as JSON"),
     EXAMPLES("  skein ha status\n"

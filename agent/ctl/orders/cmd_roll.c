@@ -203,9 +203,9 @@ static CLI_COMMAND(
     "program, and returns to service when it is healthy. The update stops if a host fails or\n"
     "stays unreachable. Without HOST, it covers all hosts that are up, cordoned or in standby.\n"
     "Hosts in standby are woken first.\n\n"
-    "Requires the admin role, because your signature approves all the drains. For this command,\n"
-    "the lifetime of the signature defaults to 1 day, or 8 days with --windows (at most 31 "
-    "days).\n\n",
+    "Requires the admin role, because your signature approves all drains by maintenance_drain.\n"
+    "For this command, the lifetime of the signature defaults to 1 day, or 8 days with --windows\n"
+    "(at most 31 days).\n\n",
     OPTION("--program NAME", a.program,
            "run /etc/skein/hooks/roll/NAME, which root must install on each\n"
            "host; it may reboot the host. If NAME.needed exists and exits with\n"

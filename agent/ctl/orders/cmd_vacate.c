@@ -178,7 +178,7 @@ CLI_COMMAND(
     "usage: skein vacate [--timeout TIME] [--at-shutdown] [--socket PATH]\n"
     "       skein vacate --cancel\n\n"
     "Drain this host before it shuts down. skein-shutdown.service runs this command. Run it as\n"
-    "root; no key is needed, but a standing order for the policy maintenance_drain must approve\n"
+    "root; no key is needed, but a standing order for the drain policy must approve\n"
     "the migrations. The host accepts VMs again when its agent restarts. The exit status is 0\n"
     "only if no VM is left running on the host.\n\n",
     OPTION("--timeout TIME", a.timeout,
