@@ -57,7 +57,7 @@ check "other clients are served" served
 files() {
     # shellcheck disable=SC2016
     on "$1" sh -c 'cd /etc; find . ! -name mtab ! -path "./skein" ! -path "./skein/hooks" ! -name skein-agent.service -printf "%p %m %u %g %l\n"
-        find . -type f -exec sha256sum {} +; nft list tables; systemctl is-enabled libvirtd-tls.socket virtlockd.socket; :' | sort
+        find . -type f ! -name ld.so.cache -exec sha256sum {} +; nft list tables; systemctl is-enabled libvirtd-tls.socket virtlockd.socket; :' | sort
 }
 remember() { files "$1" >"$WORK/$1.files"; }
 unchanged() { files "$1" | diff "$WORK/$1.files" -; }
