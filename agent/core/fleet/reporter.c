@@ -343,6 +343,17 @@ void reporter_revision(struct reporter *r, uint64_t revision)
     r->outdated = r->outdated || revision > 0;
 }
 
+/* Revisions are log indexes. If the voters have lost their state, the log starts again, possibly
+ * with the same leader and term. The known revisions would then hide every later one. */
+void reporter_bulletin(struct reporter *r, const Skein__Bulletin *bulletin)
+{
+    if (r->synced != NULL && bulletin->index < r->synced->revision) {
+        r->synced->revision = r->all_revision = r->announced = r->applied_digest = 0;
+        r->outdated = true;
+    }
+    reporter_revision(r, bulletin->inventory_revision);
+}
+
 void reporter_observation_begins(struct reporter *r)
 {
     r->begun++;

@@ -49,8 +49,9 @@ void reporter_claim_end(struct reporter *r, uint64_t handle);
 
 /* ---- for the node ---- */
 
-void reporter_leader(struct reporter *r, const char *leader);  /* "": none */
-void reporter_revision(struct reporter *r, uint64_t revision); /* from the leader's bulletin */
+void reporter_leader(struct reporter *r, const char *leader); /* "": none */
+void reporter_revision(struct reporter *r, uint64_t revision);
+void reporter_bulletin(struct reporter *r, const Skein__Bulletin *bulletin); /* from the leader */
 void reporter_observation_begins(struct reporter *r);
 void reporter_observed(struct reporter *r, struct step *s); /* the view has the result */
 void reporter_reply(struct reporter *r, struct step *s, const char *from,
