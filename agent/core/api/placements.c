@@ -245,7 +245,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         reservations_want_host(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
-        leader_wake_for_placement(c->duty, c->step, c->state, wake);
+        leader_wake_for_placement(c->duty, c->step, c->view, c->state, wake);
     describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {

@@ -8,6 +8,7 @@
 
 /* A refused placement is expected to be repeated within this time. */
 #define PLACEMENT_MS (5 * 60000)
+#define FIRST_REPORT_MS 5000
 /* After a failed wake-up, other hosts are woken instead for this long. */
 #define FAILED_WAKE_MS (15 * 60000)
 
@@ -211,16 +212,36 @@ bool leader_host_sleeps(const struct step *s, const struct view *view, const str
     return snapshot_sleeps(h != NULL ? h : &unseen, state, s);
 }
 
-void leader_wake_for_placement(const struct leader *d, const struct step *s,
-                               const struct state *state, json_t *wake)
+/* A host that has just woken for a placement takes VMs only after its first reports. */
+static bool awaits_woken_host(const struct leader *d, const struct step *s, const struct view *view,
+                              const struct state *state)
 {
+    msec now = s->now.mono;
+    bool awaits = false;
+    for (size_t i = 0; i < view_count(view); i++) {
+        const char *host = view_at(view, i)->name;
+        if (!reservations_wants_host(d->reservations, host, now) ||
+            leader_host_sleeps(s, view, state, host))
+            continue;
+        if (reservations_wants_host(d->reservations, host, now + FIRST_REPORT_MS))
+            reservations_want_host(d->reservations, host, now + FIRST_REPORT_MS);
+        awaits = true;
+    }
+    return awaits;
+}
+
+void leader_wake_for_placement(const struct leader *d, const struct step *s,
+                               const struct view *view, const struct state *state, json_t *wake)
+{
+    bool awaits = awaits_woken_host(d, s, view, state);
     const json_t *hosts = json_object_get(wake, "hosts");
     Skein__Vote *const *orders;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const char *host = json_string_value(json_array_get(hosts, i));
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
             continue;
-        reservations_want_host(d->reservations, host, s->now.mono + PLACEMENT_MS);
+        if (!awaits)
+            reservations_want_host(d->reservations, host, s->now.mono + PLACEMENT_MS);
         const struct plan *p = plan_waking(state, host);
         if (p != NULL)
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",

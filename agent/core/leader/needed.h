@@ -32,6 +32,6 @@ bool leader_roll_needs_wake(const struct step *s, const struct view *view,
 /* wake: that member of a placement's response. Asks for its hosts to be woken, and adds "automatic"
  * and, once a plan wakes the hosts, "plan" and "plan_state". */
 void leader_wake_for_placement(const struct leader *d, const struct step *s,
-                               const struct state *state, json_t *wake);
+                               const struct view *view, const struct state *state, json_t *wake);
 
 #endif

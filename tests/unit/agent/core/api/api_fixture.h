@@ -131,7 +131,8 @@ json_t *leader_placement_policies(const struct leader *d _unused_,
 }
 
 void leader_wake_for_placement(const struct leader *d _unused_, const struct step *s _unused_,
-                               const struct state *state _unused_, json_t *wake _unused_)
+                               const struct view *view _unused_, const struct state *state _unused_,
+                               json_t *wake _unused_)
 {
 }
 
