@@ -43,7 +43,10 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
     if (verb == GATE_WAKE)
         return 0;
     if (step_votes(c->step->conf, host))
-        return err_set(err, ERR_CONFLICT, "%s is a voter, and voters cannot enter standby", host);
+        return err_set(err, ERR_CONFLICT,
+                       "%s is a voter, and voters cannot enter standby; the setting raft.wanted "
+                       "sets the number of voters",
+                       host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
         return err_set(err, ERR_CONFLICT,
                        "VMs run on %s, and only an empty host can enter standby; try: %s", host,

@@ -112,13 +112,16 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
         why = plan_origin_text(origin);
     } else if (p->body->policy[0] != '\0') {
         r->cause = label("policy");
-        bool own = m->reason != NULL && m->reason[0] != '\0';
+        bool own =
+            m->reason != NULL && m->reason[0] != '\0' && !text_is(m->reason, p->body->reason);
         why = xasprintf("policy %s: %s%s%s", p->body->policy, p->body->reason, own ? "; " : "",
                         own ? m->reason : "");
     } else {
         r->cause = label("request");
         r->person = label(p->put->author);
-        why = xstrdup(p->body->reason);
+        /* One recovery plan can restart the VMs of several hosts, each for its own reason. */
+        bool own = plan_class_is_recovery(p->body->class) && m->reason != NULL;
+        why = xstrdup(own ? m->reason : p->body->reason);
     }
     r->reason = label(why);
 }
@@ -227,7 +230,7 @@ static char *describe_command(const struct state *st, const json_t *command, con
     const char *reason = text_of(command, "reason");
     if (st->last.kind == STATE_ORDER)
         describe_order(st, command, &text);
-    else if (!describe_tags(command, subject, &text))
+    else if (!describe_tags(command, subject, &text) && !uuid_is_valid(st->last.about))
         buf_adds(&text, st->last.about);
     if (st->last.kind == STATE_POLICY && text_at(command, "to") != NULL)
         buf_addf(&text, " is %s", text_at(command, "to"));

@@ -3,6 +3,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
@@ -30,6 +31,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
         cli_print_json(answer);
     else
         puts(done);
+    finding_warn(cli, "SKEIN_FROZEN", NULL); /* says whether the freeze stops restarts */
     return 0;
 }
 
