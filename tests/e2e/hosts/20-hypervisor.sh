@@ -141,7 +141,7 @@ check "a second migration of it waits for nothing" says 'map(select(.kind == "mi
 # (the hypervisor may not know the job yet: then the abort is kept for it)
 check "one that is aborted at once never begins, or ends" says 'result("migrate").code == "CANCELLED" and
     (result("abort").code | . == "OK" or . == "CONFLICT")' \
-    hv1 "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8;sleep 20;abort $HOT"
+    hv1 "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8 timeout=30000;sleep 20;abort $HOT"
 check "one that takes too long is aborted" says 'result("migrate") | .code == "TIMEOUT" and .ms < 8000' hv1 \
     "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8 timeout=2000"
 check "the guest never noticed" beats_on "$hot"
