@@ -36,6 +36,14 @@ static void look_at_host(json_t *list, const char *name, const struct view *view
     add(list, text.msg);
 }
 
+static bool wakes(const struct plan_body *body, const char *host)
+{
+    for (size_t i = 0; i < body->n_moves; i++)
+        if (body->moves[i].type == PLAN_WAKE && strcmp(body->moves[i].to, host) == 0)
+            return true;
+    return false;
+}
+
 json_t *plan_drift_facts(const struct plan *p, const struct view *view, const struct admin *admin,
                          msec wall)
 {
@@ -47,7 +55,8 @@ json_t *plan_drift_facts(const struct plan *p, const struct view *view, const st
             continue;
         if (m->type != PLAN_START)
             look_at_vm(list, m, view);
-        look_at_host(list, m->to, view);
+        if (!wakes(p->body, m->to))
+            look_at_host(list, m->to, view);
         if (admin_check_move(admin, p->body, m, p->made_at, wall, &forbidden) < 0)
             add(list, forbidden.msg);
     }

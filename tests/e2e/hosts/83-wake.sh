@@ -51,6 +51,7 @@ check "standby is approved" on_each host standby
 check "and the hosts enter standby" wait_until 60 asleep "hv2 hv4 hv6 hv7"
 
 check "a start is accepted before the standby plans have ended" ask start report --host hv1
+check "the plan does not call hv2 unreachable" fails prints unreachable skein plan show "$(cat "$WORK/plan")"
 check "its plan wakes hv2, which has the definition" approve --wait=120
 check "and the VM runs" guest_on report hv1
 check "hv4 wakes on request" eval 'ask host wake hv4 && approve --wait=120'
