@@ -19,7 +19,8 @@ long=$(omitted </dev/null)
 # shellcheck disable=SC2016 # Markdown
 mapfile -t flows < <(grep '^|' docs/development/flows.md | grep -oE '`[a-z0-9]+\.[^`]+`' | tr -d '`')
 [ ${#flows[@]} -ge 12 ] || fail "docs/development/flows.md lists only ${#flows[@]} tests"
-for test in "${flows[@]}" $(tests -L simulated -FA '.*'); do
+# The two browser scripts only repeat 40-daily in each browser and width, so they may be long tests.
+for test in "${flows[@]}" $(tests -L simulated -FA '.*' | grep -vxE 'e2e.42-(chromium|firefox)'); do
     grep -qxF "$test" <<<"$all" || fail "$test does not exist"
     ! grep -qxF -e "release	$test" -e "asan	e2e.${test#e2e.}" <<<"$long" || fail "$test is a long test in tests/schedule.txt"
     ! grep -qsF 'runs only with --nightly' tests/e2e/*/"${test#e2e.}.sh" || fail "$test runs only with --nightly"
