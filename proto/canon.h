@@ -11,7 +11,8 @@
 
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
 
 #define _cleanup_json_ _cleanup_(json_decrefp) /* jansson's */
 

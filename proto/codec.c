@@ -389,6 +389,29 @@ static void own_unknown(ProtobufCMessage *copy)
             xmemdup(copy->unknown_fields[i].data, copy->unknown_fields[i].len);
 }
 
+void *codec_new(const ProtobufCMessageDescriptor *descriptor)
+{
+    void *message = xmalloc(descriptor->sizeof_message);
+    protobuf_c_message_init(descriptor, message);
+    return message;
+}
+
+Skein__Tag *codec_tag(const char *key, const char *value)
+{
+    Skein__Tag *tag = codec_new(&skein__tag__descriptor);
+    tag->key = xstrdup(key);
+    tag->value = xstrdup(value);
+    return tag;
+}
+
+void codec_free_list(void *list, size_t n)
+{
+    ProtobufCMessage **messages = list;
+    for (size_t i = 0; i < n; i++)
+        protobuf_c_message_free_unpacked(messages[i], NULL);
+    free(list);
+}
+
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *d = message->descriptor;

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "proto/base/err.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/skein.pb-c.h"
 
 #define CODEC_FRAME_MAX (1u << 20) /* bytes of a frame on the wire */
@@ -18,6 +18,10 @@
 #define CODEC_MEMORY_FLOOR (64u << 10) /* at least this, however small the message is */
 #define CODEC_NAME_MAX 255             /* host, VM, plan, action */
 #define CODEC_TEXT_MAX 4096            /* messages for people */
+
+/* Sets an optional number or flag of a message, and marks the field as present. */
+#define CODEC_SET(message, field, ...)                                                             \
+    ((message)->field = (__VA_ARGS__), (message)->has_##field = 1)
 
 int codec_frame(const uint8_t *bytes, size_t len, Skein__Frame **ret, struct err *err);
 /* What a frame begins with, by its first bytes alone: who may not say that needs not be understood.
@@ -42,6 +46,13 @@ uint8_t *codec_pack(const ProtobufCMessage *message, size_t *ret_len);
 ProtobufCMessage *codec_merge(const ProtobufCMessage *under, const ProtobufCMessage *over);
 /* A deep copy; free with protobuf_c_message_free_unpacked(m, NULL). */
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message);
+#define CODEC_COPY(message) ((__typeof__(((void)0, *(message))) *)codec_copy(&(message)->base))
+/* An empty message, such as codec_new(&skein__tag__descriptor). It is freed like a copy. */
+void *codec_new(const ProtobufCMessageDescriptor *descriptor);
+/* A tag with copies of both texts. */
+Skein__Tag *codec_tag(const char *key, const char *value);
+/* Frees a list of n pointers to messages, and the messages. */
+void codec_free_list(void *list, size_t n);
 /* Do both say the same? Unknown fields are not looked at. */
 bool codec_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);
 

@@ -46,6 +46,25 @@ int64_t number_at(const json_t *doc, const char *path); /* without its fraction 
 milli milli_at(const json_t *doc, const char *path);    /* in thousandths */
 msec time_at(const json_t *doc, const char *path);      /* from RFC 3339; wall */
 
+/* ---- loops ---- */
+
+/* These loops declare their variables, and evaluate the list or object once. A value of another
+ * type, or NULL, has no items. The body must not remove items. */
+#define JSON_EACH(item, list) JSON_EACH_AT (item##_index_, item, list)
+#define JSON_EACH_AT(i, item, list)                                                                \
+    for (json_t *item##_of_ = json_unconst(list), *item; item##_of_ != NULL; item##_of_ = NULL)    \
+        for (size_t i = 0; (item = json_array_get(item##_of_, i)) != NULL; i++)
+#define JSON_EACH_MEMBER(key, value, object)                                                       \
+    for (json_t *key##_of_ = json_unconst(object), *value; key##_of_ != NULL; key##_of_ = NULL)    \
+        for (const char *key = ""; key != NULL; key = NULL)                                        \
+    json_object_foreach(key##_of_, key, value)
+
+/* For the functions of jansson that only read, but take no constant value. */
+static inline json_t *json_unconst(const json_t *value)
+{
+    return (json_t *)(uintptr_t)value;
+}
+
 /* ---- lists ---- */
 
 /* The first object that has this text at the path, or NULL. text may be NULL. */

@@ -28,6 +28,20 @@ static inline json_t *json_put_object(json_t *parent, const char *key)
     return json_object_get(parent, key);
 }
 
+/* The same for a list. */
+static inline json_t *json_put_array(json_t *parent, const char *key)
+{
+    if (json_object_get(parent, key) == NULL)
+        json_object_set_new(parent, key, json_array());
+    return json_object_get(parent, key);
+}
+
+/* Sets the member. A string that is NULL or not UTF-8 is left out. */
+#define json_put_string(object, key, text) json_object_set_new(object, key, json_string(text))
+#define json_put_integer(object, key, n)                                                           \
+    json_object_set_new(object, key, json_integer((json_int_t)(n)))
+#define json_put_flag(object, key, flag) json_object_set_new(object, key, json_boolean(flag))
+
 /* Leaves the member out if the text is NULL or empty. */
 static inline void json_put_text(json_t *object, const char *key, const char *text)
 {

@@ -168,15 +168,16 @@ void agent_roots_agreed(struct agent_roots *r, const struct trust_roots *agreed)
         follow(r, "the voters", agreed, &err);
 }
 
-static char *text_of(const ProtobufCBinaryData *bytes)
+static char *copy_as_text(const ProtobufCBinaryData *bytes)
 {
     return xasprintf("%.*s", (int)bytes->len, bytes->data != NULL ? (char *)bytes->data : "");
 }
 
 void agent_roots_told(struct agent_roots *r, const char *host, const Skein__Roots *roots)
 {
-    _cleanup_(freep) char *machines = text_of(&roots->machines), *people = text_of(&roots->people);
-    _cleanup_(freep) char *crl = text_of(&roots->crl), *roster = text_of(&roots->roster);
+    _cleanup_(freep) char *machines = copy_as_text(&roots->machines),
+                          *people = copy_as_text(&roots->people);
+    _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct err err;
     follow(r, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
 }

@@ -11,7 +11,7 @@
 #define WAKE_SECONDS 180   /* where the host does not say */
 #define HEAT_SECONDS 180.0 /* a processor with its heat sink and fan follows the power drawn */
 
-static double number_at(const json_t *o, const char *part, const char *key, double otherwise)
+static double number_in(const json_t *o, const char *part, const char *key, double otherwise)
 {
     const json_t *v = json_object_get(part != NULL ? json_object_get(o, part) : o, key);
     return json_is_number(v) ? json_number_value(v) : otherwise;
@@ -20,23 +20,23 @@ static double number_at(const json_t *o, const char *part, const char *key, doub
 static void host_init(struct fleet_host *h, json_t *doc)
 {
     h->doc = doc;
-    h->cores = number_at(doc, "cpu", "cores", 0);
+    h->cores = number_in(doc, "cpu", "cores", 0);
     const json_t *curve = json_object_get(json_object_get(doc, "power"), "curve_watts");
     h->has_curve = json_array_size(curve) == CURVE_POINTS;
     for (size_t i = 0; i < CURVE_POINTS && h->has_curve; i++)
         h->curve[i] = json_number_value(json_array_get(curve, i));
-    h->wake_ms = (msec)(1000 * number_at(doc, "power", "wake_seconds", WAKE_SECONDS));
+    h->wake_ms = (msec)(1000 * number_in(doc, "power", "wake_seconds", WAKE_SECONDS));
     const char *state = json_string_value(json_object_get(doc, "state"));
     h->power = state != NULL && strcmp(state, "standby") == 0 ? FLEET_STANDBY : FLEET_ON;
-    h->celsius = number_at(doc, "temperature", "cpu_celsius", NAN);
-    h->inlet = number_at(doc, "temperature", "inlet_celsius", NAN);
-    h->limit = number_at(doc, "temperature", "cpu_max_celsius", NAN);
+    h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
+    h->inlet = number_in(doc, "temperature", "inlet_celsius", NAN);
+    h->limit = number_in(doc, "temperature", "cpu_max_celsius", NAN);
     h->celsius_before = h->trend = NAN;
-    h->used_mib = number_at(doc, "memory", "used_mib", NAN);
+    h->used_mib = number_in(doc, "memory", "used_mib", NAN);
     h->capacity_mib =
-        (number_at(doc, "memory", "total_mib", 0) - number_at(doc, "memory", "reserved_mib", 0)) *
-        number_at(doc, "memory", "overcommit", 1);
-    double watts = number_at(doc, "power", "watts", NAN);
+        (number_in(doc, "memory", "total_mib", 0) - number_in(doc, "memory", "reserved_mib", 0)) *
+        number_in(doc, "memory", "overcommit", 1);
+    double watts = number_in(doc, "power", "watts", NAN);
     h->celsius_per_watt = watts > 0 ? (h->celsius - h->inlet) / watts : NAN;
 }
 
@@ -102,8 +102,8 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         vm->doc = json_array_get(json_object_get(r->doc, "vms"), (size_t)v);
         vm->host = fleet_host_named(r, json_string_value(json_object_get(vm->doc, "host")));
         vm->left = -1;
-        vm->memory_mib = number_at(vm->doc, NULL, "memory_mib", 0);
-        vm->used_mib = number_at(vm->doc, NULL, "memory_used_mib", vm->memory_mib);
+        vm->memory_mib = number_in(vm->doc, NULL, "memory_mib", 0);
+        vm->used_mib = number_in(vm->doc, NULL, "memory_used_mib", vm->memory_mib);
         vm->last_move = QUANTITY_UNKNOWN;
         key_add(r, json_string_value(json_object_get(vm->doc, "uuid")), v);
         key_add(r, json_string_value(json_object_get(vm->doc, "name")), v);

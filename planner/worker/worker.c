@@ -97,7 +97,7 @@ struct text {
     size_t len;
 };
 
-static struct text text_of(const char *s)
+static struct text text_from_string(const char *s)
 {
     return (struct text){s, s != NULL ? strlen(s) : 0};
 }
@@ -114,16 +114,16 @@ static int write_texts(int fd, const struct text *texts)
 static int write_request(const struct worker_request *req, const struct worker_limits *limits,
                          int *ret_fd, struct err *err)
 {
-    const struct text texts[N_TEXTS] = {[TEXT_SNAPSHOT] = {req->snapshot, req->snapshot_len},
-                                        [TEXT_POLICY] = {req->policy, req->policy_len},
-                                        [TEXT_POLICY_NAME] =
-                                            text_of(display_name(req->policy_name)),
-                                        [TEXT_PARAMS] = text_of(req->params),
-                                        [TEXT_TEST] = {req->test, req->test_len},
-                                        [TEXT_TEST_NAME] = text_of(display_name(req->test_name)),
-                                        [TEXT_MOVES] = text_of(req->moves),
-                                        [TEXT_EXPLAIN_VM] = text_of(req->explain_vm),
-                                        [TEXT_EXPLAIN_HOST] = text_of(req->explain_host)};
+    const struct text texts[N_TEXTS] = {
+        [TEXT_SNAPSHOT] = {req->snapshot, req->snapshot_len},
+        [TEXT_POLICY] = {req->policy, req->policy_len},
+        [TEXT_POLICY_NAME] = text_from_string(display_name(req->policy_name)),
+        [TEXT_PARAMS] = text_from_string(req->params),
+        [TEXT_TEST] = {req->test, req->test_len},
+        [TEXT_TEST_NAME] = text_from_string(display_name(req->test_name)),
+        [TEXT_MOVES] = text_from_string(req->moves),
+        [TEXT_EXPLAIN_VM] = text_from_string(req->explain_vm),
+        [TEXT_EXPLAIN_HOST] = text_from_string(req->explain_host)};
     struct request_header h = {.magic = WORKER_MAGIC,
                                .seed = req->seed,
                                .effort = req->effort,

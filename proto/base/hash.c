@@ -55,6 +55,27 @@ void hash_hex(const uint8_t hash[HASH_SIZE], char ret[HASH_HEX_SIZE])
     ret[2 * HASH_SIZE] = '\0';
 }
 
+void hash_sha256_hex(const void *data, size_t len, char ret[HASH_HEX_SIZE])
+{
+    uint8_t hash[HASH_SIZE];
+    hash_sha256(data, len, hash);
+    hash_hex(hash, ret);
+}
+
+void hash_domain_hex(const char *domain, const void *data, size_t len, char ret[HASH_HEX_SIZE])
+{
+    uint8_t hash[HASH_SIZE];
+    hash_domain(domain, data, len, hash);
+    hash_hex(hash, ret);
+}
+
+uint64_t hash_fnv(uint64_t hash, const void *data, size_t len)
+{
+    for (const uint8_t *byte = data; len-- > 0; byte++)
+        hash = (hash ^ *byte) * UINT64_C(1099511628211);
+    return hash;
+}
+
 static int hex_value(char c)
 {
     if (c >= '0' && c <= '9')

@@ -4,10 +4,9 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 
-#define DIGITS "0123456789"
 #define RANGES_MAX 4 /* in one pattern; further ranges are literal text */
 #define STEP_MAX 200000
 

@@ -4,11 +4,9 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 
-#define DIGITS "0123456789"
-#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DAY_MS 86400e3
 #define MIB 1048576.0
 

@@ -5,9 +5,9 @@
 #include <sys/types.h>
 
 #include "proto/base/err.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
-#define DIGITS "0123456789"
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "+,-./:=@_"
 /* Remedies have 256 bytes, and some of them contain a VM's quoted name twice. */
 #define QUOTED_NAME_MAX 64

@@ -4,9 +4,41 @@
 
 #include "proto/base/util.h"
 
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define DIGITS "0123456789"
+
 static inline bool starts_with(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static inline bool ends_with(const char *text, const char *suffix)
+{
+    size_t n = strlen(text), len = strlen(suffix);
+    return n >= len && strcmp(text + n - len, suffix) == 0;
+}
+
+/* Has the text from 1 to max bytes, all of which are among the characters? */
+static inline bool consists_of(const char *text, const char *characters, size_t max)
+{
+    size_t n = strspn(text, characters);
+    return n > 0 && n <= max && text[n] == '\0';
+}
+
+/* Has the text exactly n lower-case hexadecimal digits? */
+static inline bool is_hex(const char *text, size_t n)
+{
+    return text != NULL && strlen(text) == n && strspn(text, DIGITS "abcdef") == n;
+}
+
+/* Is the word an item of a list such as "vda,vdb"? An empty word is in no list. */
+static inline bool list_has_word(const char *list, char separator, const char *word)
+{
+    size_t len = strlen(word);
+    for (const char *at = list; len > 0 && (at = strstr(at, word)) != NULL; at += len)
+        if ((at == list || at[-1] == separator) && (at[len] == separator || at[len] == '\0'))
+            return true;
+    return false;
 }
 
 /* ---- strings that can be NULL, such as the optional fields of a message ---- */
@@ -53,12 +85,38 @@ static inline void replace_copy(char **field, const char *text)
 
 /* ---- lists ---- */
 
-static inline bool texts_contain_n(const char *const *list, size_t n, const char *text)
+/* The first of the n structs whose member equals the text, or NULL. */
+#define FIND_BY_TEXT(array, n, member, text)                                                       \
+    ({                                                                                             \
+        size_t index_ = INDEX_BY_TEXT(array, n, .member, text);                                    \
+        index_ < (size_t)(n) ? &(array)[index_] : NULL;                                            \
+    })
+
+/* The same for an array of pointers to structs. */
+#define FIND_POINTER_BY_TEXT(array, n, member, text)                                               \
+    ({                                                                                             \
+        size_t index_ = INDEX_BY_TEXT(array, n, ->member, text);                                   \
+        index_ < (size_t)(n) ? (array)[index_] : NULL;                                             \
+    })
+
+/* The index of the first item that has the text, or n. access is .member, ->member or empty. */
+#define INDEX_BY_TEXT(array, n, access, text)                                                      \
+    ({                                                                                             \
+        size_t next_ = 0;                                                                          \
+        while (next_ < (size_t)(n) && strcmp((array)[next_] access, text) != 0)                    \
+            next_++;                                                                               \
+        next_;                                                                                     \
+    })
+
+/* The items can be pointers with or without const, or arrays. */
+#define texts_contain_n(list, n, text) (INDEX_BY_TEXT(list, n, , text) < (size_t)(n))
+
+/* Frees the n texts and the list. */
+static inline void texts_free(char **list, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (strcmp(list[i], text) == 0)
-            return true;
-    return false;
+        free(list[i]);
+    free(list);
 }
 
 /* The list ends with NULL. */

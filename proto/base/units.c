@@ -79,7 +79,7 @@ bad:
     return err_set(err, ERR_INVALID, "\"%.40s\" is not a time like 2026-11-22T01:30:00Z", text);
 }
 
-void time_format(msec wall, char ret[TIME_TEXT_SIZE])
+const char *time_format(msec wall, char ret[TIME_TEXT_SIZE])
 {
     int64_t days = wall / 86400000, rest = wall % 86400000;
     if (rest < 0) {
@@ -94,4 +94,5 @@ void time_format(msec wall, char ret[TIME_TEXT_SIZE])
     if (rest % 1000 != 0)
         n += snprintf(ret + n, TIME_TEXT_SIZE - (size_t)n, ".%03d", (int)(rest % 1000));
     snprintf(ret + n, TIME_TEXT_SIZE - (size_t)n, "Z");
+    return ret;
 }

@@ -41,6 +41,9 @@ static inline int64_t sat_mul(int64_t a, int64_t b)
 #define TIME_MAX ((msec)253402300799999) /* the end of the year 9999: RFC 3339 has four digits */
 #define TIME_TEXT_SIZE 32
 int time_parse(const char *text, msec *ret_wall, struct err *err);
-void time_format(msec wall, char ret[TIME_TEXT_SIZE]); /* seconds; ms shown only when not 0 */
+/* Shows milliseconds only if they are not 0. Returns ret. */
+const char *time_format(msec wall, char ret[TIME_TEXT_SIZE]);
+/* The time as an argument of a call. The text is valid until the end of the enclosing block. */
+#define TIME_TEXT(wall) time_format(wall, (char[TIME_TEXT_SIZE]){""})
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "proto/base/err.h"
+#include "proto/base/texts.h"
 
 static _Noreturn void out_of_memory(size_t size)
 {
@@ -100,6 +101,16 @@ void buf_addf(struct buf *b, const char *fmt, ...)
     vsnprintf(b->data + b->len, (size_t)n + 1, fmt, again);
     va_end(again);
     b->len += (size_t)n;
+}
+
+void buf_add_url_encoded(struct buf *b, const char *text, const char *keep)
+{
+    for (; *text != '\0'; text++) {
+        if (strchr(LETTERS DIGITS, *text) != NULL || strchr(keep, *text) != NULL)
+            buf_add(b, text, 1);
+        else
+            buf_addf(b, "%%%02X", (unsigned char)*text);
+    }
 }
 
 char *buf_take(struct buf *b)

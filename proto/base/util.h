@@ -52,6 +52,58 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
 #define ARRAY_RESERVE(array, cap, need)                                                            \
     array_reserve((void **)&(array), &(cap), (need), sizeof *(array))
 
+/* Stores the value behind the n items of a growing array, and returns its address. */
+#define ARRAY_APPEND(array, n, cap, ...)                                                           \
+    ({                                                                                             \
+        __typeof__(*(array)) new_item_ = __VA_ARGS__;                                              \
+        ARRAY_RESERVE(array, cap, (size_t)(n) + 1);                                                \
+        (array)[n] = new_item_;                                                                    \
+        &(array)[(n)++];                                                                           \
+    })
+
+/* The same at the index at, from which the other items move up. */
+#define ARRAY_INSERT(array, n, cap, at, ...)                                                       \
+    ({                                                                                             \
+        __typeof__(*(array)) new_item_ = __VA_ARGS__;                                              \
+        ARRAY_RESERVE(array, cap, (n) + 1);                                                        \
+        memmove(&(array)[(at) + 1], &(array)[at], ((n)++ - (at)) * sizeof new_item_);              \
+        (array)[at] = new_item_;                                                                   \
+        &(array)[at];                                                                              \
+    })
+
+/* Does one of the n numbers or pointers equal the value? */
+#define ARRAY_CONTAINS(array, n, value)                                                            \
+    ({                                                                                             \
+        __typeof__((n) + 0) index_ = 0;                                                            \
+        while (index_ < (n) && (array)[index_] != (value))                                         \
+            index_++;                                                                              \
+        index_ < (n);                                                                              \
+    })
+
+/* Loops over the result of a function like `size_t list(ARGUMENTS, type *const **ret)`, which is
+ * called once. The loop declares `type *item`. The body must not change the list. For example:
+ *
+ *   FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
+ *       count += vm->is_protected;
+ */
+#define FOR_EACH_OF(type, item, list, ...)                                                         \
+    for (type *const *item##_next_,                                                                \
+         *item _unused_,                                                                           \
+             *const *item##_end_ = LIST_END(item##_next_, list(__VA_ARGS__, &item##_next_));       \
+         item##_next_ != item##_end_ && (item = *item##_next_++, true);)
+#define FOR_EACH_OF_REVERSED(type, item, list, ...)                                                \
+    for (type *const *item##_first_,                                                               \
+         *item _unused_,                                                                           \
+             *const *item##_end_ = LIST_END(item##_first_, list(__VA_ARGS__, &item##_first_));     \
+         item##_end_ != item##_first_ && (item = *--item##_end_, true);)
+/* Evaluating count sets first. An empty list can be NULL, to which nothing may be added. */
+#define LIST_END(first, count)                                                                     \
+    ({                                                                                             \
+        first = NULL;                                                                              \
+        size_t count_ = (count);                                                                   \
+        count_ > 0 ? first + count_ : first;                                                       \
+    })
+
 /* A growing byte string, always NUL-terminated once something was added. Init with {0}. */
 struct buf {
     char *data; /* owned; NULL while empty */
@@ -72,6 +124,8 @@ static inline void buf_add(struct buf *b, const void *p, size_t n)
 
 void buf_adds(struct buf *b, const char *s);
 void buf_addf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Percent-encodes all bytes except ASCII letters, digits and the characters in keep. */
+void buf_add_url_encoded(struct buf *b, const char *text, const char *keep);
 char *
 buf_take(struct buf *b); /* the string, "" when empty; the caller frees it; b is empty after */
 

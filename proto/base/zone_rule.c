@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "proto/base/texts.h"
+
 #define DAY 86400
 #define HOUR 3600
-#define DIGITS "0123456789"
-#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define OFFSET_HOURS_MAX 24  /* POSIX */
 #define CHANGE_HOURS_MAX 167 /* RFC 8536 */
 

@@ -23,11 +23,6 @@ static const struct person persons[] = {
 
 /* ---- trust ---- */
 
-static const char *text_of(const json_t *e, const char *key)
-{
-    return json_string_value(json_object_get(e, key));
-}
-
 static int read_envelope(const uint8_t *bytes, size_t len, struct envelope_read *ret)
 {
     _cleanup_json_ json_t *e = json_loadb((const char *)bytes, len, 0, NULL);

@@ -24,12 +24,6 @@ struct picture {
     size_t n_guests;
 };
 
-static const char *text_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? text : "";
-}
-
 static void read_picture(const struct sim *s, const struct evaluation *e, struct picture *p)
 {
     const json_t *vm, *host;

@@ -23,7 +23,7 @@ struct vm_writer {
 };
 
 /* A VM that cannot be written stays an object, for which snapshot_text() reports the error. */
-static json_t *text_of(json_t *vm, struct buf *text)
+static json_t *canonical_text(json_t *vm, struct buf *text)
 {
     struct err ignored;
     text->len = 0;
@@ -47,7 +47,7 @@ static void take_batch(void *arg, json_t *batch)
         if (carrier != NULL || json_object_get(w->planned, json_string_value(uuid)) != NULL)
             json_array_append_new(w->notable,
                                   json_pack("{s:O, s:O*}", "uuid", uuid, "carrier", carrier));
-        json_array_append_new(w->all, w->as_text ? text_of(vm, &text) : json_incref(vm));
+        json_array_append_new(w->all, w->as_text ? canonical_text(vm, &text) : json_incref(vm));
     }
 }
 

@@ -70,6 +70,11 @@ struct view_host {
 
 size_t view_count(const struct view *view);
 const struct view_host *view_at(const struct view *view, size_t i); /* sorted by name */
+/* Declares `const struct view_host *host`. The body must not add or remove hosts. */
+#define FOR_EACH_VIEW_HOST(host, view)                                                             \
+    for (size_t host##_index_ = 0, host##_once_ = 1; host##_once_; host##_once_ = 0)               \
+        for (const struct view_host *host;                                                         \
+             host##_index_ < view_count(view) && (host = view_at(view, host##_index_++), true);)
 const struct view_host *view_find(const struct view *view, const char *host);
 
 /* The VM's copy that counts: a running one before a paused, crashed or stopped one, then the one

@@ -42,11 +42,6 @@ static bool name_ok(const char *name)
     return n > 0 && n < TOKENS_NAME_SIZE && strspn(name, chars) == n && strspn(name, letters) > 0;
 }
 
-static bool is_hex(const char *text, size_t n)
-{
-    return strlen(text) == n && strspn(text, "0123456789abcdef") == n;
-}
-
 static bool role_ok(const char *role)
 {
     return strcmp(role, "host") == 0 || strcmp(role, "agent") == 0;

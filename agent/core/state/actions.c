@@ -5,11 +5,6 @@
 
 /* ---- permits ---- */
 
-static bool is_hex(const char *s, size_t digits)
-{
-    return s != NULL && strlen(s) == digits && strspn(s, "0123456789abcdef") == digits;
-}
-
 static int check_permit_form(const struct state *st, const Skein__Permit *t, struct err *err)
 {
     if (!is_hex(t->id, 32) || t->plan == NULL || t->digest == NULL || t->action == NULL ||

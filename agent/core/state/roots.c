@@ -3,7 +3,7 @@
  * judge by their own, which follow these only where their own admins signed (trust.h). */
 #include "agent/core/state/state_priv.h"
 
-static char *text_of(const ProtobufCBinaryData *bytes)
+static char *copy_as_text(const ProtobufCBinaryData *bytes)
 {
     char *text = xcalloc(bytes->len + 1, 1);
     if (bytes->len > 0)
@@ -19,8 +19,9 @@ static int follow(struct state *st, const Skein__Roots *roots, const struct trus
         return err_set(err, ERR_UNSUPPORTED, "this agent does not replicate root CAs");
     if (!roots->has_machines || !roots->has_people || !roots->has_crl || !roots->has_roster)
         return err_set(err, ERR_INVALID, "root CA update: a field is missing");
-    _cleanup_(freep) char *machines = text_of(&roots->machines), *people = text_of(&roots->people);
-    _cleanup_(freep) char *crl = text_of(&roots->crl), *roster = text_of(&roots->roster);
+    _cleanup_(freep) char *machines = copy_as_text(&roots->machines),
+                          *people = copy_as_text(&roots->people);
+    _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct trust_roots texts = {
         .machines = machines, .people = people, .crl = crl, .roster = roster};
     struct trust *next;

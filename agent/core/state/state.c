@@ -94,8 +94,8 @@ struct plan *state_plan(const struct state *st, const char *prefix)
 
 size_t state_plans(const struct state *st, struct plan *const **ret)
 {
-    *ret = st->plans;
-    return st->n_plans;
+    *ret = st != NULL ? st->plans : NULL;
+    return st != NULL ? st->n_plans : 0;
 }
 
 size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret)

@@ -111,7 +111,11 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
 
 /* Plans are borrowed until the next state_apply or state_restore. NULL: none, or not unique. */
 struct plan *state_plan(const struct state *st, const char *id_or_unique_prefix);
-size_t state_plans(const struct state *st, struct plan *const **ret); /* oldest first */
+/* Oldest first. A state that is NULL has no plans. */
+size_t state_plans(const struct state *st, struct plan *const **ret);
+#define FOR_EACH_PLAN(item, st) FOR_EACH_OF (struct plan, item, state_plans, st)
+#define FOR_EACH_PLAN_NEWEST_FIRST(item, st)                                                       \
+    FOR_EACH_OF_REVERSED (struct plan, item, state_plans, st)
 /* A permit that is the newest of its action, or NULL; and the term it was committed in. */
 const Skein__Permit *state_permit(const struct state *st, const char *permit_id,
                                   uint64_t *ret_term_committed);

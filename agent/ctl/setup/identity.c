@@ -74,7 +74,7 @@ int identity_read(const char *folder, json_t **ret, struct err *err)
     return 0;
 }
 
-static const char *text_of(const json_t *files, const char *name)
+static const char *file_text(const json_t *files, const char *name)
 {
     return json_string_value(json_object_get(files, name));
 }
@@ -121,7 +121,7 @@ static int put_use(const struct layout *l, const json_t *files, enum identity_us
                    const char *certificate, const char *key_name, struct err *err)
 {
     _cleanup_(key_freep) gnutls_x509_privkey_t key = NULL;
-    const char *crt = text_of(files, certificate), *pem = text_of(files, key_name);
+    const char *crt = file_text(files, certificate), *pem = file_text(files, key_name);
     if (crt == NULL || pem == NULL)
         return 0;
     gnutls_datum_t in = datum_text(pem);
@@ -134,7 +134,8 @@ static int put_use(const struct layout *l, const json_t *files, enum identity_us
 /* Of a host that issues certificates to others. */
 static int put_issuer(const json_t *files, struct err *err)
 {
-    const char *crt = text_of(files, "skein/issuer.pem"), *key = text_of(files, "skein/issuer.key");
+    const char *crt = file_text(files, "skein/issuer.pem"),
+               *key = file_text(files, "skein/issuer.key");
     if (crt == NULL || key == NULL)
         return 0;
     int rc = file_write_key(HOST_PKI "/skein/issuer.key", key, FILE_KEY_MODE, FILE_ANY_GROUP, err);
@@ -146,7 +147,7 @@ static int put_issuer(const json_t *files, struct err *err)
 static int put_files(const json_t *files, struct err *err)
 {
     struct cluster cluster;
-    const char *text = text_of(files, "skein/cluster.json");
+    const char *text = file_text(files, "skein/cluster.json");
     int rc = cluster_parse(text, strlen(text), "cluster.json", &cluster, err);
     if (rc < 0)
         return rc;
@@ -154,10 +155,10 @@ static int put_files(const json_t *files, struct err *err)
         .out = HOST_PKI,
         .qemu_group = qemu_group(),
         .cluster = &cluster,
-        .machines = text_of(files, "skein/machines.pem"),
-        .people = text_of(files, "skein/people.pem"),
-        .crl = text_of(files, "skein/crl.pem"),
-        .roster = text_of(files, "skein/roster.json"),
+        .machines = file_text(files, "skein/machines.pem"),
+        .people = file_text(files, "skein/people.pem"),
+        .crl = file_text(files, "skein/crl.pem"),
+        .roster = file_text(files, "skein/roster.json"),
     };
     if (l.machines == NULL || l.people == NULL || l.crl == NULL || l.roster == NULL)
         return err_set(err, ERR_INVALID,

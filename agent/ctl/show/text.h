@@ -52,6 +52,14 @@ const char *text_number(int64_t value, char ret[TEXT_SIZE]);  /* "4" */
 const char *text_age(msec age, char ret[TEXT_SIZE]);          /* "0 s", "14 s": no fractions */
 const char *text_ago(msec at, msec now, char ret[TEXT_SIZE]); /* "14 s ago" */
 
+/* The same as arguments of a call. Each text is valid until the end of the enclosing block. */
+#define MIB_TEXT(mib) text_mib(mib, (char[TEXT_SIZE]){""})
+#define MS_TEXT(ms) text_ms(ms, (char[TEXT_SIZE]){""})
+#define MILLI_TEXT(value) text_milli(value, (char[TEXT_SIZE]){""})
+#define NUMBER_TEXT(value) text_number(value, (char[TEXT_SIZE]){""})
+#define AGE_TEXT(age) text_age(age, (char[TEXT_SIZE]){""})
+#define AGO_TEXT(at, now) text_ago(at, now, (char[TEXT_SIZE]){""})
+
 /* What a state's word (of a host, VM, plan or action) means: "green", "red", "yellow" or NULL. */
 const char *text_state_color(const char *state);
 

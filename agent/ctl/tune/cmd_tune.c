@@ -15,6 +15,7 @@
 #include "agent/ctl/tune/verdict.h"
 #include "planner/core/model/way.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -301,12 +302,6 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
 }
 
 /* ---- all of it ---- */
-
-static void fclosep(FILE **f)
-{
-    if (*f != NULL)
-        fclose(*f);
-}
 
 static int show(const struct cli *cli, json_t *doc, FILE *page, struct err *err)
 {

@@ -7,7 +7,6 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-#define DIGITS "0123456789"
 #define WORD DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define DEPTH_MAX 16

@@ -216,7 +216,7 @@ int cpu_xml_parse(const char *text, Skein__HostCapability *cap, struct err *err)
 
 /* ---- pools ---- */
 
-static char *or_empty(char *text)
+static char *owned_or_empty(char *text)
 {
     return text != NULL ? text : xstrdup("");
 }
@@ -224,7 +224,7 @@ static char *or_empty(char *text)
 /* Paths are compared as text: no slash at the end. */
 static char *clean_path(node_t n)
 {
-    char *path = or_empty(xml_clean_content(n));
+    char *path = owned_or_empty(xml_clean_content(n));
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
         path[--len] = '\0';
@@ -241,9 +241,9 @@ int pool_xml_parse(const char *text, struct pool_xml *ret, struct err *err)
     if (name == NULL)
         return err_set(err, ERR_INVALID, "storage pool: its name is missing or invalid");
     ret->name = name;
-    ret->type = or_empty(xml_clean_attr(root, "type"));
+    ret->type = owned_or_empty(xml_clean_attr(root, "type"));
     ret->path = clean_path(xml_child(xml_child(root, "target"), "path"));
-    ret->source = or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
+    ret->source = owned_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
     return 0;
 }
 

@@ -24,7 +24,7 @@ bool xml_is(node_t n, const char *name);
 node_t xml_next(node_t n, const char *name); /* n or the next beside it of that name */
 node_t xml_child(node_t n, const char *name);
 
-/* Every child of that name. (The macro has the name that clang-format knows.) */
+/* Every child of that name. */
 #define foreach(it, of, name)                                                                      \
     for (node_t it = xml_child(of, name); it != NULL; it = xml_next(it->next, name))
 

@@ -255,7 +255,7 @@ void probe_mount_identity(const struct probe_mount *m, char *ret, size_t size)
         ret[0] = '\0';
 }
 
-static bool starts_with(const char *file, const char *start)
+static bool file_starts_with(const char *file, const char *start)
 {
     _cleanup_(freep) char *text = probe_read_text(file);
     return text != NULL && strncmp(text, start, strlen(start)) == 0;
@@ -269,7 +269,7 @@ bool probe_multipath(const char *sysfs, const char *path, struct probe_multipath
         return false;
     _cleanup_(freep) char *uuid = xasprintf("%s/block%s/dm/uuid", sysfs, name);
     _cleanup_(freep) char *slaves = xasprintf("%s/block%s/slaves", sysfs, name);
-    DIR *dir = starts_with(uuid, "mpath-") ? opendir(slaves) : NULL;
+    DIR *dir = file_starts_with(uuid, "mpath-") ? opendir(slaves) : NULL;
     if (dir == NULL)
         return false;
     *ret = (struct probe_multipath){0};
@@ -278,7 +278,7 @@ bool probe_multipath(const char *sysfs, const char *path, struct probe_multipath
             continue;
         _cleanup_(freep) char *state = xasprintf("%s/%s/device/state", slaves, e->d_name);
         ret->all++;
-        ret->up += starts_with(state, "running");
+        ret->up += file_starts_with(state, "running");
     }
     closedir(dir);
     return true;

@@ -9,7 +9,7 @@
 #include "agent/io/base/command_run.h"
 #include "planner/core/model/sites.h"
 #include "proto/base/log.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define COMMAND_TIMEOUT_MS 5000
 #define OUTPUT_MAX 16384
@@ -21,7 +21,6 @@
 #define QDISC "5e1:"
 #define LANE QDISC "%x0"
 #define MBPS_MAX 999999999u /* the device name has room for nine digits */
-#define DIGITS "0123456789"
 #define DEVICE_PREFIX "skein-"
 #define DEVICE DEVICE_PREFIX "%" PRIu32
 #define TABLE_PREFIX "skein_link_%" PRIu32 "_"
@@ -29,11 +28,6 @@
 
 /* A device must not be deleted while another thread adds a rule that leads to it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-
-static bool consists_of(const char *text, const char *characters)
-{
-    return text[0] != '\0' && text[strspn(text, characters)] == '\0';
-}
 
 /* output has OUTPUT_MAX bytes. */
 static int run(const char *const *argv, const char *input, char *output, struct err *err)
@@ -60,7 +54,8 @@ static int find_interface(const char *address, char ret[IF_NAMESIZE], struct err
     if (run((const char *[]){"ip", "-o", "route", "get", address, NULL}, NULL, output, err) < 0)
         return -(int)err->code;
     const char *at = strstr(output, " dev ");
-    if (at == NULL || sscanf(at, " dev %15s", ret) != 1 || !consists_of(ret, INTERFACE_CHARACTERS))
+    if (at == NULL || sscanf(at, " dev %15s", ret) != 1 ||
+        !consists_of(ret, INTERFACE_CHARACTERS, SIZE_MAX))
         return err_set(err, ERR_UNSUPPORTED, "cannot find the interface that leads to %s", address);
     return 0;
 }
@@ -84,7 +79,7 @@ static int add_chains(const struct shaper_flow *flow, struct buf *script, struct
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
     unsigned n = 0;
     long long lifetime_s = flow->lifetime / 1000 + 1;
-    if (!consists_of(flow->ports, DIGITS "-"))
+    if (!consists_of(flow->ports, DIGITS "-", SIZE_MAX))
         return err_set(err, ERR_UNSUPPORTED, "the migration ports of %s are unknown", flow->host);
     int rc = getaddrinfo(flow->host, NULL, &hints, &list);
     if (rc != 0)
@@ -214,7 +209,7 @@ void shaper_remove_stale(const char *uuid)
         struct shaper_flow flow = {.uuid = uuid};
         size_t prefix = strlen(DEVICE_PREFIX);
         if (strncmp(i->if_name, DEVICE_PREFIX, prefix) != 0 ||
-            !consists_of(i->if_name + prefix, DIGITS))
+            !consists_of(i->if_name + prefix, DIGITS, SIZE_MAX))
             continue;
         flow.mbps = (uint32_t)strtoul(i->if_name + prefix, NULL, 10);
         _cleanup_(freep) char *table = table_name(&flow);

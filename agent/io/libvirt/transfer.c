@@ -50,7 +50,7 @@ static void transfer_done(struct transfer *t)
     libvirt_peer_end(&t->peer);
 }
 
-static const char *text_of(const struct transfer *t, const char *key)
+static const char *record_member(const struct transfer *t, const char *key)
 {
     return json_string_value(json_object_get(t->record, key));
 }
@@ -386,7 +386,7 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
     }
     if (json_object_size(t->record) == 0)
         return 0;
-    const char *nvram = text_of(t, "nvram"), *save = text_of(t, "save");
+    const char *nvram = record_member(t, "nvram"), *save = record_member(t, "save");
     if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, err) < 0) ||
         (save != NULL && !state_is_shared(pools, save) && send_save(t, dom, save, err) < 0))
         return -(int)err->code;
@@ -454,7 +454,7 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
     if (virDomainGetState(dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "cannot read the VM's state");
     if (state == VIR_DOMAIN_SHUTOFF && virDomainHasManagedSaveImage(dom, 0) != 1) {
-        int exists = host_file_exists(t->peer.conn, text_of(t, "save"), err);
+        int exists = host_file_exists(t->peer.conn, record_member(t, "save"), err);
         if (exists <= 0) /* a user has started the VM in the meantime */
             return exists;
         if (record_flag(t, "save_registering", err) < 0)
@@ -489,7 +489,7 @@ static int deliver(struct transfer *t, struct err *err)
     struct err warning = {0}; /* resuming the VM also activates them */
     if (flag_of(t, "paused") && paused_activate_disks(dom, &warning) < 0)
         log_warn("VM \"%s\" on %s: %s", t->move->vm, t->move->to, warning.msg);
-    return text_of(t, "save") != NULL ? register_save(t, dom, err) : 0;
+    return record_member(t, "save") != NULL ? register_save(t, dom, err) : 0;
 }
 
 /* Old saved memory would corrupt the disks if it were ever restored, so it is deleted. The NVRAM
@@ -497,10 +497,10 @@ static int deliver(struct transfer *t, struct err *err)
 static int clean_source(const struct transfer *t, virConnectPtr here, struct err *err)
 {
     struct err ignored;
-    const char *nvram = text_of(t, "nvram");
+    const char *nvram = record_member(t, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
-    return flag_of(t, "save_copied") ? host_file_delete(here, text_of(t, "save"), err) : 0;
+    return flag_of(t, "save_copied") ? host_file_delete(here, record_member(t, "save"), err) : 0;
 }
 
 /* A file that cannot be deleted now does no harm: an old save image blocks later migrations to
@@ -513,7 +513,7 @@ static void clean_destination(struct transfer *t)
 
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         struct err err = {0};
-        const char *path = text_of(t, files[i].path);
+        const char *path = record_member(t, files[i].path);
         if (path != NULL && flag_of(t, files[i].flag) &&
             (connect_peer(t, &err) < 0 || host_file_delete(t->peer.conn, path, &err) < 0))
             log_warn("VM \"%s\": cannot delete the unused copy of %s on %s: %s", t->move->vm, path,

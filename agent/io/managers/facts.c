@@ -16,7 +16,7 @@ static void *message_new(const ProtobufCMessageDescriptor *descriptor)
     return message;
 }
 
-static char *text_of(const char *fmt, va_list ap)
+static char *format_text(const char *fmt, va_list ap)
 {
     struct err line; /* makes it one line of UTF-8 */
     err_setv(&line, ERR_UNKNOWN, fmt, ap);
@@ -31,7 +31,7 @@ char *facts_text(const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    char *text = text_of(fmt, ap);
+    char *text = format_text(fmt, ap);
     va_end(ap);
     return text;
 }
@@ -41,7 +41,7 @@ void facts_add_text(char ***items, size_t *n, const char *fmt, ...)
     va_list ap;
     va_start(ap, fmt);
     *items = grown(*items, *n);
-    (*items)[(*n)++] = text_of(fmt, ap);
+    (*items)[(*n)++] = format_text(fmt, ap);
     va_end(ap);
 }
 

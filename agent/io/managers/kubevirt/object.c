@@ -1,7 +1,8 @@
 #include "agent/io/managers/kubevirt/object.h"
 
+#include "proto/base/texts.h"
+
 #define NAME_LENGTH_MAX 253
-#define DIGITS "0123456789"
 
 const char *kube_label(const json_t *object, const char *key)
 {

@@ -5,7 +5,7 @@
 #include "planner/trace/ring.h"
 
 /* Some 60 KB of which little changes. */
-static char *text_of(int i)
+static char *snapshot_text(int i)
 {
     struct buf b = {0};
     buf_addf(&b, "{\"taken_at\":%d,\"hosts\":[", i);
@@ -21,7 +21,7 @@ static void write_ring(int n, struct buf *out)
     struct ring_writer w = {0};
     struct err err;
     for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = text_of(i);
+        _cleanup_(freep) char *text = snapshot_text(i);
         assert_ok(ring_pack(&w, 1000 + i, text, strlen(text), out, &err), &err);
     }
     assert_int_equal(w.n, n);
@@ -33,7 +33,7 @@ static int count(const char *data, size_t len, struct err *err)
     struct ring_reader r = {.data = data, .len = len};
     int n = 0, more;
     while ((more = ring_next(&r, err)) > 0) {
-        _cleanup_(freep) char *text = text_of(n);
+        _cleanup_(freep) char *text = snapshot_text(n);
         assert_string_equal(r.text, text);
         assert_int_equal(r.text_len, strlen(text));
         assert_int_equal(r.at, 1000 + n);

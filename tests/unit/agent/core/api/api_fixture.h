@@ -343,19 +343,6 @@ static inline json_t *answered(struct world *w, unsigned status)
     return body;
 }
 
-static inline const char *text_at(const json_t *o, const char *path)
-{
-    char part[64];
-    while (*path != '\0') {
-        size_t n = strcspn(path, ".");
-        snprintf(part, sizeof part, "%.*s", (int)n, path);
-        bool index = json_is_array(o);
-        o = index ? json_array_get(o, (size_t)strtoul(part, NULL, 10)) : json_object_get(o, part);
-        path += n + (path[n] == '.');
-    }
-    return json_string_value(o);
-}
-
 static inline void assert_refused(struct world *w, unsigned status, const char *code,
                                   const char *part)
 {
